@@ -3,7 +3,7 @@
 #include "select_bytes.h"
 #include "select_choice.h"
 
-enum { CONTROL_SIZE_MAX = 40, EDGE_BLOCKS_MAX = 8 };
+enum { CONTROL_SIZE_MAX = 40, EDGE_BLOCKS_MAX = 8, STORY_TITLE_WORDS_MIN = 4 };
 
 // A tag is read again for each of its blocks.
 enum { NOTICE_TAG_BYTES_MAX = 512 };
@@ -65,10 +65,22 @@ static bool has_chosen_share(const select_choice *choice, const select_box *box,
     return (float)select_chosen_size(choice, box) >= share * (float)box->totals.size;
 }
 
+// One of the like sections of a technical text. The model doubts some for their wording or repetition.
+static bool is_section(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_block_layout *first = &choice->layout->blocks[box->first_block];
+    return (box->inner_hints & MOCRA_HINT(CODE)) != 0 && choice->layout->boxes[index].twins > 1 &&
+           box->totals.blocks > 2 && first->heading == box->first_block && first->subjects == 0 &&
+           !choice->states[index].is_frame && !choice->states[index].is_concealed &&
+           mocra_select_is_authored(choice, index) &&
+           has_chosen_share(choice, &choice->outline->boxes[box->outer], 0.5f);
+}
+
 static bool is_body(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     const select_box_state *state = &choice->states[index];
     if (box->totals.blocks > 2 && has_chosen_share(choice, box, 0.85f)) return true;
+    if (is_section(choice, index)) return true;
     if (state->is_frame || state->paragraphs == 0) return false;
     bool is_landmark = (box->hints & (MOCRA_HINT(MAIN) | MOCRA_HINT(ARTICLE))) != 0;
     bool has_headline = select_box_has(box, choice->layout->headline);
@@ -78,9 +90,9 @@ static bool is_body(const select_choice *choice, uint32_t index) {
            select_chosen_size(choice, box) >= (box->totals.size - state->data_size) / 3;
 }
 
-// Whether chosen text of the box's parent comes both before and after it.
-static bool is_amid_text(const select_choice *choice, const select_box *box) {
-    const select_box *outer = &choice->outline->boxes[box->outer];
+// Whether chosen text of an ancestor comes both before and after the box.
+static bool is_amid_text(const select_choice *choice, const select_box *box, uint32_t ancestor) {
+    const select_box *outer = &choice->outline->boxes[ancestor];
     const uint32_t *before = choice->chosen_before;
     return before[outer->first_block] < before[box->first_block] &&
            before[box->first_block + box->totals.blocks] < before[outer->first_block + outer->totals.blocks];
@@ -109,6 +121,26 @@ bool mocra_select_is_notice(const select_choice *choice, uint32_t index) {
     return span_is(span_of_attribute(choice->outline->tree, box->node, "role"), "note");
 }
 
+// A site puts boxes of its own into an article: a form with its invitation, and at either end a biography or
+// the titles of other stories. The model has rejected all of such a box.
+static bool is_promotion(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_totals *totals = &box->totals;
+    const select_box_state *state = &choice->states[index];
+    if (totals->blocks < 2 || box->signature == box->element || select_chosen_size(choice, box) > 0 ||
+        state->is_in_document || state->data_size > 0 || state->has_tabs ||
+        select_strengths(choice->layout, index)[HINT_TECHNICAL] != 0 || mocra_select_is_notice(choice, index))
+        return false;
+    if (box->inner_hints & MOCRA_HINT(FORM)) return true;
+    uint32_t body = choice->states[box->parent].body;
+    if (is_amid_text(choice, box, body) ||
+        totals->size > select_chosen_size(choice, &choice->outline->boxes[body]) / 2)
+        return false;
+    if (totals->link_size > totals->size / 2) return totals->words >= STORY_TITLE_WORDS_MIN * totals->links;
+    return totals->links + totals->controls > 0 &&
+           (box->inner_hints & (MOCRA_HINT(AUTHOR) | MOCRA_HINT(SHARE) | MOCRA_HINT(SUBSCRIBE))) != 0;
+}
+
 static bool is_insert(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     const select_totals *totals = &box->totals;
@@ -128,13 +160,14 @@ static bool is_insert(const select_choice *choice, uint32_t index) {
     if (state->is_frame && is_at_edge && totals->links > 1 && totals->blocks <= EDGE_BLOCKS_MAX) return true;
     if (box->element == MOCRA_HTML_LI || state->data_size > totals->size / 2) return false;
     bool is_list = state->items > 0 && totals->blocks <= state->items + 1 && totals->images == 0;
-    if (is_list && (state->text_size > totals->size / 2 || is_amid_text(choice, box)) &&
+    if (is_list && (state->text_size > totals->size / 2 || is_amid_text(choice, box, box->outer)) &&
         totals->words > 2 * totals->blocks)
         return false;
+    if (is_promotion(choice, index)) return true;
     if ((box->hints & INSERT_NAMES) == 0) return totals->teasers > 1 && totals->images > 1;
     // Posts, teasers and biographies come with dates or pictures.
     return !mocra_select_is_authored(choice, index) ||
-           (totals->dates + totals->images > 0 && !is_list && !is_amid_text(choice, box));
+           (totals->dates + totals->images > 0 && !is_list && !is_amid_text(choice, box, box->outer));
 }
 
 // Tabs that work without scripts are the labels of radio buttons.
@@ -231,6 +264,7 @@ static void find_bodies(select_choice *choice) {
         if (parent->is_in_document && box->hints & MOCRA_HINT(ASIDE) && box->totals.prose_size > 0 &&
             parent->paragraphs > 0)
             state->is_in_body = true;
+        state->body = parent->is_in_body ? parent->body : index;
     }
 }
 

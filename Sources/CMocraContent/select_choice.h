@@ -18,6 +18,8 @@ typedef struct select_box_state {
     bool is_in_main;
     // In a box of running text or nearly all content, with nothing like an insert on the way down.
     bool is_in_body;
+    // If so, the outermost box of that body.
+    uint32_t body;
     // In the main part of a manual, where all is content but navigation.
     bool is_in_document;
     // A question or tab name, or the collapsed part that it opens.

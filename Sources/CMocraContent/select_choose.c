@@ -62,6 +62,8 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     if (choice->outline->is_manual) names &= ~(MOCRA_HINT(ADVERT) | MOCRA_HINT(SHARE));
     bool is_inside = is_in_main || strengths[HINT_ARTICLE] != 0;
     if (is_inside && mocra_select_is_authored(choice, index)) names = 0;
+    // The anchor of an entry in a reference repeats its name, as in "method.next".
+    if (choice->outline->is_manual && is_in_main && totals->headings == 1 && totals->blocks <= 2) names = 0;
     // A card or a post has a header of its own.
     const select_box_layout *places = choice->layout->boxes;
     bool is_in_card = places[places[box->parent].item].twins >= SELECT_CARDS_MIN &&
@@ -99,6 +101,12 @@ static bool is_candidate(const select_choice *choice, const select_block *block,
            !state->is_concealed;
 }
 
+static bool is_in_offer(const select_choice *choice, const select_block *block) {
+    uint32_t item = choice->layout->boxes[block->box].item;
+    return choice->layout->boxes[item].twins >= SELECT_CARDS_MIN &&
+           choice->outline->boxes[item].totals.prices > 0;
+}
+
 // The model knows pages of some size and with prose. On a small page, on an index of links, and where the
 // model finds nothing outside the frame, the content is all that lies outside the frame.
 static void choose_on_plain_page(select_choice *choice) {
@@ -111,7 +119,8 @@ static void choose_on_plain_page(select_choice *choice) {
         const select_block *block = &outline->blocks[index];
         uint32_t prose = choice->chosen[index] && select_is_prose(block) ? block->text.size : 0;
         if (!is_candidate(choice, block, has_main)) {
-            prose_outside += prose;
+            // A shop's products count as its prose.
+            prose_outside += choice->chosen[index] && is_in_offer(choice, block) ? block->text.size : prose;
             continue;
         }
         size += block->text.size;

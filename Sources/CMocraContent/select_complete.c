@@ -1,7 +1,9 @@
 // Completes a choice of blocks, so that the content reads as a document.
+#include "select_bytes.h"
 #include "select_choice.h"
 
 enum { COPY_SIZE_MIN = 30, LONG_COPY_SIZE_MIN = 60, HEADLINE_DISTANCE_MAX = 30, TITLE_BLOCKS_MAX = 8 };
+enum { CONTROL_WORDS_MAX = 2 };
 
 // A quotation of an earlier post, or a paragraph of a box that only repeats. A refrain stands beside its
 // original, and the entries of a reference and notices mean something in each place.
@@ -38,6 +40,30 @@ static bool is_variant(const select_choice *choice, uint32_t index) {
     for (size_t at = 0; at < sizeof variants / sizeof *variants; at++)
         if (own[variants[at]] != other[variants[at]]) return true;
     return is_stray_copy(choice, block, &choice->outline->blocks[first]);
+}
+
+// A bare link that shares a wrapper with a code block, and sends the code to a playground.
+static bool is_run_link(const select_outline *outline, uint32_t index) {
+    const select_block *block = &outline->blocks[index];
+    const select_box *wrapper = &outline->boxes[block->container];
+    if (block->link_size != block->text.size || block->host_links != 1 || wrapper->totals.blocks != 2 ||
+        wrapper->first_block == index ||
+        outline->boxes[outline->blocks[index - 1].container].element != MOCRA_HTML_PRE)
+        return false;
+    return span_contains(span_of_attribute(outline->tree, outline->boxes[block->box].node, "href"), "code=");
+}
+
+// A few words that only operate the page, such as "Run" or "Expand description".
+static bool is_control(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box *container = &choice->outline->boxes[block->container];
+    if (block->text.words > CONTROL_WORDS_MAX) return false;
+    if (container->element != MOCRA_HTML_SUMMARY) return is_run_link(choice->outline, index);
+    // The label of an open section is shown only once the reader has closed it.
+    mocra_html_range value;
+    uint32_t section = choice->outline->boxes[container->parent].node;
+    return (container->hints & MOCRA_HINT(INVISIBLE)) != 0 &&
+           mocra_html_tree_attribute(choice->outline->tree, section, "open", strlen("open"), &value);
 }
 
 // A list or table without a class name, between two chosen blocks of its parent, is the author's own.
@@ -153,7 +179,8 @@ static void add_headings(select_choice *choice) {
 void mocra_select_complete(select_choice *choice) {
     add_introduction(choice);
     for (uint32_t index = 0; index < choice->outline->block_count; index++)
-        choice->chosen[index] &= !is_variant(choice, index);
+        choice->chosen[index] =
+            choice->chosen[index] && !is_variant(choice, index) && !is_control(choice, index);
     complete_structures(choice);
     drop_link_headings(choice);
     add_headings(choice);

@@ -104,6 +104,12 @@ static uint32_t hash_first_class(uint32_t hash, byte_span name) {
     return hash;
 }
 
+// Where class names are generated, attributes for tests and for microdata still name the component.
+static bool names_component(byte_span name) {
+    return span_starts(name, "data-test") || span_is(name, "data-qa") || span_is(name, "data-hook") ||
+           span_is(name, "data-component") || span_is(name, "itemtype");
+}
+
 static void read_attribute(select_classifier *classifier, byte_span name, byte_span value, select_box *box) {
     if (span_is(name, "class")) {
         box->hints |= cached_hints(classifier, value);
@@ -113,7 +119,7 @@ static void read_attribute(select_classifier *classifier, byte_span name, byte_s
         box->hints |= MOCRA_HINT(LINK);
         box->links_to_fragment = span_starts(value, "#") || span_starts(value, "javascript:");
         box->links_to_host = span_starts(value, "http") || span_starts(value, "//");
-    } else if (span_is(name, "id") || span_is(name, "data-testid")) {
+    } else if (span_is(name, "id") || names_component(name)) {
         // The identifier of a heading, section or term repeats its text and says nothing about its role.
         bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
         if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT &&

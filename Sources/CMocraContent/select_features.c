@@ -284,6 +284,66 @@ static void put_page(feature_row *row, const select_layout *layout) {
     put_coarse(row, layout->alike_prose_max, page->prose_size);
 }
 
+// The block's place relative to the prose that most likely is the page's own.
+static void put_lead(feature_row *row, const select_layout *layout, uint32_t index) {
+    const select_box *boxes = layout->outline->boxes, *lead = &boxes[layout->lead];
+    const select_box_layout *place = &layout->boxes[layout->outline->blocks[index].box];
+    const select_block_layout *blocks = layout->blocks, *own = &blocks[index];
+    const select_totals *common = &boxes[place->with_lead].totals;
+    put_flag(row, select_box_has(lead, index));
+    put_ratio(row, lead->totals.size, common->size);
+    put_ratio(row, lead->totals.prose_size, common->prose_size);
+    put(row, 16 * (layout->boxes[layout->lead].depth - layout->boxes[place->with_lead].depth));
+    put(row, 16 * (place->depth - layout->boxes[place->with_lead].depth));
+    put_offset(row, own->size_before, blocks[lead->first_block + lead->totals.blocks].size_before);
+    put_coarse(row, layout->boxes[layout->lead].near_prose, layout->open_prose_size);
+    put_coarse(row, select_logarithm(layout->boxes[layout->lead].near_prose), 128);
+    put_coarse(row, select_logarithm(layout->open_prose_size), 128);
+}
+
+// A rating or an avatar beside a text marks it as a review or a post, even if its own box has no name.
+static void put_companions(feature_row *row, const select_layout *layout, const select_block *block) {
+    static const uint64_t hints[] = {MOCRA_HINT(AUTHOR),
+                                     MOCRA_HINT(BYLINE),
+                                     MOCRA_HINT(REVIEW),
+                                     MOCRA_HINT(PRICE),
+                                     MOCRA_HINT(TITLE),
+                                     MOCRA_HINT(ACTION),
+                                     MOCRA_HINT(INVISIBLE),
+                                     MOCRA_HINT(REPLY) | MOCRA_HINT(COMMENT),
+                                     MOCRA_HINT(FORM) | MOCRA_HINT(SUBSCRIBE),
+                                     MOCRA_HINT(LINK)};
+    const select_box *boxes = layout->outline->boxes;
+    uint32_t item = layout->boxes[block->box].item, outer = boxes[block->box].outer;
+    uint64_t in_item = item != 0 && boxes[item].totals.blocks <= 30 ? boxes[item].inner_hints : 0;
+    uint64_t in_outer = boxes[outer].totals.blocks <= 10 ? boxes[outer].inner_hints : 0;
+    for (size_t index = 0; index < sizeof hints / sizeof *hints; index++) {
+        put_flag(row, in_item & hints[index]);
+        put_flag(row, in_outer & hints[index]);
+    }
+    put_flag(row, block->inline_hints & MOCRA_HINT(INVISIBLE));
+    put_flag(row, block->inline_hints & MOCRA_HINT(PRICE));
+    put_flag(row, block->inline_hints & MOCRA_HINT(TITLE));
+}
+
+// A card is content on a listing and a teaser beside an article, so the type of page matters.
+static void put_genre(feature_row *row, const select_layout *layout) {
+    const select_outline *outline = layout->outline;
+    const select_address *address = &outline->address;
+    for (unsigned genre = 0; genre < GENRE_COUNT; genre++) {
+        put_flag(row, address->genres >> genre & 1);
+        put_flag(row, outline->body_genres >> genre & 1);
+    }
+    put_flag(row, address->is_known && address->segments == 0);
+    put_flag(row, address->is_known && address->slug_words < 4);
+    put_flag(row, address->slug_words > 5);
+    uint32_t words = layout->headline == MOCRA_SELECT_NONE ? 0 : outline->blocks[layout->headline].text.words;
+    put_coarse(row, words, 12);
+    put_flag(row, layout->has_date);
+    put_flag(row, layout->has_filter);
+    put_flag(row, layout->hint_sizes[HINT_PAGER] > 0);
+}
+
 // Inlining everything makes the position of each feature a constant.
 __attribute__((flatten)) void mocra_select_describe_block(const select_layout *layout, uint32_t index,
                                                           select_batch *batch, unsigned lane) {
@@ -297,6 +357,9 @@ __attribute__((flatten)) void mocra_select_describe_block(const select_layout *l
     put_surroundings(&row, layout, index);
     put_subjects(&row, layout, index);
     put_page(&row, layout);
+    put_lead(&row, layout, index);
+    put_companions(&row, layout, block);
+    put_genre(&row, layout);
     assert(row.feature == SELECT_FEATURES);
 }
 

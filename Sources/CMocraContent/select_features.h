@@ -4,7 +4,7 @@
 
 #include "select_layout.h"
 
-enum { SELECT_FEATURES = 312, SELECT_LANES = 64 };
+enum { SELECT_FEATURES = 361, SELECT_LANES = 64 };
 
 // The features of consecutive blocks, stored by feature so that one comparison serves many blocks.
 typedef struct select_batch {

@@ -78,6 +78,11 @@ void mocra_select_read_head(select_outline *outline, select_vocabulary *vocabula
         } else if (item->element == MOCRA_HTML_SCRIPT && item->first_child != 0) {
             if (span_starts(span_of_attribute(tree, node, "type"), "application/ld"))
                 scan_linked_data(&head, span_of(tree, tree->nodes[item->first_child].content));
+        } else if (item->element == MOCRA_HTML_BODY) {
+            outline->body_genres = mocra_select_genres(span_of_attribute(tree, node, "class"));
+        } else if (item->element == MOCRA_HTML_LINK) {
+            if (!outline->address.is_known && span_is(span_of_attribute(tree, node, "rel"), "canonical"))
+                outline->address = mocra_select_read_address(span_of_attribute(tree, node, "href"));
         } else if (item->element == MOCRA_HTML_META) {
             byte_span name = span_of_attribute(tree, node, "property");
             if (name.length == 0) name = span_of_attribute(tree, node, "name");
@@ -85,6 +90,8 @@ void mocra_select_read_head(select_outline *outline, select_vocabulary *vocabula
                 add_description(&head, span_of_attribute(tree, node, "content"));
             if (span_is(name, "generator"))
                 outline->is_manual |= writes_manuals(span_of_attribute(tree, node, "content"));
+            if (span_is(name, "og:url") && !outline->address.is_known)
+                outline->address = mocra_select_read_address(span_of_attribute(tree, node, "content"));
             if (span_is(name, "og:type")) add_type(&head, span_of_attribute(tree, node, "content"));
         }
     }

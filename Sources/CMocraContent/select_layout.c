@@ -68,9 +68,17 @@ static void relate_sections(select_layout *layout) {
         own->heading = heading;
         own->section = section;
         own->appendix = appendix;
-        if (index < layout->headline || index - layout->headline >= OFFER_BLOCKS_MAX ||
-            block->text.size >= 60)
-            continue;
+    }
+}
+
+static void read_below_headline(select_layout *layout) {
+    const select_outline *outline = layout->outline;
+    for (uint32_t index = layout->headline;
+         index < outline->block_count && index - layout->headline < OFFER_BLOCKS_MAX; index++) {
+        const select_block *block = &outline->blocks[index];
+        if (block->text.size >= 60) continue;
+        layout->has_date |= block->text.digits > 0 && block->text.topics[TOPIC_DATE] > 0;
+        layout->has_filter |= select_strengths(layout, block->box)[HINT_FILTER] > 20;
         layout->has_price |= block->text.currencies > 0;
         layout->has_shop_word |= block->text.topics[TOPIC_SHOP] > 0;
     }
@@ -196,6 +204,45 @@ static void relate_boxes(select_layout *layout, table *table) {
     }
 }
 
+static bool is_aside(const uint8_t *strengths) {
+    static const select_hint names[] = {HINT_POPUP,   HINT_CONSENT, HINT_COMMENT, HINT_REVIEW,
+                                        HINT_RELATED, HINT_LEGAL,   HINT_HIDDEN,  HINT_ARIA_HIDDEN};
+    for (size_t index = 0; index < sizeof names / sizeof *names; index++)
+        if (strengths[names[index]] > 2) return true;
+    return !is_free(strengths) || strengths[HINT_DIALOG] + strengths[HINT_ASIDE] != 0;
+}
+
+// Terms of use, reviews or teasers can have more prose than the page's own text, and then hold the core.
+static void find_lead(select_layout *layout) {
+    const select_outline *outline = layout->outline;
+    const select_box *boxes = outline->boxes;
+    uint32_t headline = layout->headline == MOCRA_SELECT_NONE ? 0 : layout->headline;
+    float best = 0;
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &boxes[index];
+        if (box->totals.blocks == 0 || layout->boxes[index].near_prose == 0) continue;
+        uint32_t start = layout->blocks[box->first_block].size_before;
+        uint32_t origin = layout->blocks[headline].size_before, end = start + box->totals.size;
+        uint32_t distance = start > origin ? start - origin : end < origin ? 4 * (origin - end) : 0;
+        float score = (float)layout->boxes[index].near_prose / (float)(distance + 500);
+        if (is_aside(select_strengths(layout, index))) score /= 8;
+        if (score <= best) continue;
+        best = score;
+        layout->lead = index;
+    }
+    const select_box *lead = &boxes[layout->lead];
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &boxes[index];
+        bool has_lead = select_box_has(box, lead->first_block) && box->totals.blocks >= lead->totals.blocks;
+        layout->boxes[index].with_lead = has_lead ? index : layout->boxes[box->parent].with_lead;
+    }
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        if (select_is_prose(block) && !is_aside(select_strengths(layout, block->box)))
+            layout->open_prose_size += block->text.size;
+    }
+}
+
 int mocra_select_layout_init(select_layout *layout, const select_outline *outline) {
     size_t scopes = 1, keys = 2 * (size_t)outline->block_count;
     for (uint32_t index = 0; index < outline->box_count; index++) {
@@ -221,6 +268,8 @@ int mocra_select_layout_init(select_layout *layout, const select_outline *outlin
         relate_sections(layout);
         relate_boxes(layout, &table);
         measure_free_text(layout);
+        read_below_headline(layout);
+        find_lead(layout);
     } else {
         mocra_select_layout_free(layout);
     }

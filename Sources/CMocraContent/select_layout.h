@@ -34,9 +34,10 @@ typedef struct select_box_layout {
     uint32_t item;
     // The nearest boxes with at least 3, 15 and 50 % of the page's text.
     uint32_t regions[SELECT_REGIONS];
-    // The nearest boxes that have the headline and the core.
+    // The nearest boxes that have the headline, the core and the lead.
     uint32_t with_headline;
     uint32_t with_core;
+    uint32_t with_lead;
     // The size of the prose one level below the box, and half of that two levels below.
     uint32_t near_prose;
     // The number of `outer` steps to the document.
@@ -80,6 +81,10 @@ typedef struct select_layout {
     uint32_t headline;
     // The box with the most prose near it.
     uint32_t core;
+    // Likewise, but prose counts less far from the headline, and little in dialogs, comments and the frame.
+    uint32_t lead;
+    // The size of the prose outside those parts.
+    uint32_t open_prose_size;
     // The most prose that blocks with the same markup have.
     uint32_t alike_prose_max;
     // The size of the text outside menus, headers and footers, and of the largest kind of block found there.
@@ -89,9 +94,11 @@ typedef struct select_layout {
     // heading.
     uint32_t offers_size;
     uint32_t cards_size;
-    // Whether a price, or a word of shopping, comes soon after the headline.
+    // Whether a price, a word of shopping, a date or a filter comes soon after the headline.
     bool has_price;
     bool has_shop_word;
+    bool has_date;
+    bool has_filter;
     // For each hint, the size of the text in boxes that have it.
     uint32_t hint_sizes[HINT_COUNT];
 } select_layout;

@@ -127,6 +127,7 @@ static bool is_absorbed(const builder *builder, const select_box *box) {
 
 static void close_box(builder *builder) {
     const select_box *box = &builder->outline->boxes[builder->box];
+    builder->outline->boxes[box->parent].inner_hints |= box->hints | box->inner_hints;
     if (builder->with_text == builder->box) {
         builder->with_text = box->parent;
         if (is_absorbed(builder, box)) {

@@ -3,6 +3,7 @@
 #define MOCRA_SELECT_OUTLINE_H
 
 #include "mocra_html_tree.h"
+#include "select_genre.h"
 #include "select_words.h"
 
 #define MOCRA_SELECT_NONE UINT32_MAX
@@ -38,6 +39,8 @@ typedef struct select_totals {
 // block's text has no box.
 typedef struct select_box {
     uint64_t hints;
+    // The hints of all elements in it.
+    uint64_t inner_hints;
     uint32_t node;
     uint32_t parent;
     // The nearest ancestor that has more blocks, which skips mere wrappers.
@@ -117,6 +120,9 @@ typedef struct select_outline {
     uint32_t block_count;
     uint32_t title_words;
     bool kinds[PAGE_KIND_COUNT];
+    select_address address;
+    // A bit for each genre in the classes of `body`.
+    uint8_t body_genres;
     // A documentation generator wrote it.
     bool is_manual;
 } select_outline;

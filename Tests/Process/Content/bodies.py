@@ -119,5 +119,65 @@ def test_a_manual_keeps_the_summary_under_its_title(lab: Lab) -> None:
     assert "## NAME\n\nferry - cross the sound" in markdown, markdown
 
 
+def article_ending_in(lab: Lab, part: str) -> str:
+    body = f"<h1>The ferry</h1>{PROSE}{PROSE.replace('the', 'that')}{REFRAIN}{part}"
+    return convert_page(lab, f"<title>The ferry</title><article>{body}</article>")
+
+
+def test_the_titles_of_other_stories_do_not_end_an_article(lab: Lab) -> None:
+    stories = "".join(f"<p><a href=/{year}>What the regatta of {year} left</a>" for year in range(1990, 1993))
+    assert "regatta" not in article_ending_in(lab, f"<div class=up>{stories}</div>")
+    assert "regatta" in article_ending_in(lab, f"<div class=up>{stories}</div>{PROSE.upper()}")
+
+
+def test_a_biography_does_not_end_an_article(lab: Lab) -> None:
+    text = "<p class=author><a href=/ann>Ann</a></p><p class=bio>Follow Ann on Twitter for more.</p>"
+    assert "Follow" not in article_ending_in(lab, f"<div class=box>{text}</div>")
+
+
+def test_the_invitation_of_a_form_goes_with_it(lab: Lab) -> None:
+    box = "<div class=box><p>Sign up for our newsletter</p><form><label>Email</label><input></form></div>"
+    markdown = article_ending_in(lab, box + PROSE.upper())
+    assert "newsletter" not in markdown and markdown.endswith("ITS WINDOW."), markdown
+
+
+def test_a_section_with_code_stays_whatever_its_wording(lab: Lab) -> None:
+    section = "<div class=part><h2>{}</h2>{}</div>".format
+    route = section("Route", PROSE + REFRAIN + PROSE.replace("the", "that"))
+    text = "<p>Subscribe to the newsletter by email, and read our privacy terms.</p>" * 6
+    usage = section("Usage", f"{text}<pre>ferry --print</pre>")
+    assert "--print" in convert_page(lab, f"<title>Ferry</title><div><h1>Ferry</h1>{route}{usage}</div>")
+
+
+def convert_manual(lab: Lab, text: str) -> str:
+    return convert_page(lab, f"<meta name=generator content=rustdoc><main><h1>Ferry</h1>{text}</main>")
+
+
+def test_a_manual_loses_its_controls(lab: Lab) -> None:
+    code = "<div class=example><pre>sail()</pre><a href='https://play.example/?{}'>{}</a></div>"
+    text = PROSE + code.format("code=sail()", "Run") + code.format("id=1", "Source")
+    section = "<details {}><summary class=hideme>{}</summary>{}</details>"
+    sections = section.format("open", "Expand description", text) + section.format("", "Fields", REFRAIN)
+    markdown = convert_manual(lab, sections)
+    assert "Run" not in markdown and "Expand" not in markdown, markdown
+    assert markdown.count("sail()") == 2 and "[Source]" in markdown and "Fields" in markdown, markdown
+
+
+def test_a_method_named_next_is_no_pager(lab: Lab) -> None:
+    entry = "<section id=method.{0}><h4>fn <a href=#{0}>{0}</a>() -> <a href=#t>Option</a></h4></section>"
+    names = ("first", "next", "last")
+    entries = "".join(f"{entry.format(name)}<p>Returns the {name} quay." for name in names)
+    assert "fn [next]" in convert_manual(lab, entries + PROSE)
+
+
+def test_products_in_a_box_named_like_a_menu_stay(lab: Lab) -> None:
+    card = """<div class=product-card><img src=/{0}.jpg><h3><a href=#{0}>Ash oar, model {0}</a></h3>
+        <div>Light oar for river boats</div><div class=price>${0}</div></div>"""
+    cards = "".join(map(card.format, range(40, 64)))
+    top = "<title>Oars</title><h1>Oars</h1><a href=#all>Show all boats and their parts for sale</a>"
+    markdown = convert_page(lab, f"{top}<div class=nav-grid>{cards}</div>")
+    assert "model 41" in markdown and "model 62" in markdown, markdown
+
+
 if __name__ == "__main__":
     main([test for name, test in globals().items() if name.startswith("test_")])
