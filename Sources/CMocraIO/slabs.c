@@ -7,8 +7,9 @@
 
 #include "mocra_assert.h"
 
-// Classes of 32 bytes to 32 KiB; larger blocks go to the heap.
-#define CLASSES 11u
+// Classes of 32 bytes to 16 KiB; larger blocks go to the heap. Each connection has a frame buffer of just
+// over 16 KiB, which a further class would double.
+#define CLASSES 10u
 #define SMALLEST_BITS 5u
 #define SMALLEST_BYTES (1u << SMALLEST_BITS)
 #define LARGEST_BYTES (SMALLEST_BYTES << (CLASSES - 1))
