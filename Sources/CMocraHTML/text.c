@@ -64,8 +64,11 @@ bool mocra_html_text_is_plain(const uint8_t *data, size_t length, mocra_html_for
 size_t mocra_html_text_ascii_length(const uint8_t *data, size_t length) {
     size_t at = 0;
 #if defined(__SSE2__)
+    enum { PREFETCH_BYTES = 2048 };
     const __m128i zero = _mm_setzero_si128();
     for (; length - at >= 64; at += 64) {
+        // This is the first pass over a body, which has often left the cache since it was inflated.
+        if (length - at > PREFETCH_BYTES) __builtin_prefetch(data + at + PREFETCH_BYTES);
         const __m128i *blocks = (const __m128i *)(data + at);
         __m128i valid = _mm_cmpgt_epi8(_mm_loadu_si128(blocks), zero);
         for (int i = 1; i < 4; i++)

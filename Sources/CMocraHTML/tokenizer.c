@@ -291,8 +291,11 @@ static uint32_t script_end(const mocra_html_tokenizer *tokenizer) {
     unsigned dashes = 0;
     while (at < length) {
         if (!escaped) {
-            at = find_byte(data, at, length, '<');
-            if (at == length || ends_text(tokenizer, at)) return at;
+            // Scripts are long, and memchr uses the processor's widest vectors.
+            const uint8_t *found = memchr(data + at, '<', length - at);
+            if (found == NULL) return length;
+            at = (uint32_t)(found - data);
+            if (ends_text(tokenizer, at)) return at;
             escaped = starts_with(tokenizer, at, "<!--", 4);
             dashes = 2;
             at += escaped ? 4 : 1;
