@@ -107,7 +107,8 @@ final class Reachability {
             return false
         }
         let failedAt = LoopInstant.now()
-        var waitMs = Self.pollMs.first
+        // The verdict needs another fetch, which is unlikely to be faster than this one was.
+        var waitMs = min(max(startedAt.milliseconds(to: failedAt), Self.pollMs.first), Self.pollMs.last)
         while !lane.isClosing {
             lane.preconditionIsolated()
             noteResolver(failure.path, loop)
