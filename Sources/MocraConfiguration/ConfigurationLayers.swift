@@ -287,11 +287,10 @@ public struct ConfigurationLayers: Sendable {
     /// `MOCRA_POLICY__OVERRIDES__0__DOMAIN`.
     public mutating func read(environment: [String: String]) {
         // Elements of a list in their order: the tenth behind the ninth.
-        let sorted = environment.sorted {
+        let sorted = environment.filter { $0.key.hasPrefix("MOCRA_") }.sorted {
             $0.key.compare($1.key, options: .numeric) == .orderedAscending
         }
         for (variable, text) in sorted {
-            guard variable.hasPrefix("MOCRA_") else { continue }
             let rest = variable.dropFirst("MOCRA_".count)
             if Self.isOther(rest) {
                 if let key = Self.meant(by: rest, text) {
