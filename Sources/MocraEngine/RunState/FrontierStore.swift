@@ -87,6 +87,9 @@ final class FrontierStore: @unchecked Sendable {
     private(set) var table: FrontierTable
     private var row = RowWriter(capacity: 512)
 
+    /// The pages of the run's earlier starts. Any thread may read it.
+    var pagesAtOpening: Int { opening.counts.counters.pages }
+
     convenience init(_ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool = true) {
         self.init(
             opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth,

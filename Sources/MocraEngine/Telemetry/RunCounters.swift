@@ -165,6 +165,8 @@ public struct RunProgress: Sendable, Equatable {
     var outOfScope = OutOfScopeHosts()
     /// Rows of streamed seed lists that are not queued yet.
     var seedsUnread = 0
+    /// The pages from before the run was resumed, which `elapsedMs` does not cover.
+    var earlierPages: Int = 0
 
     /// The most hosts that `slowestHosts` lists.
     static let slowestHostsMax = 5
@@ -177,9 +179,9 @@ public struct RunProgress: Sendable, Equatable {
     /// For a warning that the program around the engine has found.
     package mutating func add(_ warning: CrawlWarning) { counters.warnings.add(warning) }
 
-    /// Pages per second since the run began.
+    /// Pages per second since the run began, or was last resumed.
     public var pagesPerSecond: Double {
-        elapsedMs > 0 ? Double(counters.pages) * 1_000 / Double(elapsedMs) : 0
+        elapsedMs > 0 ? Double(max(0, counters.pages - earlierPages)) * 1_000 / Double(elapsedMs) : 0
     }
 
     /// Adds what another lane counted.
@@ -192,6 +194,7 @@ public struct RunProgress: Sendable, Equatable {
         parses.merge(other.parses) { $0 + $1 }
         tallies.merge(other.tallies) { $0 + $1 }
         blocked += other.blocked
+        earlierPages += other.earlierPages
         outOfScope.add(other.outOfScope)
         nextMs = [nextMs, other.nextMs].compactMap(\.self).min()
         trouble = trouble ?? other.trouble

@@ -101,6 +101,14 @@ def test_price_watch(lab: Lab) -> None:
     assert changes(T1="3.90") == [{"sku": "T2", "price": 6.2, "change": "removed"}]
 
 
+def test_rate_after_a_resume(lab: Lab) -> None:
+    site = Site(lab, {"/": article("home", more="<a href=/bees>Bees</a>"), "/bees": article("bees")})
+    crawl = ["crawl", site.url + "/", *FAST, "--state", "state", "-o", "pages.jsonl", "--json"]
+    first, second = (json.loads(run(lab, *crawl).stdout) for _ in range(2))
+    assert first["pages"] == second["pages"] == 2
+    assert first["pages_per_second"] > 0 and second["pages_per_second"] == 0
+
+
 def test_list_of_urls(lab: Lab) -> None:
     site = Site(lab, {"/bees": article("bees"), "/": article("home")})
     (lab.directory / "urls.txt").write_text(f"{site.url}/bees\n{site.url}/gone\n")

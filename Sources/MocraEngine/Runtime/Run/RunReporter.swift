@@ -12,6 +12,7 @@ struct RunReporter: Sendable {
         for lane in lanes { progress.add(await lane.report()) }
         if let durable = context.durable {
             progress.add(await durable.counts())
+            progress.earlierPages = durable.frontier.pagesAtOpening
             progress.counters.warnings.add(contentsOf: durable.frontier.absent.warnings)
             for statistics in durable.statistics {
                 progress.storeWrites = progress.storeWrites + statistics.writeTimes
