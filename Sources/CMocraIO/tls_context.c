@@ -2,6 +2,7 @@
 // the secrets' log.
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/conf.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -206,6 +207,18 @@ static int configure(mocra_tls_context *context, const mocra_tls_options *option
     return result;
 }
 
+// OpenSSL makes no context if its configuration names an unknown TLS option, or leaves it no ciphers.
+static int refuse_library(char *reason, size_t reason_size) {
+    const char *text = ERR_reason_error_string(ERR_peek_error());
+    char *path = CONF_get1_default_config_file();
+    snprintf(reason, reason_size, "OpenSSL %s could not be set up (%s): check %s",
+             OpenSSL_version(OPENSSL_VERSION_STRING), text != NULL ? text : "no reason given",
+             path != NULL ? path : "openssl.cnf");
+    OPENSSL_free(path);
+    ERR_clear_error();
+    return MOCRA_ERR_TLS_FILE;
+}
+
 int mocra_tls_context_create(const mocra_tls_options *options, mocra_tls_context **out, char *reason,
                              size_t reason_size) {
     snprintf(reason, reason_size, "out of memory");
@@ -217,7 +230,7 @@ int mocra_tls_context_create(const mocra_tls_options *options, mocra_tls_context
     context->chains = tls_chains_create();
     context->openssl =
         SSL_CTX_new_ex(options->client_key == NULL ? tls_library() : NULL, NULL, TLS_client_method());
-    int result = MOCRA_ERR_MEMORY;
+    int result = context->openssl == NULL ? refuse_library(reason, reason_size) : MOCRA_ERR_MEMORY;
     if (context->openssl != NULL && context->sessions != NULL && context->chains != NULL)
         result = configure(context, options, reason, reason_size);
     if (result != MOCRA_OK) {

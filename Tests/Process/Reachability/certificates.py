@@ -121,6 +121,14 @@ class WarmCache(unittest.TestCase):
         self.check(self.issuer.leaf(), other.leaf(), "200", store=store)
         self.check(self.issuer.leaf(), other.leaf(), "issuer")
 
+    def test_a_configuration_without_ciphers_is_named(self):
+        path = self.folder / "openssl.cnf"
+        path.write_text("openssl_conf = a\n[a]\nproviders = b\n[b]\nnull = c\n[c]\nactivate = 1\n")
+        command = [MOCRA, "fetch", "--allow-private", self.serve(self.issuer.leaf(), "127.0.0.1", None)]
+        done = subprocess.run(command, env={"OPENSSL_CONF": path}, capture_output=True, text=True, timeout=60)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(f"check {path}", done.stderr)
+
 
 if __name__ == "__main__":
     unittest.main()
