@@ -98,24 +98,60 @@ quiet() {
     fi
 }
 
+# unpack_source SHA256 ADDRESS…: unpacks a library's source into the temporary directory $work, and sets
+# $address to the one that worked.
+unpack_source() {
+    local tool
+    for tool in curl make cc c++ perl strip; do
+        command -v "$tool" >/dev/null || fail "there is no $tool: run scripts/bootstrap --package"
+    done
+    work=$(mktemp -d)
+    trap 'rm -rf "$work"' EXIT
+    for address in "${@:2}" ''; do
+        [ -n "$address" ] || fail "cannot download $2"
+        if curl --fail --silent --show-error --location --output "$work/source" "$address"; then break; fi
+    done
+    sha256sum --check --status <<<"$1  $work/source" || fail "$address has the wrong checksum"
+    tar -xf "$work/source" -C "$work" --strip-components=1 --no-same-owner
+}
+
 # Options of every build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift) and
 # debug information only slow a build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
 build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-none}" -Xswiftc -use-ld=lld)
 build_debug() { quiet build-debug swift build --build-tests "${build_options[@]}"; }
 
-# build_optimized_except MODULE,… OPTION…: a release build in which those Swift modules are not optimized,
-# which compiles them in a third of the time.
+# Prints the linker options for RocksDB's static library, if the system is known to have a usable one. The
+# shared library takes 8 ms to load, also in commands that keep no state.
+static_rocksdb() {
+    local archive
+    archive=$(cc -print-file-name=librocksdb.a)
+    [[ -f /etc/debian_version && $archive == /* ]] || return 0
+    printf '%s\n' "$archive" --push-state --as-needed
+    objdump -p "${archive%.a}.so" | sed -n 's/^ *NEEDED *lib/-l:lib/p'
+    say --pop-state
+}
+
+# build_optimized_except MODULE,… PRODUCT: a release build in which those Swift modules are not optimized,
+# which compiles them in a third of the time. Modules that are up to date stay as they are.
 # - The Swift runtime is linked statically, so the same binaries can be installed and packaged.
-# - The toolset gives the packages that mocra depends on Package.swift's protection of actor hops.
+# - The toolset gives the packages that mocra depends on Package.swift's protection of actor hops. It also
+#   compiles in the metadata of generic types, which the runtime would otherwise search for at start-up.
 build_optimized_except() {
-    local module options=(-c release --static-swift-stdlib --toolset "$root/scripts/release-toolset.json")
-    # These two shorten the start of a command. Packed relocations need glibc 2.36.
-    options+=(-Xlinker --no-export-dynamic)
-    if { say "glibc 2.36" && getconf GNU_LIBC_VERSION; } | sort -C -V; then
-        options+=(-Xlinker -zpack-relative-relocs)
+    local option linker options
+    options=(-c release --static-swift-stdlib --toolset "$root/scripts/release-toolset.json")
+    mapfile -t linker < <(static_rocksdb)
+    if [ "${#linker[@]}" -gt 0 ]; then
+        for option in -Xfrontend -disable-autolink-library -Xfrontend rocksdb; do
+            options+=(-Xswiftc "$option")
+        done
     fi
-    for module in ${1//,/ }; do options+=(-Xswiftc "-DUNOPTIMIZED_$module"); done
-    swift build "${options[@]}" "${build_options[@]}" "${@:2}"
+    # These two shorten the start of a command. Packed relocations need glibc 2.36.
+    linker+=(--no-export-dynamic)
+    if { say "glibc 2.36" && getconf GNU_LIBC_VERSION; } | sort -C -V; then
+        linker+=(-zpack-relative-relocs)
+    fi
+    for option in "${linker[@]}"; do options+=(-Xlinker "$option"); done
+    MOCRA_UNOPTIMIZED=$1 swift build "${options[@]}" "${build_options[@]}" --product "$2"
 }
 
 # Code that runs once at start-up or never, or whose generic code is compiled by the module that uses it.
@@ -124,11 +160,15 @@ cold_modules=mocra,ArgumentParserToolInfo,Yams
 cold_modules+=,AsyncAlgorithms,OrderedCollections,NIOExtras,NIOEmbedded
 
 # build_release PRODUCT…: builds into $release.
-# shellcheck disable=SC2034
 release=$root/.build/release
 build_release() {
-    local product
-    for product in "$@"; do build_optimized_except "$cold_modules" --product "$product"; done
+    local product marker module
+    # What make run has left unoptimized is compiled again. The rest of its build is reused.
+    for marker in "$release"/*.build/unoptimized; do
+        module=$(basename "${marker%.build/*}")
+        [[ ! -e $marker || ,$cold_modules, == *",$module,"* ]] || rm -f "${marker%/*}"/*.o
+    done
+    for product in "$@"; do build_optimized_except "$cold_modules" "$product"; done
 }
 
 # side_by_side FUNCTION FUNCTION: for two test processes that each keep at most about one core busy.
