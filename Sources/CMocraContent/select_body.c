@@ -3,7 +3,10 @@
 #include "select_bytes.h"
 #include "select_choice.h"
 
-enum { CONTROL_SIZE_MAX = 40, EDGE_BLOCKS_MAX = 8, STORY_TITLE_WORDS_MIN = 4 };
+enum { CONTROL_SIZE_MAX = 40, EDGE_BLOCKS_MAX = 8, STORY_TITLE_WORDS_MIN = 4, STORY_BLOCKS_MAX = 64 };
+
+// The end of a URL, which has its file's extension.
+enum { EXTENSION_BYTES_MAX = 6 };
 
 // A tag is read again for each of its blocks.
 enum { NOTICE_TAG_BYTES_MAX = 512 };
@@ -121,6 +124,22 @@ bool mocra_select_is_notice(const select_choice *choice, uint32_t index) {
     return span_is(span_of_attribute(choice->outline->tree, box->node, "role"), "note");
 }
 
+// Whether the box offers a download, and so lists no other stories.
+static bool links_to_file(const select_outline *outline, uint32_t index) {
+    static const char *const extensions[] = {".csv", ".doc", ".epub", ".gz", ".od",
+                                             ".pdf", ".ppt", ".xls",  ".zip"};
+    const select_box *box = &outline->boxes[index];
+    for (uint32_t at = box->first_block; at < box->first_block + box->totals.blocks; at++) {
+        byte_span url =
+            span_of_attribute(outline->tree, outline->boxes[outline->blocks[at].box].node, "href");
+        if (url.length > EXTENSION_BYTES_MAX)
+            url = (byte_span){url.data + url.length - EXTENSION_BYTES_MAX, EXTENSION_BYTES_MAX};
+        for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++)
+            if (span_contains(url, extensions[i])) return true;
+    }
+    return false;
+}
+
 // A site puts boxes of its own into an article: a form with its invitation, and at either end a biography or
 // the titles of other stories. The model has rejected all of such a box.
 static bool is_promotion(const select_choice *choice, uint32_t index) {
@@ -131,14 +150,18 @@ static bool is_promotion(const select_choice *choice, uint32_t index) {
         state->is_in_document || state->data_size > 0 || state->has_tabs ||
         select_strengths(choice->layout, index)[HINT_TECHNICAL] != 0 || mocra_select_is_notice(choice, index))
         return false;
-    if (box->inner_hints & MOCRA_HINT(FORM)) return true;
+    if (box->inner_hints & MOCRA_HINT(FORM)) return state->items == 0;
     uint32_t body = choice->states[box->parent].body;
     if (is_amid_text(choice, box, body) ||
         totals->size > select_chosen_size(choice, &choice->outline->boxes[body]) / 2)
         return false;
-    if (totals->link_size > totals->size / 2) return totals->words >= STORY_TITLE_WORDS_MIN * totals->links;
-    return totals->links + totals->controls > 0 &&
-           (box->inner_hints & (MOCRA_HINT(AUTHOR) | MOCRA_HINT(SHARE) | MOCRA_HINT(SUBSCRIBE))) != 0;
+    if (totals->link_size > totals->size / 2)
+        return totals->words >= STORY_TITLE_WORDS_MIN * totals->links && totals->blocks <= STORY_BLOCKS_MAX &&
+               !links_to_file(choice->outline, index);
+    if (totals->controls > 0 && (box->inner_hints & (MOCRA_HINT(SHARE) | MOCRA_HINT(SUBSCRIBE)))) return true;
+    // A biography links to a profile or has a portrait, whereas the steps of a how-to may have any name.
+    bool is_biography = totals->links + totals->controls > 0 && (box->inner_hints & MOCRA_HINT(AUTHOR)) != 0;
+    return is_biography && (totals->headings == 0 || totals->images > 0);
 }
 
 static bool is_insert(const select_choice *choice, uint32_t index) {

@@ -50,7 +50,8 @@ static bool is_run_link(const select_outline *outline, uint32_t index) {
         wrapper->first_block == index ||
         outline->boxes[outline->blocks[index - 1].container].element != MOCRA_HTML_PRE)
         return false;
-    return span_contains(span_of_attribute(outline->tree, outline->boxes[block->box].node, "href"), "code=");
+    byte_span url = span_of_attribute(outline->tree, outline->boxes[block->box].node, "href");
+    return span_contains(url, "//play") && span_contains(url, "code=");
 }
 
 // A few words that only operate the page, such as "Run" or "Expand description".

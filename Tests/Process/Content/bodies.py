@@ -135,6 +135,19 @@ def test_a_biography_does_not_end_an_article(lab: Lab) -> None:
     assert "Follow" not in article_ending_in(lab, f"<div class=box>{text}</div>")
 
 
+def test_steps_and_downloads_may_end_an_article(lab: Lab) -> None:
+    steps = "<div class=step-subscribe><p>Open <a href=/s>Settings</a> and choose Subscribe.</p></div>"
+    steps += "<div class=step-share><p>Share the link with your family.</p></div>"
+    assert "family" in article_ending_in(lab, f"<div class=steps><h2>Steps</h2>{steps}</div>")
+    files = "<p><a href=/r.pdf>Full report on the valley flood</a><p><a href=/d.csv>Gauge readings for March</a>"
+    assert "Gauge" in article_ending_in(lab, f"<div class=downloads><h2>Downloads</h2>{files}</div>")
+
+
+def test_a_link_to_an_error_code_is_no_control(lab: Lab) -> None:
+    part = "<div class=example><pre>sail()</pre><a href='https://docs.example/errors?code=42'>E42</a></div>"
+    assert "[E42]" in convert_manual(lab, PROSE + part)
+
+
 def test_the_invitation_of_a_form_goes_with_it(lab: Lab) -> None:
     box = "<div class=box><p>Sign up for our newsletter</p><form><label>Email</label><input></form></div>"
     markdown = article_ending_in(lab, box + PROSE.upper())
