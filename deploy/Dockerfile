@@ -27,6 +27,7 @@ RUN --mount=type=bind,from=libraries,source=/source/.build,target=/built \
     && install -D -m 644 -t /usr/local/lib/openssl /built/openssl/*.so.* \
     && for name in libdeflate librdkafka openssl; do \
         install -D -m 644 -t /usr/local/share/doc/$name /built/$name/LICENSE* /built/$name/SOURCE || exit; done \
+    && ln -s certs/ca-certificates.crt /etc/ssl/cert.pem \
     && ldconfig \
     && ldd /usr/bin/mocra | grep /usr/local/lib/librdkafka.so.1
 # Set this to nothing to use Debian's OpenSSL.

@@ -164,7 +164,8 @@ release=$root/.build/release
 build_release() {
     local product marker module
     # What make run has left unoptimized is compiled again. The rest of its build is reused.
-    for marker in "$release"/*.build/unoptimized; do
+    # $release does not exist yet after a build that was interrupted.
+    for marker in "$root"/.build/*-linux-*/release/*.build/unoptimized; do
         module=$(basename "${marker%.build/*}")
         [[ ! -e $marker || ,$cold_modules, == *",$module,"* ]] || rm -f "${marker%/*}"/*.o
     done

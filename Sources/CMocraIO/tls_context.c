@@ -27,6 +27,14 @@ __attribute__((constructor)) static void disable_exit_handler(void) {
 // Loaded once a process: it takes 30 ms.
 static X509_STORE *system_store;
 
+static const char debian_bundle[] = "/etc/ssl/certs/ca-certificates.crt";
+
+// The archive's OpenSSL looks for the system's bundle under the name that Debian does not have.
+static bool misses_debian_bundle(void) {
+    return secure_getenv(X509_get_default_cert_file_env()) == NULL &&
+           strcmp(X509_get_default_cert_file(), "/etc/ssl/cert.pem") == 0;
+}
+
 // As X509_STORE_set_default_paths, which also searches the CA directory as an OSSL_STORE. That finds the same
 // files, but lists the whole directory for each intermediate of each handshake.
 static bool add_default_paths(X509_STORE *store) {
@@ -37,7 +45,9 @@ static bool add_default_paths(X509_STORE *store) {
     X509_LOOKUP *hashed = X509_STORE_add_lookup(store, X509_LOOKUP_hash_dir());
     if (file == NULL || hashed == NULL) return false;
     // A system may have only one of the two.
-    (void)X509_LOOKUP_load_file_ex(file, NULL, X509_FILETYPE_DEFAULT, tls_library(), NULL);
+    if (X509_LOOKUP_load_file_ex(file, NULL, X509_FILETYPE_DEFAULT, tls_library(), NULL) != 1 &&
+        misses_debian_bundle())
+        (void)X509_LOOKUP_load_file_ex(file, debian_bundle, X509_FILETYPE_PEM, tls_library(), NULL);
     (void)X509_LOOKUP_add_dir(hashed, NULL, X509_FILETYPE_DEFAULT);
     ERR_clear_error();
     return true;
