@@ -139,7 +139,7 @@ def test_steps_and_downloads_may_end_an_article(lab: Lab) -> None:
     steps = "<div class=step-subscribe><p>Open <a href=/s>Settings</a> and choose Subscribe.</p></div>"
     steps += "<div class=step-share><p>Share the link with your family.</p></div>"
     assert "family" in article_ending_in(lab, f"<div class=steps><h2>Steps</h2>{steps}</div>")
-    files = "<p><a href=/r.pdf>Full report on the valley flood</a><p><a href=/d.csv>Gauge readings for March</a>"
+    files = "<p><a href=/r.pdf>Full report on the flood</a><p><a href=/d.csv>Gauge readings for May</a>"
     assert "Gauge" in article_ending_in(lab, f"<div class=downloads><h2>Downloads</h2>{files}</div>")
 
 
