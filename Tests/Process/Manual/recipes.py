@@ -104,7 +104,8 @@ def test_price_watch(lab: Lab) -> None:
 def test_rate_after_a_resume(lab: Lab) -> None:
     site = Site(lab, {"/": article("home", more="<a href=/bees>Bees</a>"), "/bees": article("bees")})
     crawl = ["crawl", site.url + "/", *FAST, "--state", "state", "-o", "pages.jsonl", "--json"]
-    first, second = (json.loads(run(lab, *crawl).stdout) for _ in range(2))
+    first = json.loads(run(lab, *crawl).stdout)
+    second = json.loads(run(lab, "crawl", "--resume", "state", "--json").stdout)
     assert first["pages"] == second["pages"] == 2
     assert first["pages_per_second"] > 0 and second["pages_per_second"] == 0
 
