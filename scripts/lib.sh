@@ -160,6 +160,7 @@ cold_modules=mocra,ArgumentParserToolInfo,Yams
 cold_modules+=,AsyncAlgorithms,OrderedCollections,NIOExtras,NIOEmbedded
 
 # build_release PRODUCT…: builds into $release.
+# shellcheck disable=SC2034
 release=$root/.build/release
 build_release() {
     local product marker module
