@@ -1,6 +1,7 @@
 // A tiny blocking HTTP/1.1 client over POSIX sockets for these tests: one request a connection.
 // It shares no code with the site, so that a mistake there is not repeated here.
 import Glibc
+import TestSupport
 
 struct ClientError: Error, CustomStringConvertible {
     var description: String
@@ -101,6 +102,18 @@ enum PlainHTTPClient {
             throw ClientError(description: "connect \(host):\(port): errno \(code)")
         }
         return descriptor
+    }
+
+    /// Waits until connections are refused, and returns whether they are.
+    ///
+    /// A process that another test is starting has copies of all descriptors until it calls `exec`, so a
+    /// closed socket can keep listening for a moment.
+    static func stopsListening(_ host: String, _ port: Int) async throws -> Bool {
+        try await eventually {
+            guard let descriptor = try? connect(host, port) else { return true }
+            close(descriptor)
+            return false
+        }
     }
 
     /// Listens on a port of `host` and answers nothing.

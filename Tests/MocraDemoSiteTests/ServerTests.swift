@@ -245,7 +245,7 @@ import Testing
                 == "demo site: port \(site.port) is taken on 127.0.0.1; choose another, or 0 for a free one")
         await site.shutdown()
         await site.shutdown()
-        #expect(throws: ClientError.self) { try get(site, "/") }
+        #expect(try await PlainHTTPClient.stopsListening("127.0.0.1", site.port))
         let again = try await start(port: site.port)
         #expect(again.port == site.port)
         await again.shutdown()
@@ -259,10 +259,10 @@ import Testing
         await #expect(throws: DemoSiteError.portTaken(host: "127.0.0.3", port: port)) {
             try await DemoSite.start(wide)
         }
-        for host in ["127.0.0.1", "127.0.0.2", "127.0.0.4"] {
-            #expect(throws: ClientError.self) { try PlainHTTPClient.get(host, port, "/") }
-        }
         PlainHTTPClient.release(descriptor)
+        for host in ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"] {
+            #expect(try await PlainHTTPClient.stopsListening(host, port))
+        }
         let works = try await DemoSite.start(wide)
         #expect(works.hosts == ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4"] && works.port == port)
         await works.shutdown()
