@@ -154,6 +154,8 @@ def wait_until_listening(port, process, log):
 @contextlib.contextmanager
 def origin(core, connections):
     """nginx on three free ports, pinned to `core`, with room for as many connections: yields an Origin."""
+    # A host may prefer a key exchange so slow that a round ends before its handshakes do.
+    os.environ.setdefault("OPENSSL_CONF", os.devnull)
     with tempfile.TemporaryDirectory(prefix="mocra-bench-") as folder:
         make_site(folder)
         make_certificates(folder)
