@@ -37,6 +37,7 @@ struct PageOptions: ParsableArguments {
         configuration.allowsLegacyTLSServers = true
         configuration.addressPolicy = allowPrivate ? .any : .publicOnly
         do throws(FetchError) {
+            configuration.proxy = try FetchProxy.fromEnvironment()
             return try Fetcher(configuration)
         } catch {
             throw Ending(error.isWrongUse ? Ending.wrongUse : Ending.failed, error.message)

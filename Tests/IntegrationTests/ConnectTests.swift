@@ -187,6 +187,18 @@ struct FetchProxyOptionTests {
         #expect(excepted.standardOutput == "direct")
     }
 
+    @Test func scrapeUsesTheProxyOfTheEnvironment() async throws {
+        let proxy = try ScriptedOrigin { _ in .html("<p>proxied</p>") }
+        let origin = try ScriptedOrigin { _ in .html("<p>direct</p>") }
+        let command = ["scrape", origin.url("/"), "--allow-private", "--whole-page"]
+        let proxied = try await Mocra.run(command, environment: ["http_proxy": proxy.url(""), "no_proxy": ""])
+        #expect(proxied.standardOutput == "proxied\n")
+        let wrong = try await Mocra.run(command, environment: ["http_proxy": "ftp://127.0.0.1"])
+        expectEnded(wrong, ExitCode.wrongUse)
+        #expect(wrong.standardError.contains("http_proxy"))
+        #expect(origin.requests.isEmpty)
+    }
+
     @Test("that is wrong is wrong use", arguments: ["https://proxy.test", "socks4://proxy.test", "a b", ""])
     func wrong(proxy: String) async throws {
         let result = try await Mocra.run(["fetch", "http://127.0.0.1/", "--proxy", proxy])
