@@ -196,18 +196,21 @@ def test_scheduled_runs_append(lab: Lab) -> None:
 def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> None:
     """Ends the crawl at seeded points, and checks that no finished file is unreadable or loses its rows."""
     rng, finished = random.Random(6), {}
+    # An earlier crawl's files stay until the first write.
+    earlier = set(lab.directory.glob("*.parquet"))
     arguments = ["crawl", "--module", "api.toml", *FAST, *BOTH, "--concurrency", "1", *flags]
 
     def has_reached(goal: int, process: subprocess.Popen[bytes]) -> bool:
-        return len(site.requests) >= goal or process.poll() is not None
+        return len(set(site.paths)) >= goal or process.poll() is not None
 
     for number in range(kills):
-        goal = len(site.requests) + rng.randint(2, len(site.pages) // kills)
+        # Only new pages count. A page that is being parsed at three kills would become a dead letter.
+        goal = len(set(site.paths)) + rng.randint(2, len(site.pages) // kills)
         process = start(lab, *arguments, "--quiet")
         wait_until("pages", functools.partial(has_reached, goal, process), interval=0.002)
         process.send_signal(signal.SIGINT if number % 3 == 1 else signal.SIGKILL)
         process.wait()
-        paths = sorted(lab.directory.glob("*.parquet"))
+        paths = sorted(set(lab.directory.glob("*.parquet")) - earlier)
         for path in paths:
             pq.read_table(path)
         # Only the last file can be resumed.
