@@ -28,7 +28,9 @@ struct HostTable: Sendable {
     var indices: Range<Int> { machines.indices }
 
     subscript(index: Int) -> HostMachine {
-        _read { yield machines[index] }
+        // Not `_read`: without optimization, Swift 6.3.1 frees the copy that it yields before the caller has
+        // loaded a field from it.
+        @inline(__always) get { machines[index] }
         _modify { yield &machines[index] }
     }
 
