@@ -191,7 +191,8 @@ struct FetchProxyOptionTests {
         let proxy = try ScriptedOrigin { _ in .html("<p>proxied</p>") }
         let origin = try ScriptedOrigin { _ in .html("<p>direct</p>") }
         let command = ["scrape", origin.url("/"), "--allow-private", "--whole-page"]
-        let proxied = try await Mocra.run(command, environment: ["http_proxy": proxy.url(""), "no_proxy": ""])
+        let proxied = try await Mocra.run(
+            command, environment: ["http_proxy": proxy.url(""), "no_proxy": ""])
         #expect(proxied.standardOutput == "proxied\n")
         let wrong = try await Mocra.run(command, environment: ["http_proxy": "ftp://127.0.0.1"])
         expectEnded(wrong, ExitCode.wrongUse)
