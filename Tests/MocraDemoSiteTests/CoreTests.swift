@@ -108,6 +108,12 @@ import Testing
         #expect(Href.text(.relative, DemoURL(0, target), from: DemoURL(0, page), authorities) == expected)
     }
 
+    @Test(arguments: [(80, "http://127.0.0.1/a"), (8080, "http://127.0.0.1:8080/a")])
+    func defaultPortIsOmitted(_ port: Int, _ expected: String) {
+        let authorities = [Authority(host: "127.0.0.1", port: port)]
+        #expect(Href.text(.absolute, DemoURL(0, "/a"), from: DemoURL(0, "/"), authorities) == expected)
+    }
+
     @Test(arguments: HrefForm.allCases)
     func everySpellingMeansItsTarget(_ form: HrefForm) throws {
         let authorities = (1...2).map { Authority(host: "127.0.0.\($0)", port: 8080) }

@@ -11,7 +11,8 @@ package struct Authority: Hashable, Sendable {
         self.port = port
     }
 
-    package var text: String { "\(host):\(port)" }
+    /// As clients write it in a URL and in the Host field, which is without the default port.
+    package var text: String { port == 80 ? host : "\(host):\(port)" }
 }
 
 /// A canonical place: the site's index and the path with its query, as a correct crawler writes them

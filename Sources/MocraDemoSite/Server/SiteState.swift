@@ -54,7 +54,9 @@ final class SiteState: Sendable {
     init(web: DemoWeb, addresses: Int, log: RequestLog) {
         self.web = web
         self.addresses = addresses
-        sites = Dictionary(uniqueKeysWithValues: web.authorities.enumerated().map { ($1.text, $0) })
+        // A client may also spell out the default port.
+        let names = web.authorities.enumerated().flatMap { [($1.text, $0), ("\($1.host):\($1.port)", $0)] }
+        sites = Dictionary(names) { first, _ in first }
         self.log = log
         truth = TruthWalk.truth(of: web)
         startedAt = NIODeadline.now()
