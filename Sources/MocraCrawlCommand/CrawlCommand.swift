@@ -339,7 +339,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             try state.write(plan)
             // One of a schedule's runs is kept for as long as something waits there.
             if isFinished { unsafe unlink(state.path + Scheduler.suspendedName) }
-            if !reporting.quiet { Self.showWaysOn(summary, plan, state.path) }
+            if !reporting.quiet { await Self.showWaysOn(summary, plan, state.path) }
         }
         if let links, !reporting.json {
             (plan.outputs.contains("-") ? Terminal.printError : { print($0) })(links.text())
@@ -349,7 +349,7 @@ package struct CrawlCommand: AsyncParsableCommand {
     }
 
     /// What can be done next with a crawl that is kept in `path`.
-    private static func showWaysOn(_ summary: RunSummary, _ plan: CrawlPlan, _ path: String) {
+    private static func showWaysOn(_ summary: RunSummary, _ plan: CrawlPlan, _ path: String) async {
         if summary.warnings.contains(where: { $0.code == AbsentShards.warningCode }) {
             Terminal.printError("import with: mocra shard import FILE --state \(path)")
         }
@@ -370,7 +370,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")
         }
         if summary.outcome == .completed, plan.isList == true,
-            summary.errors.keys.contains(where: \.isTransient)
+            summary.errors.keys.contains(where: \.isTransient), await hasFailedURLs(in: path)
         {
             Terminal.printError("retry transient failures: mocra crawl --resume \(path) --retry-failed")
         }
@@ -379,6 +379,15 @@ package struct CrawlCommand: AsyncParsableCommand {
             Terminal.printError(
                 "retry them: mocra dlq requeue --all --state \(path) && mocra crawl --resume \(path)")
         }
+    }
+
+    /// The summary cannot tell: its counts include failures that were retried since, and names that do not
+    /// exist. An unreadable store counts as true, so that `--retry-failed` reports the error.
+    private static func hasFailedURLs(in path: String) async -> Bool {
+        guard let run = try? StoredRun(reading: path) else { return true }
+        let hasFailed: Bool = (try? run.hasFailedURLs()) ?? true
+        await run.close()
+        return hasFailed
     }
 
     /// How long what runs may take to finish after the first signal. Service managers wait for 90 s or 30.

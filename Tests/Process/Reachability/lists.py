@@ -278,7 +278,7 @@ def test_timeouts_fail_a_host_early_and_a_retry_supersedes_its_rows(lab):
     assert len(site.paths) == 1 + 3
     site.pages = dict.fromkeys(site.pages, Reply("quick"))
     hop.pages["/hop"] = Reply("moved back")
-    run(lab, "crawl", "--resume", "state", "--retry-failed")
+    assert "--retry-failed" not in run(lab, "crawl", "--resume", "state", "--retry-failed").stderr
     again = rows(lab)[12:]
     assert sorted(row["input_line"] for row in again) == [*range(1, 11), 12]
     assert all((row["status"], row["input_attempt"], row["url"]) == (200, 2, row["input"]) for row in again)
