@@ -28,7 +28,7 @@ from harness import BASE_CONFIG, Lab, main, merged, site_module, toml, wait_unti
 from kubelet import Kubelet, Pod  # noqa: E402
 
 CHART = SUITES.parents[1] / "deploy/helm/mocra"
-RELEASED_CHART = SUITES / "Compatibility/0.1.0-format3/chart.tgz"
+RELEASED_CHART = SUITES.parent / "Compatibility/0.1.0-format3/chart.tgz"
 NAME = "crawl-mocra"
 PODS = [f"{NAME}-{ordinal}" for ordinal in range(3)]
 RAFT = {"replicas": 3, "raft": {"enabled": True, "tlsSecret": "tls"}}
