@@ -29,36 +29,85 @@ skip() {
     [ -z "${MOCRA_TEST_SKIPS-}" ] || say "$1" >>"$MOCRA_TEST_SKIPS"
 }
 
-# step NAME COMMAND…: a header, the command, its duration. A failing step does not stop those that follow.
-step() {
-    local name=$1 start result=ok output
-    shift
-    start=$SECONDS
-    mkdir -p "$logs"
-    output=$(mktemp "$logs/step.XXXXXX")
-    printf '\n== %s\n' "$name"
+# run_step OUTPUT COMMAND…: writes the command's exit code and duration to OUTPUT.result. Call it in a subshell.
+run_step() {
+    local start=$SECONDS
     # The command runs in a shell of its own, so that `set -e` holds inside it (an `if` would switch it off).
     set +e
     (
         set -e
-        MOCRA_TEST_SKIPS=$output.skips "$@"
-    ) 2>&1 | tee "$output"
-    step_code=${PIPESTATUS[0]}
-    set -e
+        MOCRA_TEST_SKIPS=$1.skips "${@:2}"
+    ) 2>&1
+    say "$? $((SECONDS - start))" >"$1.result"
+}
+
+# record_step NAME OUTPUT: adds an ended step to the summary. A step without a result was killed, and fails.
+record_step() {
+    local name=$1 output=$2 result=ok seconds=0 line
+    step_code=1
+    [ ! -s "$output.result" ] || read -r step_code seconds <"$output.result"
     if [ "$step_code" -ne 0 ]; then
         result=FAILED
         step_failed=1
         step_failures+=("$(printf '== why "%s" failed\n' "$name" && tail -n 12 "$output")")
     fi
-    local line
     if [ -s "$output.skips" ]; then
         while IFS= read -r line; do skip "$name: $line"; done <"$output.skips"
         name+=" ($(wc -l <"$output.skips") skipped)"
     fi
-    rm -f "$output" "$output.skips"
-    line=$(printf '%-7s %5d s  %s' "$result" "$((SECONDS - start))" "$name")
-    step_lines+=("$line")
-    printf -- '-- %s: %s, %d s\n' "$name" "$result" "$((SECONDS - start))"
+    rm -f "$output" "$output.skips" "$output.result"
+    step_lines+=("$(printf '%-7s %5d s  %s' "$result" "$seconds" "$name")")
+    printf -- '-- %s: %s, %d s\n' "$name" "$result" "$seconds"
+}
+
+new_step_output() { mkdir -p "$logs" && mktemp "$logs/step.XXXXXX"; }
+
+# step NAME COMMAND…: a header, the command, its duration. A failing step does not stop those that follow.
+step() {
+    local output
+    output=$(new_step_output)
+    printf '\n== %s\n' "$1"
+    run_step "$output" "${@:2}" | tee "$output"
+    record_step "$1" "$output"
+}
+
+# The steps that run in the background, by process id, and how many may. Most suites spend much of their time
+# waiting for servers and timers, so three fit on two cores.
+started_names=()
+started_outputs=()
+step_jobs=${MOCRA_TEST_JOBS:-3}
+
+# start_step NAME COMMAND…: runs a step in the background, once fewer than $step_jobs are running.
+start_step() {
+    local output
+    [[ $step_jobs =~ ^[1-9][0-9]*$ ]] || fail "MOCRA_TEST_JOBS must be a positive number, not \"$step_jobs\""
+    wait_for_steps "$((step_jobs - 1))"
+    output=$(new_step_output)
+    (
+        # A background job would ignore Ctrl-C.
+        trap - INT QUIT
+        exec >"$output"
+        run_step "$output" "${@:2}"
+    ) &
+    started_names[$!]=$1
+    started_outputs[$!]=$output
+}
+
+# wait_for_steps COUNT: prints background steps as they end, until at most COUNT are running. It polls, because
+# `wait -n` misses a job that ended before the call.
+wait_for_steps() {
+    local id
+    while true; do
+        for id in "${!started_names[@]}"; do
+            if [[ ! -s ${started_outputs[id]}.result && -d /proc/$id ]]; then continue; fi
+            printf '\n== %s\n' "${started_names[id]}"
+            cat "${started_outputs[id]}"
+            record_step "${started_names[id]}" "${started_outputs[id]}"
+            unset "started_names[id]" "started_outputs[id]"
+        done
+        [ "${#started_names[@]}" -gt "$1" ] || return 0
+        sleep 0.5
+    done
 }
 
 # built WHAT: whether the last step, a build, passed. If not, records WHAT as skipped.
@@ -71,6 +120,7 @@ built() {
 # Prints all steps, then once more why some failed, and ends the script: 0 when each went well. The reasons
 # come last, because the end of a long output is what is read first.
 step_summary() {
+    wait_for_steps 0
     printf '\n== summary (%d s)\n' "$SECONDS"
     printf '%s\n' "${step_lines[@]}"
     [ "${#skips[@]}" -eq 0 ] || printf 'skipped  %s\n' "${skips[@]}"
@@ -92,8 +142,8 @@ quiet() {
     shift
     mkdir -p "$logs"
     if ! "$@" >"$log" 2>&1; then
-        # Without the lines that only tell how far it came.
-        grep -v -E '^\[[0-9]+/[0-9]+\] ' "$log" | tail -n 60
+        # Without progress lines, and the driver's notes about MOCRA_TEST_WHOLE_MODULES.
+        grep -v -E '^\[[0-9]+/[0-9]+\] |^(warning|remark): .*whole.module.optimization' "$log" | tail -n 60
         fail "$* (the whole output: $log)"
     fi
 }
@@ -118,7 +168,14 @@ unpack_source() {
 # Options of every build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift) and
 # debug information only slow a build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
 build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-none}" -Xswiftc -use-ld=lld)
-build_debug() { quiet build-debug swift build --build-tests "${build_options[@]}"; }
+# Compiling each module in one job shortens a clean debug build, but lengthens the build after a small change.
+debug_options=("${build_options[@]}")
+if [ "${MOCRA_TEST_WHOLE_MODULES-}" = 1 ]; then
+    debug_options+=(-Xswiftc -whole-module-optimization -Xswiftc -no-emit-module-separately-wmo)
+    # With this option the compiler writes an object file for each source file, as SwiftPM expects.
+    debug_options+=(-Xswiftc -num-threads -Xswiftc "$(nproc)")
+fi
+build_debug() { quiet build-debug swift build --build-tests "${debug_options[@]}"; }
 
 # Prints the linker options for RocksDB's static library, if the system is known to have a usable one. The
 # shared library takes 8 ms to load, also in commands that keep no state.
@@ -173,18 +230,6 @@ build_release() {
     for product in "$@"; do build_optimized_except "$cold_modules" "$product"; done
 }
 
-# side_by_side FUNCTION FUNCTION: for two test processes that each keep at most about one core busy.
-side_by_side() {
-    local first second code=0
-    "$1" &
-    first=$!
-    "$2" &
-    second=$!
-    wait "$first" || code=1
-    wait "$second" || code=1
-    return "$code"
-}
-
 # How many tests run at once. Were it all, each would wait for the processor behind hundreds of others, with
 # its deadlines running; instrumented ones are slower still.
 test_width=8
@@ -215,65 +260,28 @@ run_tests() {
 
 # The tests that start processes, on the binary $mocra. scripts/test and the release tests share them.
 process_test() { .build/python/bin/python "Tests/Process/$1" "$mocra" "${@:2}"; }
-cluster_tests() { process_test Cluster/quick.py; }
-queue_tests() { process_test Queues/quick.py; }
-stream_tests() { process_test Queues/streams.py && process_test Queues/shard_streams.py; }
-shard_tests() { process_test Cluster/shards.py; }
-module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
-fault_tests() { process_test Cluster/node_faults.py --only lost_the_broker; }
-journal_tests() { process_test Cluster/lost_tails.py --only running_owners; }
-content_tests() {
-    process_test Content/content.py && process_test Content/bodies.py \
-        && process_test Content/documents.py && process_test Content/links.py
-}
-file_tests() { process_test Content/files.py && process_test Content/modules.py; }
-identity_tests() { process_test Publishers/identity.py --only "every_request|unused_features"; }
-usage_tests() { process_test Publishers/usage.py --only "reaches_no_item|callers_of_a_node"; }
-browser_tests() {
-    process_test Browser/quick.py && process_test Browser/guards.py --only test_without_the_namespace
-}
-encryption_tests() { process_test Encryption/encryption.py; }
-backup_tests() { process_test Encryption/backups.py; }
-recrawl_tests() { process_test Recrawl/recrawls.py && process_test Recrawl/readings.py; }
-restore_tests() { process_test Restores/restores.py && process_test Restores/tables.py; }
-stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
-cluster_data() { .build/python/bin/python Tests/Compatibility/cluster_data.py "$mocra"; }
-sink_tests() {
-    process_test Sinks/contract.py && process_test Sinks/routing.py --only '^(?!.*(sharded|kills))'
-}
-format_tests() {
-    process_test Sinks/parquet.py && process_test Sinks/s3.py && process_test Sinks/s3_services.py \
-        && process_test Sinks/bad_input.py
-}
-operator_tests() { process_test Cluster/operator_tools.py; }
-scraping_tests() { process_test Scraping/quick.py; }
-spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
-worker_tests() { process_test Python/failures.py; }
-scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/reports.py; }
-account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
-region_tests() { process_test Accounts/regions.py && process_test Cluster/history.py; }
-outage_tests() { process_test Reachability/outages.py; }
-list_tests() {
-    process_test Reachability/lists.py && process_test Reachability/certificates.py \
-        && process_test Reachability/shared_connections.py
-}
+start_suite() { start_step "$1" process_test "$@"; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
-process_test_steps() {
+# Returns while the last suites are still running. The long ones start first.
+start_process_tests() {
+    local suite
     step "integration tests" integration_tests
-    step "clusters and task queues" side_by_side cluster_tests queue_tests
-    step "sharded crawls" side_by_side shard_tests module_tests
-    step "lost brokers and journals" side_by_side fault_tests journal_tests
-    step "content, files and link checks" side_by_side content_tests file_tests
-    step "signed requests and usage preferences" side_by_side identity_tests usage_tests
-    step "outages and URL lists" side_by_side outage_tests list_tests
-    step "sinks" side_by_side sink_tests format_tests
-    step "scrapers and operator tools" side_by_side scraping_tests operator_tests
-    step "encryption and backups" side_by_side encryption_tests backup_tests
-    step "rendering" browser_tests
-    step "Python spiders" side_by_side spider_tests worker_tests
-    step "recrawls and restores" side_by_side recrawl_tests restore_tests
-    step "task streams, scrape API and MCP" side_by_side stream_tests scrape_api_tests
-    step "accounts, regions and finished runs" side_by_side account_tests region_tests
-    step "data stored by released versions" side_by_side stored_data cluster_data
-    step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
+    for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history} \
+        Queues/{quick,streams,shard_streams} Reachability/{outages,lists,certificates,shared_connections} \
+        Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
+        Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
+        Python/{commands,parity,failures} ScrapeAPI/{quick,reports} Accounts/{quick,isolation,regions} \
+        Content/{content,bodies,documents,links,files,modules}; do
+        start_suite "$suite.py"
+    done
+    start_suite Cluster/node_faults.py --only lost_the_broker
+    start_suite Cluster/lost_tails.py --only running_owners
+    start_suite Publishers/identity.py --only 'every_request|unused_features'
+    start_suite Publishers/usage.py --only 'reaches_no_item|callers_of_a_node'
+    start_suite Browser/guards.py --only test_without_the_namespace
+    start_suite Sinks/routing.py --only '^(?!.*(sharded|kills))'
+    start_step "data stored by released versions" Tests/Compatibility/stored_data.py check "$mocra"
+    start_step "clusters of released versions" \
+        .build/python/bin/python Tests/Compatibility/cluster_data.py "$mocra"
+    start_step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }
