@@ -6,7 +6,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root"
 logs="$root/.build/logs"
-mocra=${MOCRA_BINARY:-$root/.build/debug/mocra}
+mocra=${MOCRA_TEST_BINARY:-$root/.build/debug/mocra}
 
 say() { printf '%s\n' "$*"; }
 fail() {
@@ -261,7 +261,7 @@ run_tests() {
 # The tests that start processes, on the binary $mocra. scripts/test and the release tests share them.
 process_test() { .build/python/bin/python "Tests/Process/$1" "$mocra" "${@:2}"; }
 start_suite() { start_step "$1" process_test "$@"; }
-integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
+integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests integration IntegrationTests; }
 # Returns while the last suites are still running. The long ones start first.
 start_process_tests() {
     local suite

@@ -60,12 +60,12 @@ struct CrawlRun: Sendable {
 }
 
 enum Mocra {
-    /// The binary: `MOCRA_BINARY`, else beside these tests, else what was built last here.
+    /// The binary: `MOCRA_TEST_BINARY`, else beside these tests, else what was built last here.
     static func binary() throws -> String {
-        if let path = ProcessInfo.processInfo.environment["MOCRA_BINARY"] {
+        if let path = ProcessInfo.processInfo.environment["MOCRA_TEST_BINARY"] {
             guard FileManager.default.isExecutableFile(atPath: path) else {
                 throw TestSupportError(
-                    "MOCRA_BINARY is \(path), which is no program: unset it or build mocra there")
+                    "MOCRA_TEST_BINARY is \(path), which is no program: unset it or build mocra there")
             }
             return path
         }
@@ -75,7 +75,7 @@ enum Mocra {
         let candidates = [own, build + "/debug", build + "/release"].map { $0 + "/mocra" }
         guard let path = candidates.first(where: FileManager.default.isExecutableFile) else {
             throw TestSupportError(
-                "no mocra to test: run swift build --product mocra, or set MOCRA_BINARY; looked for "
+                "no mocra to test: run swift build --product mocra, or set MOCRA_TEST_BINARY; looked for "
                     + candidates.joined(separator: ", "))
         }
         return path
