@@ -29,7 +29,7 @@ skip() {
     [ -z "${MOCRA_TEST_SKIPS-}" ] || say "$1" >>"$MOCRA_TEST_SKIPS"
 }
 
-# run_step OUTPUT COMMAND…: writes the command's exit code and duration to OUTPUT.result. Call it in a subshell.
+# run_step OUTPUT COMMAND…: writes the exit code and duration to OUTPUT.result. Call it in a subshell.
 run_step() {
     local start=$SECONDS
     # The command runs in a shell of its own, so that `set -e` holds inside it (an `if` would switch it off).
@@ -93,8 +93,8 @@ start_step() {
     started_outputs[$!]=$output
 }
 
-# wait_for_steps COUNT: prints background steps as they end, until at most COUNT are running. It polls, because
-# `wait -n` misses a job that ended before the call.
+# wait_for_steps COUNT: prints background steps as they end, until at most COUNT are running. It polls,
+# because `wait -n` misses a job that ended before the call.
 wait_for_steps() {
     local id
     while true; do
