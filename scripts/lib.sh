@@ -262,7 +262,7 @@ run_tests() {
 process_test() { .build/python/bin/python "Tests/Process/$1" "$mocra" "${@:2}"; }
 start_suite() { start_step "$1" process_test "$@"; }
 integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests integration IntegrationTests; }
-# Returns while the last suites are still running. The long ones start first.
+# Returns while the last suites are still running.
 start_process_tests() {
     local suite
     step "integration tests" integration_tests
