@@ -177,6 +177,19 @@ if [ "${MOCRA_TEST_WHOLE_MODULES-}" = 1 ]; then
 fi
 build_debug() { quiet build-debug swift build --build-tests "${debug_options[@]}"; }
 
+# Prints the options with which the toolchain's other programs can import the modules of the debug build.
+import_options() {
+    local map bin=$root/.build/debug
+    printf '%s\n' -I "$bin/Modules"
+    for map in "$root"/Sources/System/*/module.modulemap "$bin"/C*.build/module.modulemap \
+        "$root"/.build/checkouts/*/Sources/*/include/module.modulemap; do
+        printf '%s\n' -I "${map%/*}"
+    done
+    # CMocraContent includes the headers of CMocraHTML.
+    printf '%s\n' -I "$root/Sources/CMocraHTML/include"
+    printf '%s\n' -Xcc "-fmodule-map-file=$bin/CMocraHTML.build/module.modulemap"
+}
+
 # Prints the linker options for RocksDB's static library, if the system is known to have a usable one. The
 # shared library takes 8 ms to load, also in commands that keep no state.
 static_rocksdb() {
