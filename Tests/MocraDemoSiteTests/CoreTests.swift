@@ -173,13 +173,13 @@ import Testing
     /// A port of another length must change nothing but itself.
     @Test(arguments: Scenario.allCases)
     func thePortChangesNothingElse(_ scenario: Scenario) {
-        let short = Self.web(scenario, port: 80)
-        let long = Self.web(scenario, port: 60_080)
+        let short = Self.web(scenario, port: 90)
+        let long = Self.web(scenario, port: 60_090)
         for number in 0..<short.pageCounts[0] {
             let texts = [short, long].map { web in
                 String(decoding: web.plan(web.ordinaryURL(0, number)).body, as: UTF8.self)
-                    .replacingOccurrences(of: ":60080/", with: ":80/").replacingOccurrences(
-                        of: ":60081/", with: ":81/")
+                    .replacingOccurrences(of: ":60090/", with: ":90/").replacingOccurrences(
+                        of: ":60091/", with: ":91/")
             }
             #expect(texts[0] == texts[1])
         }
