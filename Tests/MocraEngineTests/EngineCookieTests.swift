@@ -139,9 +139,7 @@ struct EngineCookieTests {
     /// What a page set is there again when the page is, however the process ended.
     @Test func `are kept with the page that set them`() async throws {
         let site = FakeSite()
-        site.set(
-            "https://shop.test/",
-            Self.page(["/a"], setting: "sid=1; Max-Age=1000", "gone=2", "once=3; Max-Age=1"))
+        site.set("https://shop.test/", Self.page(["/a"], setting: "sid=1; Max-Age=1000", "gone=2", "kept=3"))
         site.set("https://shop.test/a", Self.page(["/b"], setting: "gone=; Max-Age=0", "given=changed"))
         site.set("https://shop.test/b", Self.page(["/c"]))
         site.set("https://shop.test/c", Self.page())
@@ -157,10 +155,8 @@ struct EngineCookieTests {
                 RunOptions(), downloader: FakeDownloader(site), store: Reopened(store))
         }
         #expect(sent(site, "https://shop.test/") == ["given=first"])
-        #expect(sent(site, "https://shop.test/a").last == "given=first; sid=1; gone=2; once=3")
-        let later = try #require(sent(site, "https://shop.test/c").last ?? nil)
-        #expect(later.hasPrefix("given=changed; sid=1"), "\(later)")
-        #expect(!later.contains("gone"))
+        #expect(sent(site, "https://shop.test/a").last == "given=first; sid=1; gone=2; kept=3")
+        #expect(sent(site, "https://shop.test/c").last == "given=changed; sid=1; kept=3")
     }
 
     @Test func `a page that was not committed left none`() async throws {
