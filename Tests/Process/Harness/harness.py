@@ -83,18 +83,19 @@ def wait_until(what: str, condition: Callable[[], Any], timeout: float = 60, int
         time.sleep(interval)
 
 
-_ports: set[int] = set()
+_port_claims: list[socket.socket] = []
 
 
 def free_port() -> int:
     """A port below the ephemeral range, so that no outgoing connection takes it while its node is down."""
     while True:
         port = 10_000 + int.from_bytes(os.urandom(2)) % 20_000
-        with socket.socket() as probe, contextlib.suppress(OSError):
+        with socket.socket(socket.AF_UNIX) as claim, socket.socket() as probe, contextlib.suppress(OSError):
+            # Suites run concurrently. An abstract socket reserves the number in this network namespace.
+            claim.bind(f"\0mocra-test-port-{port}")
             probe.bind(("127.0.0.1", port))
-            if port not in _ports:
-                _ports.add(port)
-                return port
+            _port_claims.append(claim.dup())
+            return port
 
 
 def merged(*configs: Config | None) -> Config:
