@@ -176,13 +176,16 @@ def check_kills(lab: Lab, server: Gateway | MinIO, store: Store, pages: int, kil
             server.kill()
             wait_until("a retry", lambda process=process: "retrying" in process.output)
         process.kill()
+        # The crawl must not use up its pages while the server restarts and its parts are read.
+        origin.hold("site")
         process = crawl(lab, server, "--resume", "state")
         if kill % 3 == 1:
             server.start()
-        if kill == kills - 1:
-            # A fast crawl can be killed every time before a slow server has stored anything.
-            wait_until("a first part", lambda: store.keys(bucket))
         seen |= {key: store.get(bucket, key) for key in store.keys(bucket) if key not in seen}
+        origin.release("site")
+    # A fast crawl can be killed every time before a slow server has stored anything.
+    wait_until("a first part", lambda: store.keys(bucket))
+    seen |= {key: store.get(bucket, key) for key in store.keys(bucket) if key not in seen}
     process.wait()
     assert urls(store.items(bucket, "items/")) == sorted(origin.urls(1, pages=pages))
     assert seen and all(store.get(bucket, key) == data for key, data in seen.items()), "a part has changed"
