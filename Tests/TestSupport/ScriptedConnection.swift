@@ -98,7 +98,10 @@ final class ScriptedConnection {
         case .sendRepeatedly(let bytes, let bytesMax):
             guard !bytes.isEmpty else { return true }
             if sentOfStep == 0 {
-                block = Array(repeatElement(bytes, count: max(1, Self.blockBytes / bytes.count)).joined())
+                // `joined()` would copy byte by byte, which takes seconds under TSan.
+                let size: Int = max(1, Self.blockBytes / bytes.count) * bytes.count
+                block = bytes
+                while block.count < size { block += block.prefix(size - block.count) }
             }
             return send(block, total: bytesMax)
         case .pause(let milliseconds):
