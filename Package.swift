@@ -31,6 +31,13 @@ if Context.environment["MOCRA_WARNINGS_AS_ERRORS"] == "1" {
     cSettings.append(.treatAllWarnings(as: .error))
 }
 
+// The C code that handles every byte is optimized in debug builds too, unless a debugger needs it as written.
+var hotCSettings = cSettings
+if Context.environment["MOCRA_DEBUG_INFO"] == nil {
+    // tidy: allow unsafe flags because SwiftPM accepts them, as above
+    hotCSettings.append(.unsafeFlags(["-O2"], .when(configuration: .debug)))
+}
+
 func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
     .systemLibrary(name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
@@ -85,7 +92,7 @@ let package = Package(
             dependencies: [
                 "CLibURing", "COpenSSL", "CCares", "CNghttp2", "CZlib", "CBrotli", "CZstd", "CDeflate",
             ],
-            cSettings: cSettings
+            cSettings: hotCSettings
         ),
 
         // What a service embeds: fetch client, URLs, codecs, envelopes, bounded queues, backpressure.
@@ -112,11 +119,11 @@ let package = Package(
         .target(name: "MocraFastPathTesting", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
 
         // The HTML tokenizer: bytes in, ranges out.
-        .target(name: "CMocraHTML", cSettings: cSettings),
+        .target(name: "CMocraHTML", cSettings: hotCSettings),
         // The same for JSON.
-        .target(name: "CMocraJSON", cSettings: cSettings),
+        .target(name: "CMocraJSON", cSettings: hotCSettings),
         // A page's main content and metadata, written as text, Markdown or HTML.
-        .target(name: "CMocraContent", dependencies: ["CMocraHTML", "CMocraJSON"], cSettings: cSettings),
+        .target(name: "CMocraContent", dependencies: ["CMocraHTML", "CMocraJSON"], cSettings: hotCSettings),
         // Linux calls that Swift's Glibc module lacks: unnamed files, extended attributes, process limits.
         .target(name: "CMocraOS", cSettings: cSettings),
 
@@ -165,7 +172,7 @@ let package = Package(
         .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
 
         // The Parquet file writer.
-        .target(name: "CMocraParquet", dependencies: ["CZstd", "CMocraJSON"], cSettings: cSettings),
+        .target(name: "CMocraParquet", dependencies: ["CZstd", "CMocraJSON"], cSettings: hotCSettings),
         // The client libraries of databases and message brokers, loaded on first use.
         .target(name: "CMocraClients", dependencies: ["COpenSSL"], cSettings: cSettings),
         // Sinks for Parquet files, object stores, databases and message brokers.

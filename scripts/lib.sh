@@ -175,7 +175,20 @@ if [ "${MOCRA_TEST_WHOLE_MODULES-}" = 1 ]; then
     # With this option the compiler writes an object file for each source file, as SwiftPM expects.
     debug_options+=(-Xswiftc -num-threads -Xswiftc "$(nproc)")
 fi
-build_debug() { quiet build-debug swift build --build-tests "${debug_options[@]}"; }
+
+# swift_build ARGUMENT…: the compiler takes a fifth less CPU with jemalloc and huge pages.
+swift_build() {
+    local jemalloc
+    jemalloc=$(cc -print-file-name=libjemalloc.so.2)
+    if [[ $jemalloc == /* && -z ${LD_PRELOAD-} ]]; then
+        LD_PRELOAD=$jemalloc MALLOC_CONF=thp:always swift build "$@"
+    else
+        swift build "$@"
+    fi
+}
+
+build_debug() { quiet build-debug swift_build --build-tests "${debug_options[@]}"; }
+build_debug_product() { swift_build "${debug_options[@]}" --product "$1"; }
 
 # Prints the options with which the toolchain's other programs can import the modules of the debug build.
 import_options() {
@@ -221,7 +234,7 @@ build_optimized_except() {
         linker+=(-zpack-relative-relocs)
     fi
     for option in "${linker[@]}"; do options+=(-Xlinker "$option"); done
-    MOCRA_UNOPTIMIZED=$1 swift build "${options[@]}" "${build_options[@]}" --product "$2"
+    MOCRA_UNOPTIMIZED=$1 swift_build "${options[@]}" "${build_options[@]}" --product "$2"
 }
 
 # Code that runs once at start-up or never, or whose generic code is compiled by the module that uses it.
@@ -234,7 +247,7 @@ cold_modules+=,AsyncAlgorithms,OrderedCollections,NIOExtras,NIOEmbedded
 release=$root/.build/release
 build_release() {
     local product marker module
-    # What make run has left unoptimized is compiled again. The rest of its build is reused.
+    # What make run URL=… has left unoptimized is compiled again. The rest of its build is reused.
     # $release does not exist yet after a build that was interrupted.
     for marker in "$root"/.build/*-linux-*/release/*.build/unoptimized; do
         module=$(basename "${marker%.build/*}")
