@@ -293,7 +293,7 @@ start_process_tests() {
     local suite
     step "integration tests" integration_tests
     for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history} \
-        Queues/{quick,streams,shard_streams} Reachability/{outages,lists,certificates,shared_connections} \
+        Queues/{quick,streams,shard_streams} Reachability/{outages,lists,certificates} \
         Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
         Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
         Python/{commands,parity,failures} ScrapeAPI/{quick,reports} Accounts/{quick,isolation,regions} \

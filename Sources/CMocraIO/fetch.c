@@ -152,7 +152,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     // With a connection at hand no address is needed.
     uint8_t key[POOL_KEY_BYTES_MAX];
     bool may_reuse = !item->lookup_only && !item->wants_fresh;
-    if (may_reuse && mocra_pool_first_open(loop->pool, key, proxy_pool_key(item, key)) != MOCRA_NONE)
+    if (may_reuse && mocra_pool_has_open(loop->pool, key, proxy_pool_key(item, key)))
         fetch_acquire(loop, item);
     else
         fetch_resolve(loop, item);
@@ -234,15 +234,13 @@ void fetch_acquire(mocra_loop *loop, fetch *item) {
     uint8_t key[POOL_KEY_BYTES_MAX];
     uint32_t origin;
     mocra_pool_decision decision;
-    bool is_fresh = item->retried || item->refused || item->wants_fresh;
-    size_t length = is_fresh || item->addresses.count == 0 ? 0 : http2_sharing_key(loop, item, key);
-    item->shares = length > 0;
-    if (!item->shares) length = proxy_pool_key(item, key);
-    int result = mocra_pool_origin(loop->pool, key, length, &origin);
+    int result = mocra_pool_origin(loop->pool, key, proxy_pool_key(item, key), &origin);
     // What one origin may have says nothing about a proxy that serves them all.
     if (result == MOCRA_OK && proxy_is_forward(item))
         mocra_pool_set_limit(loop->pool, origin, loop->options.connections_max);
-    if (result == MOCRA_OK) result = mocra_pool_acquire(loop->pool, origin, item->index, is_fresh, &decision);
+    if (result == MOCRA_OK)
+        result = mocra_pool_acquire(loop->pool, origin, item->index,
+                                    item->retried || item->refused || item->wants_fresh, &decision);
     if (result != MOCRA_OK) {
         fetch_finish(loop, item, result);
         return;

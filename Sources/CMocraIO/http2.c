@@ -309,7 +309,6 @@ static bool may_try_again(const http2_session *session, const fetch *owner, int 
     if (owner->response.requested_ns == 0) return owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->refused) return owner->resends && owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->retried) return false;
-    if (owner->shares && error == MOCRA_ERR_STREAM_RESET) return owner->repeatable;
     bool is_lost = error == MOCRA_ERR_CLOSED_EARLY || error == MOCRA_ERR_RESET;
     return is_lost && owner->repeatable && session->served > 0;
 }
@@ -337,13 +336,6 @@ static void fail_or_retry(http2_session *session, fetch *owner, int error) {
     mocra_loop *loop = session->loop;
     bool is_broken =
         owner->stream_error == MOCRA_OK && (error == MOCRA_ERR_HTTP2_PROTOCOL || session->is_rejected);
-    // Some servers reset the stream or the connection instead of responding with 421. That says nothing about
-    // HTTP/2 on the host's own connection.
-    if (owner->shares) http2_fallback_unshare(loop, owner);
-    if (owner->shares && is_broken && owner->response.first_byte_ns == 0) {
-        is_broken = false;
-        error = MOCRA_ERR_STREAM_RESET;
-    }
     if (is_broken) http2_fallback_note(loop, owner);
     if (may_try_again(session, owner, error)) {
         http2_fallback_apply(loop, owner);
@@ -351,7 +343,6 @@ static void fail_or_retry(http2_session *session, fetch *owner, int error) {
             owner->refusals++;
         else
             owner->retried = true;
-        owner->response.reason[0] = '\0';
         fetch_reset_response(loop, owner);
         fetch_try_again(loop, owner);
         return;
@@ -378,7 +369,7 @@ void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error)
     http2_expect_late(session);
     mark_dirty(session->loop, session->item);
     http2_leave(session, owner);
-    if (error == MOCRA_ERR_HTTP2_PROTOCOL || owner->refused)
+    if (error == MOCRA_ERR_HTTP2_PROTOCOL)
         fail_or_retry(session, owner, error);
     else
         fetch_finish(session->loop, owner, error);
@@ -400,8 +391,6 @@ void http2_open_window(mocra_loop *loop, connection *item, fetch *owner) {
 }
 
 void http2_end(mocra_loop *loop, connection *item, fetch *owner, int error) {
-    // The server may be ignoring requests for another host.
-    if (owner->shares && owner->response.first_byte_ns == 0) http2_fallback_unshare(loop, owner);
     item->entered++;
     http2_reset(item->http2, owner, NGHTTP2_CANCEL, error);
     item->entered--;

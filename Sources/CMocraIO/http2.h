@@ -3,7 +3,6 @@
 //   http2.c          sessions and streams: begin, end, send
 //   http2_frames.c   what frames say: heads, bodies, resets, limits
 //   http2_request.c  a request's bytes as header fields
-//   http2_sharing.c  which connection of another host a fetch may use
 #ifndef MOCRA_HTTP2_H
 #define MOCRA_HTTP2_H
 

@@ -105,13 +105,6 @@ static void on_head(http2_session *session, fetch *owner, bool ends) {
         result = MOCRA_ERR_HTTP2_PROTOCOL;
     }
     if (result == MOCRA_MORE) result = MOCRA_ERR_HEADER_SYNTAX;
-    // The server has not processed a misdirected request (RFC 9110 §15.5.20).
-    if (result == MOCRA_OK && owner->parsed.status == 421 && owner->shares) {
-        snprintf(owner->response.reason, sizeof(owner->response.reason),
-                 "status 421 on a shared connection (a retry will use its own)");
-        owner->refused = true;
-        result = MOCRA_ERR_STREAM_RESET;
-    }
     if (result == MOCRA_OK) {
         owner->response.head_data = owner->head_copy.data;
         owner->response.head = &owner->parsed;

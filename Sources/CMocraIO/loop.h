@@ -98,7 +98,6 @@ typedef struct fetch {
     bool copying;     // the body goes to memory of its own
     bool http2;       // may go over HTTP/2
     bool downgraded;  // would have, but its origin failed over HTTP/2
-    bool shares;      // uses a connection that was opened for another host
     bool idempotent;
     bool uses_search;     // the search domains apply to its host
     bool search_failed;   // a DNS server failed for one of the candidate names
@@ -373,14 +372,6 @@ void http2_fallback_note(mocra_loop *loop, const fetch *item);
 void http2_fallback_apply(mocra_loop *loop, fetch *item);
 // A downgraded fetch failed. Forgets the note if the server may not support HTTP/1.1.
 void http2_fallback_failed(mocra_loop *loop, const fetch *item, int error);
-// Notes that the fetch's origin failed on another host's connection, so that it gets its own for a while.
-void http2_fallback_unshare(mocra_loop *loop, const fetch *item);
-bool http2_fallback_is_unshared(mocra_loop *loop, const fetch *item);
-
-// http2_sharing.c
-// The pool key of another host whose open connection can carry this resolved fetch. Returns its length, or 0
-// if the fetch needs its own origin's.
-size_t http2_sharing_key(mocra_loop *loop, const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]);
 
 // media.c
 // Whether this is a successful response with an audio, video, image, font, document or archive body.
@@ -450,9 +441,6 @@ int proxy_take(mocra_loop *loop, fetch *item, const mocra_proxy_options *options
 void proxy_forget(fetch *item);
 // The key of the fetch in the pool; returns its length.
 size_t proxy_pool_key(const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]);
-// The key that the fetch would have with another host.
-size_t proxy_pool_key_of(const fetch *item, const char *host, size_t host_length, bool uses_search,
-                         uint8_t key[POOL_KEY_BYTES_MAX]);
 // Whether the connections of this fetch may serve every origin.
 static inline bool proxy_is_forward(const fetch *item) {
     return item->proxy != NULL && item->proxy->target.type == MOCRA_PROXY_FORWARD;

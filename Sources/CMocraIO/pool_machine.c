@@ -198,9 +198,9 @@ void mocra_pool_set_limit(mocra_pool *pool, uint32_t index, uint32_t connections
     pool->origins[index].connections_max = connections_max;
 }
 
-uint32_t mocra_pool_first_open(const mocra_pool *pool, const uint8_t *key, size_t key_length) {
+bool mocra_pool_has_open(const mocra_pool *pool, const uint8_t *key, size_t key_length) {
     uint32_t index = find_origin(pool, key, key_length, hash_key(key, key_length));
-    return index != MOCRA_NONE ? pool->origins[index].open_first : MOCRA_NONE;
+    return index != MOCRA_NONE && pool->origins[index].open_first != MOCRA_NONE;
 }
 
 static void free_origin_if_empty(mocra_pool *pool, uint32_t index) {

@@ -71,21 +71,16 @@ static size_t put(uint8_t *key, size_t at, const void *data, size_t length) {
 }
 
 size_t proxy_pool_key(const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]) {
-    return proxy_pool_key_of(item, item->host, item->host_length, item->uses_search, key);
-}
-
-size_t proxy_pool_key_of(const fetch *item, const char *host, size_t host_length, bool uses_search,
-                         uint8_t key[POOL_KEY_BYTES_MAX]) {
     const fetch_proxy *proxy = item->proxy;
     key[0] = (uint8_t)((item->secure ? 1 : 0) | (item->http2 ? 2 : 0) |
                        (proxy != NULL ? proxy->target.type << 2 : 0));
     size_t length = 1;
     if (!proxy_is_forward(item)) {
         // The same name may lead to another server under a search domain.
-        if (uses_search) key[0] |= 0x80;
+        if (item->uses_search) key[0] |= 0x80;
         key[1] = (uint8_t)(item->port >> 8);
         key[2] = (uint8_t)item->port;
-        length = put(key, 3, host, host_length);
+        length = put(key, 3, item->host, item->host_length);
     }
     if (proxy == NULL) return length;
     key[length++] = (uint8_t)(proxy->port >> 8);

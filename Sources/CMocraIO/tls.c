@@ -17,7 +17,6 @@
 #define SILENT_BYTES_MAX (256u << 10)
 // Connections of a context that keep OpenSSL's record buffers, 35 KiB each, between two uses.
 #define WARM_MAX 128u
-#define HOST_FLAGS (X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT)
 
 static int bio_read(BIO *bio, char *out, size_t capacity, size_t *length) {
     mocra_tls *tls = BIO_get_data(bio);
@@ -80,7 +79,7 @@ static bool expect_host(mocra_tls_context *context, SSL *openssl, const uint8_t 
     }
     if (SSL_set_tlsext_host_name(openssl, name) != 1) return false;
     if (!context->verify) return true;
-    SSL_set_hostflags(openssl, HOST_FLAGS);
+    SSL_set_hostflags(openssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     return SSL_set1_host(openssl, name) == 1;
 }
 
@@ -180,7 +179,6 @@ void mocra_tls_destroy(mocra_tls *tls) {
     if (tls->openssl != NULL && !tls->broken) SSL_set_shutdown(tls->openssl, SSL_SENT_SHUTDOWN);
     SSL_free(tls->openssl);
     mocra_bytes_free(&tls->output);
-    free(tls->other_host);
     free(tls);
 }
 
@@ -379,46 +377,6 @@ bool mocra_tls_is_http2(const mocra_tls *tls) {
     unsigned length = 0;
     SSL_get0_alpn_selected(tls->openssl, &protocol, &length);
     return length == 2 && memcmp(protocol, "h2", 2) == 0;
-}
-
-// Verifies the server's chain as a new handshake for `host` would.
-static bool verify_for(const mocra_tls *tls, const char *host) {
-    SSL *openssl = tls->openssl;
-    X509_STORE_CTX *store = X509_STORE_CTX_new();
-    bool is_valid =
-        store != NULL &&
-        X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(tls->context->openssl),
-                            SSL_get0_peer_certificate(openssl), SSL_get_peer_cert_chain(openssl)) == 1 &&
-        X509_STORE_CTX_set_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx(), openssl) == 1 &&
-        X509_STORE_CTX_set_default(store, "ssl_server") == 1;
-    if (is_valid) {
-        X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(store);
-        SSL_verify_cb callback = SSL_get_verify_callback(openssl);
-        if (callback != NULL) X509_STORE_CTX_set_verify_cb(store, callback);
-        X509_VERIFY_PARAM_set_auth_level(rules, SSL_get_security_level(openssl));
-        X509_VERIFY_PARAM_set_hostflags(rules, HOST_FLAGS);
-        is_valid = X509_VERIFY_PARAM_set1(rules, SSL_get0_param(openssl)) == 1 &&
-                   X509_VERIFY_PARAM_set1_host(rules, host, 0) == 1 &&
-                   tls_chains_verify(store, tls->context->chains) == 1;
-    }
-    X509_STORE_CTX_free(store);
-    ERR_clear_error();
-    return is_valid;
-}
-
-bool mocra_tls_covers(mocra_tls *tls, const char *host, size_t length) {
-    const char *known = tls->other_host;
-    if (known != NULL && strlen(known) == length && memcmp(known, host, length) == 0) return true;
-    // A resumed handshake does not show whether the session has a client certificate.
-    if (!tls->context->verify || tls->certificate_wanted || SSL_session_reused(tls->openssl)) return false;
-    // To OpenSSL, a leading dot means any subdomain.
-    if (host[0] == '.') return false;
-    free(tls->other_host);
-    tls->other_host = strndup(host, length);
-    if (tls->other_host != NULL && verify_for(tls, tls->other_host)) return true;
-    free(tls->other_host);
-    tls->other_host = NULL;
-    return false;
 }
 
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {

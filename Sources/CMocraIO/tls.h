@@ -64,9 +64,6 @@ void mocra_tls_input(mocra_tls *tls, const uint8_t *data, size_t length);
 int mocra_tls_handshake(mocra_tls *tls, char *reason, size_t reason_size);
 // After the handshake: whether the server chose HTTP/2. One that chose nothing speaks HTTP/1.1.
 bool mocra_tls_is_http2(const mocra_tls *tls);
-// Whether the server's chain is also valid for this host name, which is verified once per connection. False
-// if the server may have asked for a client certificate, since what it granted may hold for one host only.
-bool mocra_tls_covers(mocra_tls *tls, const char *host, size_t length);
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls);
 // Decrypts up to `capacity` bytes: MOCRA_OK with *length > 0, MOCRA_MORE, MOCRA_TLS_END or TLS_PROTOCOL.
 int mocra_tls_read(mocra_tls *tls, uint8_t *data, size_t capacity, size_t *length);

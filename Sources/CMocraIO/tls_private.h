@@ -44,7 +44,6 @@ struct mocra_tls {
     bool is_warm;
     mocra_tls *warmer;
     mocra_tls *colder;
-    char *other_host;  // a second name for which the chain has been verified, or NULL
     size_t key_length;
     uint8_t key[];  // host and port
 };

@@ -67,12 +67,6 @@ bool mocra_tls_is_http2(const mocra_tls *tls) {
     (void)tls;
     return true;
 }
-bool mocra_tls_covers(mocra_tls *tls, const char *host, size_t length) {
-    (void)tls;
-    (void)host;
-    (void)length;
-    return false;
-}
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {
     (void)tls;
     return (mocra_tls_facts){0};

@@ -39,8 +39,8 @@ int mocra_pool_origin(mocra_pool *pool, const uint8_t *key, size_t key_length, u
 // How many connections this origin may have; at first it is the pool's limit of an origin.
 void mocra_pool_set_limit(mocra_pool *pool, uint32_t origin, uint32_t connections_max);
 
-// The connection that the next fetch for the origin with this key would use, or MOCRA_NONE.
-uint32_t mocra_pool_first_open(const mocra_pool *pool, const uint8_t *key, size_t key_length);
+// Whether the origin with this key has a connection that can take a fetch.
+bool mocra_pool_has_open(const mocra_pool *pool, const uint8_t *key, size_t key_length);
 
 // A fetch wants a connection to `origin`; `fresh`: none that was used before, unless it has to wait.
 // MOCRA_ERR_MEMORY, or MOCRA_OK with USE, CONNECT or WAIT.
