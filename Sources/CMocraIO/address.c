@@ -30,6 +30,12 @@ bool mocra_address_parse(const uint8_t *host, size_t length, mocra_address *out)
     return true;
 }
 
+bool mocra_address_same_host(const mocra_address *left, const mocra_address *right) {
+    if (left->any.sa_family != right->any.sa_family) return false;
+    if (left->any.sa_family == AF_INET) return left->v4.sin_addr.s_addr == right->v4.sin_addr.s_addr;
+    return memcmp(&left->v6.sin6_addr, &right->v6.sin6_addr, sizeof(left->v6.sin6_addr)) == 0;
+}
+
 void mocra_address_set_port(mocra_address *address, uint16_t port) {
     if (address->any.sa_family == AF_INET)
         address->v4.sin_port = htons(port);

@@ -2,123 +2,21 @@
 // and those who wait for it. Look-ups beyond what may be under way wait in queues by zone (the last two
 // labels of the name), which take turns and have a limit each, so that a zone whose servers never answer
 // keeps no other from being asked.
-#include "dns.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
-#include "dns_query.h"
-#include "dns_system.h"
+#include "dns_private.h"
 #include "mocra_assert.h"
-#include "mocra_dns_cache.h"
-#include "mocra_dns_hosts.h"
 #include "mocra_timers.h"
 
-#define LOOKUPS_MAX (DNS_QUERIES_MAX / 2)
 #define ZONE_LOOKUPS_MAX (LOOKUPS_MAX / 4)
 // Places that only checks of the servers may take, so that a check never waits for silent names.
 #define CHECK_PLACES 4u
-#define BUCKETS 4096u
+#define CHECK_LABEL_BYTES 14u
 #define TIMEOUT_MS 2000u
 #define TRIES 2u
-// RFC 8305 §3: one family's addresses wait this long for the other's. It is applied to both, since those who
-// wait are told once and an address to fall back on is worth the delay.
-#define RESOLUTION_DELAY_NS 50000000u
-// Failures and time-outs are kept for a moment only: enough that the waiting fetches of one host do not ask
-// again one by one (RFC 2308 §7 allows five minutes).
-#define FAILURE_TTL_NS 1000000000u
-#define SECOND_NS 1000000000u
-
-enum { V4 = 0, V6 = 1 };
-
-typedef enum question {
-    QUESTION_NONE = 0,  // not asked
-    QUESTION_ASKED,
-    QUESTION_ANSWERED,
-} question;
-
-typedef struct zone zone;
-
-typedef struct lookup {
-    struct lookup *next_in_bucket;
-    struct lookup *next;  // in the queue of its zone, or among the delayed
-    struct lookup *previous;
-    uint64_t hash;
-    uint64_t delay_ends;  // 0: not delayed
-    uint64_t queued_ns;
-    uint64_t held_until;  // when it started, if the window delayed that; else 0
-    uint32_t waiting_first;
-    uint32_t place;  // in `asked`; MOCRA_NONE while queued
-    uint32_t queries[2];
-    int errors[2];
-    uint32_t ttl_s[2];
-    uint8_t questions[2];
-    bool told;  // those who waited are gone, and new ones start anew: what comes goes into the cache
-    bool no_name;
-    uint8_t length;
-    zone *zone;
-    mocra_address_set addresses;
-    char name[MOCRA_DNS_NAME_MAX + 1];
-} lookup;
-
-typedef struct waiting {
-    lookup *owner;  // NULL while not waiting
-    uint32_t previous;
-    uint32_t next;
-} waiting;
-
-typedef struct lookup_list {
-    lookup *first;
-    lookup *last;
-} lookup_list;
-
-struct zone {
-    zone *next_in_bucket;
-    zone *next_ready;
-    uint64_t hash;
-    lookup_list queue;
-    uint32_t lookups;  // queued or under way
-    uint32_t under_way;
-    bool ready;  // in the list of zones that have a turn
-};
-
-struct mocra_resolver {
-    dns_client *client;
-    mocra_dns_cache *cache;
-    uint64_t cache_hits;
-    uint64_t cache_misses;
-    mocra_hosts *given;
-    dns_system *system;
-    uint64_t seed;
-    waiting *waiters;
-    uint32_t waiters_capacity;
-    uint32_t lookups;  // queued or under way
-    uint32_t places_free;
-    uint32_t places[LOOKUPS_MAX];
-    lookup *asked[LOOKUPS_MAX];
-    lookup_list delayed;  // by the end of the delay
-    zone checks;          // in no bucket, and never among the zones that take turns
-    uint64_t held_ns;     // when the window last kept a look-up from starting
-    zone *ready_first;
-    zone *ready_last;
-    zone *zones[BUCKETS];
-    lookup *buckets[BUCKETS];
-};
-
-static void list_push(lookup_list *list, lookup *item) {
-    item->next = NULL;
-    item->previous = list->last;
-    *(list->last != NULL ? &list->last->next : &list->first) = item;
-    list->last = item;
-}
-
-static void list_remove(lookup_list *list, lookup *item) {
-    *(item->previous != NULL ? &item->previous->next : &list->first) = item->next;
-    *(item->next != NULL ? &item->next->previous : &list->last) = item->previous;
-    item->next = item->previous = NULL;
-}
 
 // Life
 
@@ -256,7 +154,7 @@ static lookup *add_lookup(mocra_resolver *resolver, const char *name, size_t len
     }
     item->hash = hash;
     item->queued_ns = now;
-    item->waiting_first = item->place = MOCRA_NONE;
+    item->waiting_first = item->late_first = item->place = MOCRA_NONE;
     item->zone = of;
     item->length = (uint8_t)length;
     memcpy(item->name, name, length);
@@ -269,14 +167,13 @@ static lookup *add_lookup(mocra_resolver *resolver, const char *name, size_t len
     return item;
 }
 
-// Who asks for the name from now on does not find this look-up.
-static void unlink_lookup(mocra_resolver *resolver, lookup *item) {
+void lookup_unlink(mocra_resolver *resolver, lookup *item) {
     lookup **slot = &resolver->buckets[item->hash % BUCKETS];
     while (*slot != item) slot = &(*slot)->next_in_bucket;
     *slot = item->next_in_bucket;
 }
 
-static void free_lookup(mocra_resolver *resolver, lookup *item) {
+void lookup_free(mocra_resolver *resolver, lookup *item) {
     if (item->place != MOCRA_NONE) {
         resolver->asked[item->place] = NULL;
         resolver->places[resolver->places_free++] = item->place;
@@ -292,7 +189,6 @@ static void free_lookup(mocra_resolver *resolver, lookup *item) {
 static void ask(mocra_resolver *resolver, lookup *item, int family, uint64_t now) {
     item->questions[family] = QUESTION_ASKED;
     uint16_t type = family == V4 ? MOCRA_DNS_TYPE_A : MOCRA_DNS_TYPE_AAAA;
-    if (item->length == 0) type = MOCRA_DNS_TYPE_NS;
     item->queries[family] = dns_client_ask(resolver->client, item->place * 2 + (uint32_t)family, item->name,
                                            item->length, type, now);
 }
@@ -304,12 +200,12 @@ static void start(mocra_resolver *resolver, lookup *item, uint64_t now) {
     item->place = resolver->places[--resolver->places_free];
     resolver->asked[item->place] = item;
     if (resolver->held_ns >= item->queued_ns) item->held_until = now;
-    if (item->length > 0 && dns_system_has(resolver->system, true, now)) ask(resolver, item, V6, now);
-    if (item->length == 0 || dns_system_has(resolver->system, false, now)) ask(resolver, item, V4, now);
+    if (dns_system_reread_resolv_conf(resolver->system, now)) dns_client_reread_servers(resolver->client);
+    if (dns_system_has(resolver->system, true, now)) ask(resolver, item, V6, now);
+    if (dns_system_has(resolver->system, false, now)) ask(resolver, item, V4, now);
 }
 
-// Starts what waits, zone by zone in turn, as far as places and limits allow.
-static void start_queued(mocra_resolver *resolver, uint64_t now) {
+void lookup_start_queued(mocra_resolver *resolver, uint64_t now) {
     // A place has two queries, so the client has room for it.
     while (resolver->checks.queue.first != NULL && resolver->places_free > 0)
         start(resolver, resolver->checks.queue.first, now);
@@ -332,6 +228,15 @@ static void start_queued(mocra_resolver *resolver, uint64_t now) {
     }
 }
 
+void lookup_link_waiter(mocra_resolver *resolver, lookup *item, uint32_t waiter, bool is_late) {
+    MOCRA_ASSERT(resolver->waiters[waiter].owner == NULL);
+    uint32_t *first = is_late ? &item->late_first : &item->waiting_first;
+    resolver->waiters[waiter] =
+        (waiting){.owner = item, .previous = MOCRA_NONE, .next = *first, .is_late = is_late};
+    if (*first != MOCRA_NONE) resolver->waiters[*first].previous = waiter;
+    *first = waiter;
+}
+
 static int wait_for(mocra_resolver *resolver, lookup *item, uint32_t waiter) {
     if (waiter >= resolver->waiters_capacity) {
         uint32_t capacity = resolver->waiters_capacity == 0 ? 64 : resolver->waiters_capacity;
@@ -343,39 +248,40 @@ static int wait_for(mocra_resolver *resolver, lookup *item, uint32_t waiter) {
         resolver->waiters = grown;
         resolver->waiters_capacity = capacity;
     }
-    MOCRA_ASSERT(resolver->waiters[waiter].owner == NULL);
-    resolver->waiters[waiter] = (waiting){.owner = item, .previous = MOCRA_NONE, .next = item->waiting_first};
-    if (item->waiting_first != MOCRA_NONE) resolver->waiters[item->waiting_first].previous = waiter;
-    item->waiting_first = waiter;
+    lookup_link_waiter(resolver, item, waiter, item->is_partial);
     return MOCRA_MORE;
 }
 
-static void set_abandoned(mocra_resolver *resolver, lookup *item, bool abandoned) {
-    for (int family = V4; family <= V6; family++)
+void lookup_update_retries(mocra_resolver *resolver, lookup *item) {
+    bool has_waiters = item->waiting_first != MOCRA_NONE || item->late_first != MOCRA_NONE;
+    for (int family = V4; family <= V6; family++) {
+        // IPv6 addresses alone are useless on many networks, so the next fetch needs the A query's answer.
+        bool is_needed = !item->is_over && (has_waiters || (item->is_partial && family == V4));
         if (item->questions[family] == QUESTION_ASKED)
-            dns_client_abandon(resolver->client, item->queries[family], abandoned);
+            dns_client_abandon(resolver->client, item->queries[family], !is_needed);
+    }
 }
 
-static void unlink_waiter(mocra_resolver *resolver, uint32_t waiter) {
+void lookup_unlink_waiter(mocra_resolver *resolver, uint32_t waiter) {
     waiting *links = &resolver->waiters[waiter];
     if (links->previous != MOCRA_NONE)
         resolver->waiters[links->previous].next = links->next;
     else
-        links->owner->waiting_first = links->next;
+        *(links->is_late ? &links->owner->late_first : &links->owner->waiting_first) = links->next;
     if (links->next != MOCRA_NONE) resolver->waiters[links->next].previous = links->previous;
     links->owner = NULL;
 }
 
 // A look-up that nobody waits for is dropped if it has not begun, else not tried again.
 static void leave(mocra_resolver *resolver, lookup *item) {
-    if (item->waiting_first != MOCRA_NONE || item->told) return;
+    if (item->waiting_first != MOCRA_NONE || item->is_over) return;
     if (item->place != MOCRA_NONE) {
-        set_abandoned(resolver, item, true);
+        lookup_update_retries(resolver, item);
         return;
     }
     list_remove(&item->zone->queue, item);
-    unlink_lookup(resolver, item);
-    free_lookup(resolver, item);
+    lookup_unlink(resolver, item);
+    lookup_free(resolver, item);
 }
 
 void mocra_resolver_counts(const mocra_resolver *resolver, uint64_t *hits, uint64_t *misses) {
@@ -383,10 +289,14 @@ void mocra_resolver_counts(const mocra_resolver *resolver, uint64_t *hits, uint6
     *misses = resolver->cache_misses;
 }
 
+bool mocra_resolver_has_waiter(const mocra_resolver *resolver, uint32_t waiter) {
+    return waiter < resolver->waiters_capacity && resolver->waiters[waiter].owner != NULL;
+}
+
 void mocra_resolver_cancel(mocra_resolver *resolver, uint32_t waiter) {
-    if (waiter >= resolver->waiters_capacity || resolver->waiters[waiter].owner == NULL) return;
+    if (!mocra_resolver_has_waiter(resolver, waiter)) return;
     lookup *item = resolver->waiters[waiter].owner;
-    unlink_waiter(resolver, waiter);
+    lookup_unlink_waiter(resolver, waiter);
     leave(resolver, item);
 }
 
@@ -425,31 +335,43 @@ const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const ui
     return search->count > 0 && needs_dns(resolver, host, length, port, now) ? search : NULL;
 }
 
-// Makes `waiter` wait for a look-up of the name, which it shares with others. A check shares only checks.
+// Makes `waiter` wait for a lookup of the name, which it shares with others. MOCRA_OK with *out filled if that
+// has half of its answer.
 static int join(mocra_resolver *resolver, const char *name, size_t length, bool is_check, uint32_t waiter,
-                uint64_t now) {
-    uint64_t hash = hash_name(resolver, name, length) + is_check;
+                uint64_t now, mocra_addresses *out) {
+    uint64_t hash = hash_name(resolver, name, length);
     lookup *item = find_lookup(resolver, name, length, hash);
     if (item == NULL) item = add_lookup(resolver, name, length, hash, is_check, now);
     if (item == NULL) return MOCRA_ERR_MEMORY;
-    bool forsaken = item->place != MOCRA_NONE && item->waiting_first == MOCRA_NONE;
     int result = wait_for(resolver, item, waiter);
     if (result != MOCRA_MORE) {
         leave(resolver, item);
         return result;
     }
-    if (forsaken) set_abandoned(resolver, item, false);
-    start_queued(resolver, now);
+    lookup_update_retries(resolver, item);
+    if (item->is_partial) {
+        dns_system_order(resolver->system, &item->addresses, now, out);
+        return MOCRA_OK;
+    }
+    lookup_start_queued(resolver, now);
     return MOCRA_MORE;
 }
 
 int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
-                         bool asks_root, uint32_t waiter, uint64_t now) {
+                         bool is_top_level, uint32_t waiter, uint64_t now, mocra_addresses *out) {
     mocra_address literal;
     if (mocra_address_parse(host, length, &literal) || !needs_dns(resolver, host, length, port, now))
         return MOCRA_ERR_ARGUMENT;
-    char name[MOCRA_DNS_NAME_MAX + 1] = "";
-    return join(resolver, name, asks_root ? 0 : mocra_dns_name(host, length, name), true, waiter, now);
+    char known[MOCRA_DNS_NAME_MAX + 1];
+    mocra_dns_name(host, length, known);
+    const char *parent = is_top_level ? strrchr(known, '.') : strchr(known, '.');
+    char label[CHECK_LABEL_BYTES + 1] = "";
+    uint64_t random = hash_name(resolver, (const char *)&now, sizeof(now)) + waiter;
+    for (size_t i = 0; i < CHECK_LABEL_BYTES; i++, random /= 23) label[i] = (char)('a' + random % 23);
+    char name[MOCRA_DNS_NAME_MAX + 1];
+    int written = snprintf(name, sizeof(name), "%s%s", label, parent != NULL ? parent : "");
+    if (written > MOCRA_DNS_NAME_MAX) return MOCRA_ERR_ARGUMENT;
+    return join(resolver, name, (size_t)written, true, waiter, now, out);
 }
 
 uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter) {
@@ -487,113 +409,9 @@ int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t
         return known;
     }
     resolver->cache_misses++;
-    return join(resolver, name, name_length, false, waiter, now);
+    return join(resolver, name, name_length, false, waiter, now, out);
 }
 
 void mocra_resolver_event(mocra_resolver *resolver, const mocra_driver_event *event) {
     dns_client_event(resolver->client, event);
-}
-
-// Answers
-
-// What a look-up came to, and for how long it may be believed.
-static int conclude(const lookup *item, uint64_t *lifetime_ns) {
-    bool has[2] = {item->addresses.v4_count > 0, item->addresses.v6_count > 0};
-    uint32_t ttl_s = MOCRA_DNS_TTL_MAX_S;
-    int worst = MOCRA_ERR_DNS_NAME;
-    for (int family = V4; family <= V6; family++) {
-        if (item->questions[family] != QUESTION_ANSWERED) continue;
-        int error = item->errors[family];
-        if (error != MOCRA_OK && error != MOCRA_ERR_DNS_NAME) worst = error;
-        // Addresses live as long as addresses say; that the other family has none does not shorten that.
-        bool counts = has[V4] || has[V6] ? has[family] : error == MOCRA_ERR_DNS_NAME;
-        if (counts && item->ttl_s[family] < ttl_s) ttl_s = item->ttl_s[family];
-    }
-    *lifetime_ns = (uint64_t)ttl_s * SECOND_NS;
-    if (has[V4] || has[V6]) return MOCRA_OK;
-    if (item->no_name) return MOCRA_ERR_DNS_NAME;
-    if (worst != MOCRA_ERR_DNS_NAME) *lifetime_ns = FAILURE_TTL_NS;
-    return worst;
-}
-
-static void tell(mocra_resolver *resolver, lookup *item, uint64_t now, mocra_resolved resolved,
-                 void *context) {
-    if (item->delay_ends != 0) list_remove(&resolver->delayed, item);
-    item->delay_ends = 0;
-    unlink_lookup(resolver, item);
-    item->told = true;
-    set_abandoned(resolver, item, true);
-    uint64_t lifetime_ns;
-    int error = conclude(item, &lifetime_ns);
-    if (item->length == 0) error = item->errors[V4];
-    if (item->zone == &resolver->checks) lifetime_ns = 0;
-    // A TTL of 0 is for those who wait alone.
-    if (lifetime_ns > 0)
-        mocra_dns_cache_put(resolver->cache, item->name, item->length, error, &item->addresses,
-                            now + lifetime_ns);
-    mocra_addresses addresses = {0};
-    if (error == MOCRA_OK) dns_system_order(resolver->system, &item->addresses, now, &addresses);
-    // What `resolved` does may cancel others who wait here, or ask for the same name again.
-    while (item->waiting_first != MOCRA_NONE) {
-        uint32_t waiter = item->waiting_first;
-        unlink_waiter(resolver, waiter);
-        resolved(context, waiter, error, &addresses);
-    }
-}
-
-static bool is_open(const lookup *item) {
-    return item->questions[V4] == QUESTION_ASKED || item->questions[V6] == QUESTION_ASKED;
-}
-
-// Takes one result into its look-up; the look-up may be gone afterwards.
-static void take(mocra_resolver *resolver, const dns_result *result, uint64_t now, mocra_resolved resolved,
-                 void *context) {
-    lookup *item = resolver->asked[result->tag / 2];
-    int family = (int)(result->tag % 2);
-    MOCRA_ASSERT(item != NULL && item->questions[family] == QUESTION_ASKED);
-    item->questions[family] = QUESTION_ANSWERED;
-    item->errors[family] = result->error;
-    item->ttl_s[family] = result->answer.ttl_s;
-    if (result->error == MOCRA_ERR_DNS_NAME && result->answer.no_name) item->no_name = true;
-    if (result->error == MOCRA_OK) {
-        const mocra_address_set *from = &result->answer.addresses;
-        if (family == V4) {
-            item->addresses.v4_count = from->v4_count;
-            memcpy(item->addresses.v4, from->v4, sizeof(from->v4));
-        } else {
-            item->addresses.v6_count = from->v6_count;
-            memcpy(item->addresses.v6, from->v6, sizeof(from->v6));
-        }
-        // Too late for those who waited, not for those who come.
-        if (item->told && result->answer.ttl_s > 0)
-            mocra_dns_cache_add(resolver->cache, item->name, item->length, now, from);
-    }
-    if (!item->told) {
-        // A name that does not exist has no addresses of the other family either (RFC 8020).
-        if (!is_open(item) || item->no_name) {
-            tell(resolver, item, now, resolved, context);
-        } else if (result->error == MOCRA_OK) {
-            item->delay_ends = now + RESOLUTION_DELAY_NS;
-            list_push(&resolver->delayed, item);
-        }
-    }
-    if (item->told && !is_open(item)) free_lookup(resolver, item);
-}
-
-void mocra_resolver_dispatch(mocra_resolver *resolver, uint64_t now, mocra_resolved resolved, void *context) {
-    if (resolver->lookups == 0) return;
-    dns_result result;
-    dns_client_process(resolver->client, now);
-    while (dns_client_take(resolver->client, now, &result)) take(resolver, &result, now, resolved, context);
-    while (resolver->delayed.first != NULL && resolver->delayed.first->delay_ends <= now)
-        tell(resolver, resolver->delayed.first, now, resolved, context);
-    start_queued(resolver, now);
-}
-
-uint64_t mocra_resolver_next(mocra_resolver *resolver, uint64_t now) {
-    if (resolver->lookups == 0) return MOCRA_NEVER;
-    uint64_t next = dns_client_next(resolver->client, now);
-    if (resolver->delayed.first != NULL && resolver->delayed.first->delay_ends < next)
-        next = resolver->delayed.first->delay_ends;
-    return next;
 }

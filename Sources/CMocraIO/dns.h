@@ -19,7 +19,8 @@ typedef struct mocra_resolver_options {
     mocra_families families;
 } mocra_resolver_options;
 
-// `error` is MOCRA_OK with addresses, or why there are none.
+// `error` is MOCRA_OK with addresses, or why there are none. A waiter that gets the addresses of only one
+// family remains a waiter, and is called again with all addresses unless it cancels.
 typedef void (*mocra_resolved)(void *context, uint32_t waiter, int error, const mocra_addresses *addresses);
 
 // DNS_SETTINGS, MEMORY; `reason` (`reason_size` bytes) then says why, for a person.
@@ -31,19 +32,21 @@ void mocra_resolver_destroy(mocra_resolver *resolver);
 // MEMORY. `port` only chooses among given addresses: those that come out have none.
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
-// Tests the DNS servers, past the cache and the window: by looking up `host`, or with `asks_root` by asking
-// for the root, to which any response will do. MOCRA_MORE as above; ARGUMENT if `host` resolves without DNS.
+// Tests the DNS servers, past the window, with a random name that no cache can hold. The name is a sibling of
+// `host`, or with `is_top_level` a name in its top-level domain. Results as above; ARGUMENT if `host` resolves
+// without DNS.
 int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
-                         bool asks_root, uint32_t waiter, uint64_t now);
+                         bool is_top_level, uint32_t waiter, uint64_t now, mocra_addresses *out);
+bool mocra_resolver_has_waiter(const mocra_resolver *resolver, uint32_t waiter);
 // Until when the window kept `waiter`'s look-up from starting: MOCRA_NEVER while it does, 0 if it never did.
 uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter);
 const dns_shared *mocra_resolver_shared(const mocra_resolver *resolver);
 // The search list to apply to a host. NULL if the list is empty or the host resolves without DNS.
 const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
                                               uint16_t port, uint64_t now);
-// `waiter` does not want to be told any more. No effect when it does not wait.
 // Of names that are neither addresses nor this machine's own: how many the cache had, and how many not.
 void mocra_resolver_counts(const mocra_resolver *resolver, uint64_t *hits, uint64_t *misses);
+// `waiter` is not called any more. No effect if it does not wait.
 void mocra_resolver_cancel(mocra_resolver *resolver, uint32_t waiter);
 // A completion of MOCRA_OPERATION_POLL.
 void mocra_resolver_event(mocra_resolver *resolver, const mocra_driver_event *event);

@@ -169,22 +169,6 @@ void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length
     cache->count++;
 }
 
-void mocra_dns_cache_add(mocra_dns_cache *cache, const char *name, size_t length, uint64_t now,
-                         const mocra_address_set *addresses) {
-    entry *item = *place(cache, name, length, hash_name(cache, name, length));
-    mocra_address_set known;
-    if (item == NULL || mocra_dns_cache_get(cache, name, length, now, &known) != MOCRA_OK) return;
-    uint64_t expires = item->expires;
-    mocra_addresses list;
-    for (int v6 = 0; v6 < 2; v6++) {
-        mocra_address_set one = *addresses;
-        *(v6 ? &one.v4_count : &one.v6_count) = 0;
-        mocra_address_set_order(&one, true, &list);
-        for (uint32_t i = 0; i < list.count; i++) mocra_address_set_add(&known, &list.list[i]);
-    }
-    mocra_dns_cache_put(cache, name, length, MOCRA_OK, &known, expires);
-}
-
 uint32_t mocra_dns_cache_count(const mocra_dns_cache *cache) {
     return cache->count;
 }

@@ -27,7 +27,7 @@ typedef struct query {
     uint32_t tag;
     uint64_t sent_ns;  // of the first attempt
     uint16_t type;
-    uint8_t server;
+    uint8_t server;  // MOCRA_DNS_SERVERS_MAX: it has been replaced
     uint8_t attempts;
     uint8_t timeouts;
     uint8_t length;
@@ -62,7 +62,10 @@ struct dns_client {
     mocra_driver *driver;
     mocra_dns_servers servers;
     dns_shared *shared;
+    uint32_t timeout_ms;
+    uint32_t tries;
     uint32_t attempts_max;
+    bool has_system_servers;
     uint32_t free_first;
     uint32_t free_count;
     uint64_t caught_up_ns;
@@ -197,6 +200,43 @@ static int read_system_servers(mocra_dns_servers *out) {
     return result;
 }
 
+static int open_channels(dns_client *client) {
+    client->attempts_max = client->tries * client->servers.count;
+    if (client->attempts_max > DNS_ATTEMPTS_MAX) client->attempts_max = DNS_ATTEMPTS_MAX;
+    for (uint32_t i = 0; i < client->servers.count; i++) {
+        client->channels[i] = (channel){.client = client};
+        int result = open_channel(&client->channels[i], &client->servers.list[i], client->timeout_ms);
+        if (result == MOCRA_OK) continue;
+        client->servers.count = i;
+        return result;
+    }
+    return MOCRA_OK;
+}
+
+// The queries in flight return as failed.
+static void close_channels(dns_client *client) {
+    for (uint32_t i = 0; i < MOCRA_DNS_SERVERS_MAX; i++) {
+        if (client->channels[i].handle != NULL) ares_destroy(client->channels[i].handle);
+        client->channels[i].handle = NULL;
+    }
+}
+
+void dns_client_reread_servers(dns_client *client) {
+    mocra_dns_servers servers;
+    if (!client->has_system_servers || read_system_servers(&servers) != MOCRA_OK) return;
+    if (mocra_dns_servers_equal(&servers, &client->servers)) return;
+    close_channels(client);
+    client->servers = servers;
+    // Without memory, the servers that have a channel remain.
+    (void)open_channels(client);
+    for (uint32_t index = client->returned.first; index != MOCRA_NONE; index = client->queries[index].next) {
+        query *item = &client->queries[index];
+        item->server = MOCRA_DNS_SERVERS_MAX;
+        item->attempts = 0;
+        item->tried = 0;
+    }
+}
+
 int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, uint32_t timeout_ms,
                       uint32_t tries, dns_client **out) {
     pthread_once(&library_once, library_init);
@@ -212,19 +252,17 @@ int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, ui
         client->free_first = i;
     }
     client->free_count = DNS_QUERIES_MAX;
+    client->timeout_ms = timeout_ms;
+    client->tries = tries;
+    client->has_system_servers = servers == NULL || servers->count == 0;
     int result = MOCRA_OK;
-    if (servers != NULL && servers->count > 0)
-        client->servers = *servers;
-    else
+    if (client->has_system_servers)
         result = read_system_servers(&client->servers);
-    client->attempts_max = tries * client->servers.count;
-    if (client->attempts_max > DNS_ATTEMPTS_MAX) client->attempts_max = DNS_ATTEMPTS_MAX;
+    else
+        client->servers = *servers;
     if (result == MOCRA_OK && (client->shared = dns_shared_acquire(&client->servers, timeout_ms)) == NULL)
         result = MOCRA_ERR_MEMORY;
-    for (uint32_t i = 0; i < client->servers.count && result == MOCRA_OK; i++) {
-        client->channels[i].client = client;
-        result = open_channel(&client->channels[i], &client->servers.list[i], timeout_ms);
-    }
+    if (result == MOCRA_OK) result = open_channels(client);
     if (result != MOCRA_OK) {
         dns_client_destroy(client);
         return result;
@@ -235,8 +273,7 @@ int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, ui
 
 void dns_client_destroy(dns_client *client) {
     if (client == NULL) return;
-    for (uint32_t i = 0; i < MOCRA_DNS_SERVERS_MAX; i++)
-        if (client->channels[i].handle != NULL) ares_destroy(client->channels[i].handle);
+    close_channels(client);
     dns_shared_release(client->shared, DNS_QUERIES_MAX - client->free_count);
     free(client);
 }
@@ -266,15 +303,10 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *da
     query *item = context;
     dns_client *client = item->client;
     client->channels[item->server].waiting--;
-    if (status == ARES_EDESTRUCTION) return;
     // c-ares's own verdict counts only where there is no message to read.
     item->error = data != NULL && size > 0 ? mocra_dns_answer_parse(data, (size_t)size, item->name,
                                                                     item->length, item->type, &item->answer)
                                            : translate(status);
-    if (item->length == 0 && data != NULL) {
-        item->error = MOCRA_OK;
-        item->answer = (mocra_dns_answer){0};
-    }
     if (item->error == MOCRA_ERR_DNS_TIMEOUT) item->timeouts++;
     // A server that reports a failure is alive: another one may know more, but this one is not down.
     item->spoke = data != NULL && status != ARES_EREFUSED;
@@ -383,7 +415,8 @@ void dns_client_process(dns_client *client, uint64_t now) {
     // An attempt that fails at once comes back to this list; their number is bounded.
     while ((index = pop(client, &client->returned)) != MOCRA_NONE) {
         query *item = &client->queries[index];
-        mocra_dns_servers_note(&client->servers, item->server, item->spoke, now);
+        if (item->server < client->servers.count)
+            mocra_dns_servers_note(&client->servers, item->server, item->spoke, now);
         bool settled = item->error == MOCRA_OK || item->error == MOCRA_ERR_DNS_NAME;
         if (settled || item->abandoned || item->attempts >= client->attempts_max)
             push(client, &client->finished, index);
@@ -402,8 +435,7 @@ bool dns_client_take(dns_client *client, uint64_t now, dns_result *out) {
     item->next = client->free_first;
     client->free_first = index;
     client->free_count++;
-    // A resolver that has lost its upstream servers still responds for the root.
-    bool answered = item->length > 0 && (item->error == MOCRA_OK || item->error == MOCRA_ERR_DNS_NAME);
+    bool answered = item->error == MOCRA_OK || item->error == MOCRA_ERR_DNS_NAME;
     dns_shared_ended(client->shared, client->free_count == DNS_QUERIES_MAX, item->sent_ns, item->timeouts,
                      answered, now);
     return true;

@@ -62,6 +62,16 @@ int mocra_dns_servers_parse(const char *text, mocra_dns_servers *out, char *reas
     return MOCRA_OK;
 }
 
+bool mocra_dns_servers_equal(const mocra_dns_servers *left, const mocra_dns_servers *right) {
+    if (left->count != right->count) return false;
+    for (uint32_t i = 0; i < left->count; i++) {
+        const mocra_address *own = &left->list[i].address;
+        const mocra_address *other = &right->list[i].address;
+        if (own->length != other->length || memcmp(&own->any, &other->any, own->length) != 0) return false;
+    }
+    return true;
+}
+
 uint32_t mocra_dns_servers_pick(mocra_dns_servers *servers, uint32_t tried, uint64_t now) {
     uint32_t best = MOCRA_DNS_SERVERS_MAX;
     for (uint32_t i = 0; i < servers->count; i++) {

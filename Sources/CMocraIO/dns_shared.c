@@ -4,7 +4,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "mocra_dns_window.h"
 
@@ -21,7 +20,6 @@ struct dns_shared {
     mocra_dns_window window;
     _Atomic uint32_t size;
     _Atomic uint32_t busy_loops;
-    _Atomic uint64_t answered_ns;
     _Atomic uint64_t overloaded_until_ns;
 };
 
@@ -29,13 +27,7 @@ static pthread_mutex_t all_lock = PTHREAD_MUTEX_INITIALIZER;
 static dns_shared *all;
 
 static bool is_for(const dns_shared *shared, const mocra_dns_servers *servers, uint32_t timeout_ms) {
-    if (shared->timeout_ms != timeout_ms || shared->servers.count != servers->count) return false;
-    for (uint32_t i = 0; i < servers->count; i++) {
-        const mocra_address *own = &shared->servers.list[i].address;
-        const mocra_address *other = &servers->list[i].address;
-        if (own->length != other->length || memcmp(&own->any, &other->any, own->length) != 0) return false;
-    }
-    return true;
+    return shared->timeout_ms == timeout_ms && mocra_dns_servers_equal(&shared->servers, servers);
 }
 
 dns_shared *dns_shared_acquire(const mocra_dns_servers *servers, uint32_t timeout_ms) {
@@ -91,7 +83,6 @@ void dns_shared_ended(dns_shared *shared, bool is_only, uint64_t sent_ns, uint32
                       uint64_t now) {
     pthread_mutex_lock(&shared->lock);
     if (is_only) shared->busy_loops--;
-    if (answered && sent_ns > shared->answered_ns) shared->answered_ns = sent_ns;
     mocra_dns_window_ended(&shared->window, sent_ns, timeouts, answered, now);
     publish_size(shared, now);
     pthread_mutex_unlock(&shared->lock);
@@ -108,8 +99,4 @@ uint32_t dns_shared_portion(const dns_shared *shared) {
 
 bool dns_shared_is_overloaded(const dns_shared *shared, uint64_t now) {
     return now < shared->overloaded_until_ns;
-}
-
-uint64_t dns_shared_answered_ns(const dns_shared *shared) {
-    return shared->answered_ns;
 }

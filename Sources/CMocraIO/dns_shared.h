@@ -1,4 +1,4 @@
-// What the loops of a process share about one set of DNS servers: the window, and when they last answered.
+// The window that the loops of a process share for one set of DNS servers.
 // Every function may be called from any thread.
 #ifndef MOCRA_DNS_SHARED_H
 #define MOCRA_DNS_SHARED_H
@@ -22,7 +22,5 @@ uint32_t dns_shared_window(const dns_shared *shared);
 uint32_t dns_shared_portion(const dns_shared *shared);
 // Whether the servers have just dropped many queries because there were too many.
 bool dns_shared_is_overloaded(const dns_shared *shared, uint64_t now);
-// When the latest query that was answered had been sent; 0 before the first.
-uint64_t dns_shared_answered_ns(const dns_shared *shared);
 
 #endif

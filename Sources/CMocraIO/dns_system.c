@@ -17,13 +17,20 @@
 #define HOSTS_LOOK_NS 1000000000u
 #define FAMILIES_LOOK_NS 5000000000u
 
-struct dns_system {
-    mocra_hosts *hosts;
-    char *path;  // NULL: HOSTS_PATH
+// What shows that a file has changed. Zero for a missing one.
+typedef struct file_version {
     struct timespec changed;
     off_t size;
     ino_t inode;
+} file_version;
+
+struct dns_system {
+    mocra_hosts *hosts;
+    char *path;  // NULL: HOSTS_PATH
+    file_version hosts_version;
+    file_version resolv_conf_version;
     uint64_t hosts_looked;
+    uint64_t resolv_conf_looked;
     uint64_t families_looked;
     mocra_families families;
     bool has_v4;
@@ -31,6 +38,18 @@ struct dns_system {
     bool v6_first;
     mocra_dns_search search;
 };
+
+static file_version version_of(const struct stat *status) {
+    return (file_version){.changed = status->st_mtim, .size = status->st_size, .inode = status->st_ino};
+}
+
+// False also for a file that is missing now.
+static bool has_changed(const char *path, const file_version *known) {
+    struct stat status;
+    if (stat(path, &status) != 0) return false;
+    return status.st_mtim.tv_sec != known->changed.tv_sec || status.st_mtim.tv_nsec != known->changed.tv_nsec ||
+           status.st_size != known->size || status.st_ino != known->inode;
+}
 
 // Reads a whole file into memory of its own, followed by a NUL. 0, or a negative errno.
 static int read_file(const char *path, uint8_t **out, size_t *size, struct stat *status) {
@@ -84,21 +103,14 @@ static int load_hosts(dns_system *system, char *reason, size_t reason_size) {
     if (result != MOCRA_OK) return result;
     mocra_hosts_destroy(system->hosts);
     system->hosts = hosts;
-    system->changed = status.st_mtim;
-    system->size = status.st_size;
-    system->inode = status.st_ino;
+    system->hosts_version = version_of(&status);
     return MOCRA_OK;
 }
 
 static void refresh_hosts(dns_system *system, uint64_t now) {
     if (now < system->hosts_looked + HOSTS_LOOK_NS) return;
     system->hosts_looked = now;
-    struct stat status;
-    if (stat(path_of(system), &status) != 0) return;
-    if (status.st_mtim.tv_sec == system->changed.tv_sec &&
-        status.st_mtim.tv_nsec == system->changed.tv_nsec && status.st_size == system->size &&
-        status.st_ino == system->inode)
-        return;
+    if (!has_changed(path_of(system), &system->hosts_version)) return;
     char reason[MOCRA_HOSTS_REASON_BYTES];
     (void)load_hosts(system, reason, sizeof(reason));
 }
@@ -106,11 +118,20 @@ static void refresh_hosts(dns_system *system, uint64_t now) {
 static void load_search(dns_system *system) {
     uint8_t *text = NULL;
     size_t size = 0;
-    struct stat status;
+    struct stat status = {0};
     bool exists = read_file(RESOLV_CONF_PATH, &text, &size, &status) == 0;
+    system->resolv_conf_version = version_of(&status);
     mocra_dns_search_parse(exists ? (const char *)text : "", secure_getenv("LOCALDOMAIN"),
                            secure_getenv("RES_OPTIONS"), &system->search);
     free(text);
+}
+
+bool dns_system_reread_resolv_conf(dns_system *system, uint64_t now) {
+    if (now < system->resolv_conf_looked + HOSTS_LOOK_NS) return false;
+    system->resolv_conf_looked = now;
+    if (!has_changed(RESOLV_CONF_PATH, &system->resolv_conf_version)) return false;
+    load_search(system);
+    return true;
 }
 
 const mocra_dns_search *dns_system_search(const dns_system *system) {

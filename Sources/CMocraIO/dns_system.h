@@ -14,7 +14,8 @@ void dns_system_destroy(dns_system *system);
 // dns_system_order. Reads the file again once it has changed; what cannot be read leaves the names as they
 // were.
 bool dns_system_find(dns_system *system, const char *name, size_t length, uint64_t now, mocra_addresses *out);
-// The search list, as it was at creation.
+// Reads the search list again if resolv.conf has changed, and says so. It looks at most once a second.
+bool dns_system_reread_resolv_conf(dns_system *system, uint64_t now);
 const mocra_dns_search *dns_system_search(const dns_system *system);
 // Whether addresses of the family are worth asking for.
 bool dns_system_has(dns_system *system, bool v6, uint64_t now);

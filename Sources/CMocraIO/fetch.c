@@ -172,17 +172,18 @@ static bool resolve_next(mocra_loop *loop, fetch *item) {
         if (length == 0) return false;
         name = (const uint8_t *)candidate;
     }
-    bool asks_root = item->check == MOCRA_CHECK_ROOT;
-    int result =
-        asks_root || item->check == MOCRA_CHECK_NAME
-            ? mocra_resolver_check(loop->resolver, name, length, port, asks_root, item->index, loop->now)
-            : mocra_resolver_resolve(loop->resolver, name, length, port, item->index, loop->now,
-                                     &item->addresses);
+    bool is_top_level = item->check == MOCRA_CHECK_TOP_LEVEL;
+    int result = is_top_level || item->check == MOCRA_CHECK_SIBLING
+                     ? mocra_resolver_check(loop->resolver, name, length, port, is_top_level, item->index,
+                                            loop->now, &item->addresses)
+                     : mocra_resolver_resolve(loop->resolver, name, length, port, item->index, loop->now,
+                                              &item->addresses);
     if (result != MOCRA_MORE) fetch_resolved(loop, item->index, result, &item->addresses);
     return true;
 }
 
 void fetch_resolve(mocra_loop *loop, fetch *item) {
+    mocra_resolver_cancel(loop->resolver, item->index);
     item->state = FETCH_RESOLVING;
     item->search = NULL;
     item->search_next = 0;
@@ -195,7 +196,10 @@ void fetch_resolve(mocra_loop *loop, fetch *item) {
 void fetch_resolved(void *context, uint32_t index, int error, const mocra_addresses *addresses) {
     mocra_loop *loop = context;
     fetch *item = fetch_at(loop, index);
-    MOCRA_ASSERT(item->state == FETCH_RESOLVING);
+    if (item->state != FETCH_RESOLVING) {
+        race_update_addresses(loop, item, addresses);
+        return;
+    }
     if (item->search != NULL && (error == MOCRA_ERR_DNS_NAME || error == MOCRA_ERR_DNS_FAILED)) {
         if (error == MOCRA_ERR_DNS_FAILED) item->search_failed = true;
         if (resolve_next(loop, item)) return;
@@ -314,6 +318,7 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
     MOCRA_ASSERT(item->state != FETCH_FREE && item->state != FETCH_FINISHED &&
                  item->connection == MOCRA_NONE);
     mocra_timers_clear(&loop->timers, item->index);
+    mocra_resolver_cancel(loop->resolver, item->index);
     if (error != MOCRA_OK && item->downgraded) http2_fallback_failed(loop, item, error);
     if (error == MOCRA_ERR_HEADER_TOO_LARGE)
         snprintf(item->response.reason, sizeof(item->response.reason), "%u bytes (max_header_size raises it)",
@@ -344,7 +349,6 @@ void fetch_note_requested(mocra_loop *loop, fetch *item) {
 static void end(mocra_loop *loop, fetch *item, uint8_t event, int error) {
     switch ((fetch_state)item->state) {
     case FETCH_RESOLVING:
-        mocra_resolver_cancel(loop->resolver, item->index);
         fetch_finish(loop, item, error);
         return;
     case FETCH_WAITING:

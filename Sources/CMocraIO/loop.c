@@ -338,9 +338,8 @@ static uint32_t connections_opening(const mocra_loop *loop) {
     return count;
 }
 
-void mocra_loop_resolver_state(const mocra_loop *loop, uint32_t *window, uint64_t *answered_ns) {
-    *window = dns_shared_window(mocra_resolver_shared(loop->resolver));
-    *answered_ns = dns_shared_answered_ns(mocra_resolver_shared(loop->resolver));
+uint32_t mocra_loop_resolver_window(const mocra_loop *loop) {
+    return dns_shared_window(mocra_resolver_shared(loop->resolver));
 }
 
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out) {

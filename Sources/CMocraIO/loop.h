@@ -422,6 +422,8 @@ void connection_pause(mocra_loop *loop, connection *item, bool pauses);
 int race_start(mocra_loop *loop, uint32_t origin, fetch *item);
 // The time came for another attempt.
 void race_tick(mocra_loop *loop, fetch *item);
+// The lookup that had given the fetch half of its addresses is complete.
+void race_update_addresses(mocra_loop *loop, fetch *item, const mocra_addresses *all);
 void race_failed(mocra_loop *loop, connection *attempt, int error);
 // The attempt connected: it becomes the fetch's connection, the others end. MEMORY.
 int race_won(mocra_loop *loop, connection *attempt);

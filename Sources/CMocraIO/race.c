@@ -44,8 +44,10 @@ static void drop(mocra_loop *loop, fetch *item, uint32_t place) {
 static int go_on(mocra_loop *loop, fetch *item) {
     for (;;) {
         mocra_race_decision decision = mocra_race_next(&item->race, loop->now);
-        if (decision.action == MOCRA_RACE_OVER) return item->race_error;
-        if (decision.action == MOCRA_RACE_WAIT) {
+        // The addresses of the other family may still come.
+        if (decision.action == MOCRA_RACE_OVER && !mocra_resolver_has_waiter(loop->resolver, item->index))
+            return item->race_error;
+        if (decision.action != MOCRA_RACE_ATTEMPT) {
             set_timer(loop, item, decision.when);
             return MOCRA_OK;
         }
@@ -84,6 +86,25 @@ void race_tick(mocra_loop *loop, fetch *item) {
     if (result != MOCRA_OK) lost(loop, item, result);
 }
 
+void race_update_addresses(mocra_loop *loop, fetch *item, const mocra_addresses *all) {
+    mocra_addresses *own = &item->addresses;
+    if (item->state != FETCH_CONNECTING) {
+        *own = *all;
+        return;
+    }
+    // Those that were tried stay in front, as far as they leave space for the others.
+    const mocra_addresses before = *own;
+    uint32_t tried = item->race.next;
+    own->count = item->race.next = tried < MOCRA_ADDRESSES_MAX / 2 ? tried : MOCRA_ADDRESSES_MAX / 2;
+    for (uint32_t i = 0; i < all->count && own->count < MOCRA_ADDRESSES_MAX; i++) {
+        uint32_t k = 0;
+        while (k < tried && !mocra_address_same_host(&before.list[k], &all->list[i])) k++;
+        if (k == tried) own->list[own->count++] = all->list[i];
+    }
+    item->race.count = own->count;
+    race_tick(loop, item);
+}
+
 void race_failed(mocra_loop *loop, connection *failed, int error) {
     fetch *item = fetch_at(loop, failed->fetch);
     failed->fetch = MOCRA_NONE;
@@ -99,6 +120,7 @@ int race_won(mocra_loop *loop, connection *winner) {
     if (result != MOCRA_OK) return result;
     item->attempts[winner->place] = MOCRA_NONE;
     for (uint32_t place = 0; place < MOCRA_RACE_PLACES; place++) drop(loop, item, place);
+    mocra_resolver_cancel(loop->resolver, item->index);
     winner->pooled = true;
     item->state = FETCH_ACTIVE;
     item->connection = winner->index;

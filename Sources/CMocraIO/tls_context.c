@@ -197,8 +197,9 @@ static int configure(mocra_tls_context *context, const mocra_tls_options *option
                      size_t reason_size) {
     SSL_CTX *openssl = context->openssl;
     SSL_CTX_set_app_data(openssl, context);
-    SSL_CTX_set_min_proto_version(openssl,
-                                  options->min_version >= TLS1_3_VERSION ? TLS1_3_VERSION : TLS1_2_VERSION);
+    // The context starts with the MinProtocol of openssl.cnf, which may be stricter than ours.
+    long minimum = options->min_version >= TLS1_3_VERSION ? TLS1_3_VERSION : TLS1_2_VERSION;
+    if (SSL_CTX_get_min_proto_version(openssl) < minimum) SSL_CTX_set_min_proto_version(openssl, minimum);
     // A library without one of them keeps its own order.
     (void)SSL_CTX_set_ciphersuites(openssl, suites);
     SSL_CTX_set_session_cache_mode(openssl, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);

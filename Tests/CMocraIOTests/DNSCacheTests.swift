@@ -23,11 +23,6 @@ private let second: UInt64 = 1_000_000_000
         unsafe mocra_dns_cache_put(cache, name, name.utf8.count, error, &set, expires)
     }
 
-    func add(_ name: String, _ texts: [String], at now: UInt64) throws {
-        var set = try addressSet(texts)
-        unsafe mocra_dns_cache_add(cache, name, name.utf8.count, now, &set)
-    }
-
     func get(_ name: String, at now: UInt64) -> (Int32, [String]) {
         var set = mocra_address_set()
         let result = unsafe mocra_dns_cache_get(cache, name, name.utf8.count, now, &set)
@@ -48,20 +43,6 @@ private let second: UInt64 = 1_000_000_000
         #expect(cache.get("b.test", at: 3 * second).0 == MOCRA_MORE)
         #expect(cache.get("a.test", at: 5 * second).0 == MOCRA_MORE)
         #expect(cache.count == 0)
-    }
-
-    @Test("Late addresses join what is known, and prolong nothing")
-    func addition() throws {
-        let cache = try Cache(10)
-        try cache.put("a.test", ["192.0.2.1"], until: 5 * second)
-        let late = ["2001:db8::1"]
-        try cache.add("a.test", late, at: second)
-        #expect(cache.get("a.test", at: second).1 == ["2001:db8::1", "192.0.2.1"])
-        try cache.add("none.test", late, at: second)
-        #expect(cache.get("none.test", at: second).0 == MOCRA_MORE)
-        #expect(cache.get("a.test", at: 5 * second).0 == MOCRA_MORE)
-        try cache.add("a.test", late, at: 5 * second)
-        #expect(cache.get("a.test", at: 5 * second).0 == MOCRA_MORE)
     }
 
     @Test("A cache without room keeps nothing")

@@ -46,6 +46,8 @@ typedef enum mocra_families {
 // A dotted IPv4 address of four decimal numbers, or an IPv6 address with or without brackets. False when
 // `host` is neither: "127.1", "0x7f.1" and "010.0.0.1" are none here, the URL layer has made them addresses.
 bool mocra_address_parse(const uint8_t *host, size_t length, mocra_address *out);
+// Whether both are the same IP address, whatever their ports.
+bool mocra_address_same_host(const mocra_address *left, const mocra_address *right);
 void mocra_address_set_port(mocra_address *address, uint16_t port);
 // Whether the address may belong to a host on the public Internet: not in a range of the IANA special-purpose
 // registries (RFC 6890 and its updates) that is not globally reachable, not multicast. An IPv4 address in

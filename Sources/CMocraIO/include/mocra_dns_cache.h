@@ -20,9 +20,6 @@ int mocra_dns_cache_get(mocra_dns_cache *cache, const char *name, size_t length,
 // known. Out of memory, it is not kept.
 void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length, int error,
                          const mocra_address_set *addresses, uint64_t expires);
-// Adds addresses to what is known and has not expired, without letting it live longer. No effect otherwise.
-void mocra_dns_cache_add(mocra_dns_cache *cache, const char *name, size_t length, uint64_t now,
-                         const mocra_address_set *addresses);
 uint32_t mocra_dns_cache_count(const mocra_dns_cache *cache);
 
 #endif

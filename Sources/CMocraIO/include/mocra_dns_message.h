@@ -10,7 +10,6 @@
 
 #define MOCRA_DNS_NAME_MAX 253
 #define MOCRA_DNS_TYPE_A 1
-#define MOCRA_DNS_TYPE_NS 2
 #define MOCRA_DNS_TYPE_AAAA 28
 // Aliases that are followed for one name, and records that are looked at in one answer.
 #define MOCRA_DNS_ALIASES_MAX 16

@@ -30,6 +30,8 @@ typedef struct mocra_dns_servers {
 // "2001:db8::53"; between them commas or white space. DNS_SETTINGS with a reason
 // (MOCRA_DNS_SERVERS_REASON_BYTES) that names the entry; *out is then untouched.
 int mocra_dns_servers_parse(const char *text, mocra_dns_servers *out, char *reason);
+// Whether both have the same addresses and ports, in the same order.
+bool mocra_dns_servers_equal(const mocra_dns_servers *left, const mocra_dns_servers *right);
 // The server to ask next: the first that is up and not in the mask `tried`, else the one not tried that is
 // down for the shortest time; MOCRA_DNS_SERVERS_MAX when all were tried.
 uint32_t mocra_dns_servers_pick(mocra_dns_servers *servers, uint32_t tried, uint64_t now);

@@ -65,15 +65,15 @@ typedef struct mocra_proxy_options {
     uint32_t password_length;
 } mocra_proxy_options;
 
-// What one fetch wants. Durations in ns.
 // Tests of our own side of the network. Those of the resolver are ARGUMENT for a host that needs no DNS.
 typedef enum mocra_check {
     MOCRA_CHECK_NONE = 0,
-    MOCRA_CHECK_NAME,        // with `lookup_only`: ask the servers, although the cache may know the host
-    MOCRA_CHECK_ROOT,        // with `lookup_only`: ask for the root instead; any response is a success
+    MOCRA_CHECK_SIBLING,     // with `lookup_only`: look up a random name in the host's parent domain
+    MOCRA_CHECK_TOP_LEVEL,   // the same in its top-level domain
     MOCRA_CHECK_CONNECTION,  // open a new connection, although the pool may have one
 } mocra_check;
 
+// The options of one fetch. Durations are in ns.
 typedef struct mocra_fetch_options {
     const uint8_t *host;  // name, or address (IPv6 in brackets); copied
     uint32_t host_length;
@@ -219,9 +219,8 @@ unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion
 void mocra_loop_wake(mocra_loop *loop);
 // The time at the last turn, ns on CLOCK_MONOTONIC.
 uint64_t mocra_loop_now(const mocra_loop *loop);
-// `window`: the DNS queries that the process may have in flight at this loop's servers. `answered_ns`: when
-// the latest query that they answered was sent, by any loop; 0 before the first.
-void mocra_loop_resolver_state(const mocra_loop *loop, uint32_t *window, uint64_t *answered_ns);
+// The DNS queries that the process may have in flight at this loop's servers.
+uint32_t mocra_loop_resolver_window(const mocra_loop *loop);
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out);
 // Why it is not io_uring that drives the loop, for a person; empty when it is. Lives as long as the loop.
 const char *mocra_loop_driver_reason(const mocra_loop *loop);
