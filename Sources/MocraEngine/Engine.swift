@@ -17,7 +17,7 @@ public final class Engine: Sendable {
         var run: Run?
         /// The progress of a run that is closing or has ended.
         var last = RunProgress()
-        /// What was asked for before the run could take it.
+        /// Set by a `stop` or `cancel` that came before the run was attached.
         var earlyStop = false
         var earlyCancel = false
     }
@@ -26,7 +26,7 @@ public final class Engine: Sendable {
     private let state = Mutex(State())
     private let bus = EventBus()
 
-    /// An engine with that configuration.
+    /// Creates an engine.
     ///
     /// Errors: `EngineError.configuration` with every error. Raft and broker settings are errors here: they
     /// need a `NodeService`.
@@ -41,16 +41,16 @@ public final class Engine: Sendable {
 
     // MARK: Before the run
 
-    /// Adds a module, which is checked.
+    /// Validates a module and adds it.
     ///
     /// Errors: `EngineError.module`; `alreadyRun` once the run began.
     public func register<M: Module>(_ module: M) throws(EngineError) {
         try register(ModuleParts(module))
     }
 
-    /// Adds a module that a file declares.
+    /// Validates a module that was declared in a file, and adds it.
     ///
-    /// Errors: as above.
+    /// Errors: `EngineError.module`; `alreadyRun` once the run began.
     public func register(_ module: DeclaredModule) throws(EngineError) { try register(module.parts) }
 
     private func register(_ module: ModuleParts) throws(EngineError) {
@@ -70,7 +70,7 @@ public final class Engine: Sendable {
 
     /// Adds a spider as a module.
     ///
-    /// Errors: as for a module.
+    /// Errors: `EngineError.module`; `alreadyRun` once the run began.
     public func register<S: Spider>(_ spider: S) throws(EngineError) {
         try register(SpiderModule(spider: spider))
     }
@@ -94,7 +94,7 @@ public final class Engine: Sendable {
 
     /// Adds a middleware, which sees the modules' requests, responses and items.
     ///
-    /// - Parameter modules: By their names; nil: all.
+    /// - Parameter modules: The names of the modules that it applies to. Nil for all.
     ///
     /// Errors: `alreadyRun` once the run began.
     public func use(_ middleware: any Middleware, for modules: Set<String>? = nil) throws(EngineError) {
@@ -104,35 +104,35 @@ public final class Engine: Sendable {
     /// Serves requests from a response cache, and stores responses in it. `run(_:)` closes the cache unless
     /// other engines share it.
     ///
-    /// Errors: as above.
+    /// Errors: `alreadyRun` once the run began.
     public func use(_ cache: ResponseCache, isShared: Bool = false) throws(EngineError) {
         try change { state in state.parts.responseCache = (cache, isShared) }
     }
 
-    /// Whether a module says that answers are to be kept for it.
+    /// Whether any module asks for the response cache.
     package var wantsCache: Bool {
         state.withLock { $0.parts.modules.contains { ($0.responseCache ?? .never) != .never } }
     }
 
-    /// Lets all fetches go through the proxies of a pool.
+    /// Sends fetches through the proxies of a pool.
     ///
-    /// Errors: as above.
+    /// Errors: `alreadyRun` once the run began.
     public func use(_ pool: ProxyPool) throws(EngineError) {
         try change { state in state.parts.proxies = pool }
     }
 
-    /// Lets a function fetch the requests whose `Request.downloader` has that name: through a browser, from
+    /// Registers a function that fetches the requests whose `Request.downloader` is `name`, for example over
     /// another protocol. Per-host limits apply to it, but the address policy and proxies do not: register a
     /// `DownloaderType` for those.
     ///
-    /// Errors: as above.
+    /// Errors: `alreadyRun` once the run began.
     public func use(_ answer: @escaping FunctionDownloader.Answer, named name: String) throws(EngineError) {
         try change { state in state.parts.downloaders[name] = .function(answer) }
     }
 
     /// Adds the downloaders of `layers.registry`, with their keys from `[downloaders]`.
     ///
-    /// Errors: as above.
+    /// Errors: `alreadyRun` once the run began.
     public func useDownloaders(of layers: ConfigurationLayers) throws(EngineError) {
         try use(layers.downloaders)
     }
@@ -176,11 +176,10 @@ public final class Engine: Sendable {
 
     // MARK: The run
 
-    /// Crawls until nothing is left, a limit is reached, or the run is stopped.
+    /// Crawls until no work is left, a limit is reached, or the run is stopped. Cancelling the calling task
+    /// cancels the run, which then returns with the outcome `cancelled`.
     ///
-    /// Errors: `EngineError`; the sinks are closed once the run has begun, so a start that fails leaves them
-    /// as they were. Cancelling the calling task cancels the run,
-    /// which then returns with the outcome `cancelled`.
+    /// Errors: `EngineError`. A run that has begun closes its sinks; a failed start leaves them untouched.
     public func run(_ options: RunOptions = RunOptions()) async throws(EngineError) -> RunSummary {
         try await start(options)
         return try await finish()
@@ -188,10 +187,10 @@ public final class Engine: Sendable {
 
     /// The first half of `run`. Call `finish` unless it throws.
     @concurrent package func start(_ options: RunOptions) async throws(EngineError) {
-        // Before there is a downloader, whose end would close the cache of the run that goes on.
+        // Checked before a downloader is made: shutting that down would close the active run's cache.
         if state.withLock({ $0.isBegun }) { throw .alreadyRun }
         guard let runtime = options.runtime else {
-            // A runtime's owner has slept before.
+            // With a runtime, its owner has already opened the clock.
             await Self.openClock()
             return try await start(options, cached(try startOwnLoops()), nil, DiskGuard.freeBytes(of:))
         }
@@ -258,8 +257,8 @@ public final class Engine: Sendable {
         try await run(options, downloader: downloader, store: nil)
     }
 
-    /// As `run(_:downloader:)`, in a store that is open; it is closed at the end. Nil: as configured.
-    /// `freeBytes` says how much room the disk has.
+    /// As `run(_:downloader:)`, with an open store that the run closes. A nil `store` opens the configured
+    /// one. `freeBytes` returns the free disk space at a path.
     package func run(
         _ options: RunOptions, downloader: any Downloader, store: (any Store)?,
         freeBytes: @escaping @Sendable (String) -> UInt64? = DiskGuard.freeBytes(of:)
@@ -308,8 +307,8 @@ public final class Engine: Sendable {
 
     /// The events of the run, until it ends. Call it before the run to receive all of them.
     ///
-    /// - Parameter limit: Events that may wait for the listener. The crawl waits for none: those beyond are
-    ///   lost, and `CrawlEvent.lost` says how many. Nil: `event_bus.capacity`.
+    /// - Parameter limit: The number of events buffered for this listener; nil uses `event_bus.capacity`. The
+    ///   crawl never waits for a listener: further events are dropped and counted in `CrawlEvent.lost`.
     public func events(buffering limit: Int? = nil) -> AsyncStream<CrawlEvent> {
         bus.listen(buffering: limit ?? configuration.eventBus.capacity)
     }
@@ -377,7 +376,7 @@ public final class Engine: Sendable {
     /// The first sleep of a process opens a descriptor, and never ends if none is left. This opens it before
     /// connections can use them all.
     private static func openClock() async {
-        // A cancelled run does not sleep either.
+        // The sleep throws only on cancellation, and a cancelled run needs no clock.
         try? await Task.sleep(for: .nanoseconds(1))
     }
 }

@@ -1,6 +1,3 @@
-// Keeps a program going whose modules can end its process: a watcher starts it again.
-// Must not know engines; a run that is kept goes on by itself.
-
 import FoundationEssentials
 import Glibc
 import MocraFastPath
@@ -23,16 +20,16 @@ import Synchronization
 /// A signal to both processes counts as two, and aborts the program. Use `KillMode=mixed` with systemd, and
 /// `--foreground` with `timeout`.
 public enum Supervisor {
-    /// Tells the program that it is the watched one.
+    /// The environment variable that marks the child process.
     private static let mark = "MOCRA_SUPERVISED"
-    /// Signals that end a process without its will; the last is the kernel's when memory runs out.
+    /// The signals that count as a crash. The kernel's OOM killer sends SIGKILL.
     private static let faults: Set<Int32> = [SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV, SIGKILL]
-    /// A life of so long makes up for one crash. Units: milliseconds.
+    /// Each such period of uptime takes one crash off the count. Units: milliseconds.
     private static let lifeMsForgiving = 600_000
-    /// So many crashes are followed by a start at once; then pauses grow, each by `pauseMs`.
+    /// This many crashes restart at once. Each further one adds `pauseMs` to the delay.
     private static let crashesWithoutPause = 10
     private static let pauseMs = 200
-    /// Whether this process is the watched one.
+    /// Whether this process is the supervised child.
     private static let isWatched = Atomic<Bool>(false)
 
     /// Call it first in a program. It returns in a child process, while the parent watches the child and
@@ -40,11 +37,11 @@ public enum Supervisor {
     ///
     /// The parent forwards SIGTERM and similar signals to the child.
     ///
-    /// - Parameter crashesMax: After more the program is left to rest. Each ten minutes that it lives make up
-    ///   for one.
+    /// - Parameter crashesMax: The program is not restarted after more crashes than this. Every ten minutes
+    ///   of uptime take one crash off the count.
     public static func begin(crashesMax: Int = 100) {
         if unsafe getenv(mark) != nil {
-            // Programs that it starts are not watched.
+            // Processes that the program spawns must not inherit the mark.
             unsafe unsetenv(mark)
             isWatched.store(true, ordering: .relaxed)
             return
@@ -52,7 +49,7 @@ public enum Supervisor {
         exit(watch(crashesMax))
     }
 
-    /// Ends a watched process as a fault does, so that it is started again; returns in any other one.
+    /// Aborts a supervised process, so that it is restarted. Does nothing in any other process.
     static func startAgain(since reason: String) {
         guard isWatched.load(ordering: .relaxed) else { return }
         say(reason)
@@ -67,7 +64,7 @@ public enum Supervisor {
         }
         var before = sigset_t()
         unsafe pthread_sigmask(SIG_BLOCK, &signals, &before)
-        // Inherited as ignored, the end of a child would be no news.
+        // If SIGCHLD was inherited as ignored, the child's exit would not be reported.
         _ = Glibc.signal(SIGCHLD, SIG_DFL)
         var crashes = 0
         while true {
@@ -87,7 +84,7 @@ public enum Supervisor {
         }
     }
 
-    /// The signal by which somebody wants an end while no child is there; nil: none came.
+    /// Waits between restarts. Returns the termination signal that arrived meanwhile, if any.
     private static func asked(withinMs limitMs: Int, _ signals: sigset_t) -> Int32? {
         let until = LoopInstant.now().advanced(byMs: limitMs)
         while true {
@@ -99,21 +96,22 @@ public enum Supervisor {
         }
     }
 
-    /// Returns how the child ended, and whether somebody had asked it to; hands on what it is sent meanwhile.
+    /// Forwards signals until the child exits. Returns its wait status, and whether it was told to stop.
     private static func wait(for child: pid_t, _ signals: sigset_t) -> (status: Int32, isAsked: Bool) {
         var isAsked = false
         while true {
             var information = unsafe siginfo_t()
             let signal = unsafe withUnsafePointer(to: signals) { unsafe sigwaitinfo($0, &information) }
             if signal == SIGCHLD {
-                // As the first process of a container it also gets what others have left behind.
+                // As PID 1 of a container, this process must also reap orphans.
                 var status: Int32 = 0
                 while case let ended = unsafe waitpid(-1, &status, WNOHANG), ended > 0 {
                     if ended == child { return (status, isAsked) }
                 }
             } else if signal > 0 {
                 isAsked = isAsked || ![SIGUSR1, SIGUSR2, SIGHUP].contains(signal)
-                // What a terminal sends, it sends to both, but for its own end.
+                // A terminal signals both processes, so only its SIGHUP and signals from `kill` are
+                // forwarded.
                 if unsafe information.si_code <= 0 || signal == SIGHUP { kill(child, signal) }
             }
         }
@@ -140,7 +138,7 @@ public enum Supervisor {
         return child
     }
 
-    /// The strings as a list that ends with a null pointer, alive during the call.
+    /// Calls `body` with a null-terminated array of C strings, which is valid during the call.
     private static func withCStrings<Value>(
         _ strings: [String], _ body: ([UnsafeMutablePointer<CChar>?]) -> Value
     ) -> Value {
@@ -152,7 +150,7 @@ public enum Supervisor {
 
     private static func say(_ text: String) {
         let line = Array("mocra: \(text)\n".utf8)
-        // Where nobody listens there is nobody to tell.
+        // A failed write to standard error cannot be reported anywhere.
         _ = unsafe write(STDERR_FILENO, line, line.count)
     }
 }

@@ -1,13 +1,10 @@
-// What a person is asked before a node goes on: as an author writes it, and as an operator sees it.
-// Must not know where inputs wait.
-
 public import MocraFastPath
 
 /// The decision on an input that waits for approval.
 public enum Decision: String, Sendable, Hashable, CaseIterable {
     /// Its step starts.
     case approve
-    /// It is dropped, and counted as `rejected`.
+    /// The input is dropped, and counted as `rejected`.
     case reject
     /// It is marked for someone else to decide, and waits without a timeout.
     case escalate
@@ -47,13 +44,13 @@ public struct Suspension: Sendable, Hashable, Identifiable {
     /// Unique within its run, and ascending with time.
     public let id: Int
     public let module: String
-    /// The node that it is for.
+    /// The key of the step that gets the input.
     public let node: String
     public let approval: Approval
-    /// The page that led to it.
+    /// The page that produced the input.
     public let page: WebURL?
     public let since: WallClockInstant
-    /// When `approval.timeoutDecision` is taken; nil: never.
+    /// When `approval.timeoutDecision` applies. Nil without a timeout.
     public let until: WallClockInstant?
     /// Whether it has been escalated.
     public let isEscalated: Bool

@@ -1,6 +1,3 @@
-// A module as the engine runs it: checked, with everything looked up that can be.
-// Must not know of lanes or sinks.
-
 import MocraFastPath
 
 /// Why a module was not registered.
@@ -67,7 +64,7 @@ public enum ModuleError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// What a module says of itself, whether it is a type or was declared in a file.
+/// A module's definition, whether it comes from a Swift type or from a file.
 struct ModuleParts: Sendable {
     var name: String
     var version: Int
@@ -91,19 +88,19 @@ extension ModuleParts {
     }
 }
 
-/// A registered module.
+/// A validated module, with the lookup tables that a run needs.
 package struct CompiledModule: Sendable {
     let name: String
     let version: Int
     private(set) var scope: CrawlScope
     let timeoutMs: Int?
     let priority: Int
-    /// Nil where hosts alone decide.
+    /// The module's rate limiter. Nil if it has no rate limit.
     private(set) var pace: ModulePace?
-    /// As above.
+    /// The module's concurrency limiter. Nil if it has no `maxInflight`.
     private(set) var places: ModulePlaces?
     let headers: [HeaderField]
-    /// Nil: as configured.
+    /// Nil uses the configuration.
     let usesSession: Bool?
     let cookies: [Cookie]
     let sessionPool: SessionPool?
@@ -125,15 +122,16 @@ package struct CompiledModule: Sendable {
     let postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
     private(set) var nodes: [ErasedNode]
     let graph: WorkflowGraph
-    /// By node: those behind it that take no input, and so start by themselves.
+    /// By step: its successors that take no input, and therefore start automatically.
     let followers: [[Int]]
-    /// Whether any node has some.
+    /// Whether any step has followers.
     let hasFollowers: Bool
-    /// Keeps its URLs apart from those of other modules: made of the name alone, so that stores keep it.
+    /// Separates the module's URL fingerprints from those of other modules. It depends on the name alone, so
+    /// stored fingerprints stay valid.
     let namespace: UInt64
     /// By step, so that each fetches a URL once. The first step, and all of a site crawl, use `namespace`.
     let stepNamespaces: [UInt64]
-    /// Nil where nothing stands between the module and the crawl.
+    /// Nil if no middleware applies to the module.
     private(set) var middleware: MiddlewareChain?
     /// A hash of the module's name and the step's key, by step.
     let stepIdentities: [URLFingerprint]
@@ -152,14 +150,14 @@ package struct CompiledModule: Sendable {
     private(set) var taskStep: Int?
     let nodeIndices: [NodeKey: Int]
 
-    /// Checks the module.
+    /// Validates the module.
     ///
-    /// Errors: `ModuleError`, the first that is found.
+    /// Errors: the first `ModuleError` that is found.
     init<M: Module>(_ module: M) throws(ModuleError) {
         try self.init(ModuleParts(module))
     }
 
-    /// Errors: as above.
+    /// Errors: the first `ModuleError` that is found.
     init(_ module: ModuleParts) throws(ModuleError) {
         guard Self.isName(module.name) else { throw .name(found: module.name) }
         guard module.version >= 1 else { throw .version(module: module.name, found: module.version) }
@@ -257,7 +255,7 @@ package struct CompiledModule: Sendable {
         }
     }
 
-    /// The module with this rate, if it has none of its own. Its own is shared through `paces`.
+    /// The module with its rate limit, or else the configured one. Its own is shared through `paces`.
     func paced(by download: DownloadConfiguration, _ paces: ModulePaces?) -> CompiledModule {
         var module = self
         let own =
@@ -275,7 +273,7 @@ package struct CompiledModule: Sendable {
         return module
     }
 
-    /// The module with these around its nodes.
+    /// The module with its steps wrapped in `middleware`.
     func behind(_ middleware: [any Middleware], _ cache: ModuleCache) -> CompiledModule {
         guard !middleware.isEmpty else { return self }
         let chain = MiddlewareChain(
@@ -351,7 +349,7 @@ package struct CompiledModule: Sendable {
         URLFingerprint(Array((step.map { "\(name)/\($0)" } ?? name).utf8).span).high
     }
 
-    /// The position of a node; nil when the module has none of that key.
+    /// The index of a step, or nil for an unknown key.
     @inline(__always)
     func nodeIndex(_ key: NodeKey) -> Int? { nodeIndices[key] }
 

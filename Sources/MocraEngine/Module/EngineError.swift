@@ -1,18 +1,16 @@
-// Everything that keeps an engine from running, or ends a run, as one closed list.
-
 public import MocraFastPath
 
 /// Why an engine could not be created, or a run could not finish.
 public enum EngineError: Error, Sendable, Equatable {
     /// All errors in the configuration.
     case configuration([ConfigurationError])
-    /// A module was not registered.
+    /// A module is invalid, or its name is taken.
     case module(ModuleError)
     /// No module is registered.
     case noModules
     /// A module's `preProcess` or `login` failed.
     case moduleStep(module: String, step: String, reason: String)
-    /// The fetch core did not start: io_uring is off, the CA file cannot be read, …
+    /// The fetch client could not start, for example because the CA file is unreadable.
     case fetcher(FetchError)
     /// Items could not be written.
     case sink(SinkError)

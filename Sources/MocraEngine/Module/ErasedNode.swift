@@ -1,12 +1,9 @@
-// A node behind functions instead of a type.
-// Must not know workflows or lanes.
-
 import MocraFastPath
 
-/// One closure each, made when the workflow is; a page then costs a call and no box.
+/// A type-erased step. Its closures are created with the workflow, so a page costs a call and no boxing.
 struct ErasedNode: Sendable {
     let key: NodeKey
-    /// The node's own type, by which two of one key are told apart.
+    /// The step's Swift type, which distinguishes two steps with the same key.
     let type: ObjectIdentifier
     let inputType: String
     let takesNoInput: Bool
@@ -19,17 +16,17 @@ struct ErasedNode: Sendable {
     var sitemapReader: (any SitemapReadingNode)?
     var sinks: [String]?
     var itemKey: [String]?
-    /// Nil for a node that each input starts.
+    /// Nil unless the step is a join.
     let join: JoinForm?
-    /// Whether an input is of the node's type.
+    /// Whether a value has the step's input type.
     let takes: @Sendable (any Codable & Sendable) -> Bool
-    /// The input as bytes, and back. MessagePack.
+    /// Convert an input to and from MessagePack.
     let encode: @Sendable (any Codable & Sendable) throws -> [UInt8]
     let decode: @Sendable ([UInt8]) throws -> any Codable & Sendable
     /// A task's input.
     var decodeJSON: @Sendable (JSONNode) throws -> any Codable & Sendable = { _ in NoInput() }
     var generate: @Sendable (any Codable & Sendable, GenerateContext) async throws -> [Request]
-    /// In the place of `generate`, for a node that has more requests than an array should; else nil.
+    /// Replaces `generate` for a `StreamingNode`; otherwise nil.
     var stream: (@Sendable (any Codable & Sendable, GenerateContext, RequestOutlet) async throws -> Void)?
     var parse: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput
     var handleStatus: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput
@@ -62,14 +59,14 @@ struct ErasedNode: Sendable {
         }
     }
 
-    /// Whether an output that names no node may be meant for this one.
+    /// Whether the step can take a dispatch's value, as its input or as a part of its join.
     func accepts(_ dispatch: NodeOutput.Dispatch) -> Bool {
         if takes(dispatch.input) { return true }
         guard let join else { return false }
         return join.takes(dispatch.input)
     }
 
-    /// A node that is no type of its own. It hears of nothing but pages.
+    /// Creates a step from closures. It ignores error statuses and failed fetches.
     init(
         key: NodeKey, type: ObjectIdentifier, inputType: String, takesNoInput: Bool, bodyBytesMax: Int? = nil,
         lapsMax: Int = 0, join: JoinForm? = nil, takes: @escaping @Sendable (any Codable & Sendable) -> Bool,
@@ -102,7 +99,7 @@ struct ErasedNode: Sendable {
         }
     }
 
-    /// All requests for an input, whichever way the node has.
+    /// Collects all requests for an input, from `stream` or `generate`.
     func requests(_ input: any Codable & Sendable, _ context: GenerateContext) async throws -> [Request] {
         guard let stream else { return try await generate(input, context) }
         var requests: [Request] = []
@@ -123,12 +120,12 @@ struct ErasedNode: Sendable {
     }
 }
 
-/// How parts become the input of a node that joins them.
+/// The type-erased rule and part type of a joining step.
 struct JoinForm: Sendable {
     let rule: JoinRule
-    /// Whether a value is a part.
+    /// Whether a value has the part type.
     let takes: @Sendable (any Codable & Sendable) -> Bool
-    /// A part as bytes; nil when it is of another type. MessagePack.
+    /// Encodes a part as MessagePack. Returns nil for a value of another type.
     let encode: @Sendable (any Codable & Sendable) throws -> [UInt8]?
 
     init<N: JoiningNode>(_ node: N.Type) {
@@ -142,7 +139,7 @@ struct JoinForm: Sendable {
     }
 }
 
-/// A node was given an input of another type than its own.
+/// A step was given an input of the wrong type.
 struct NodeInputError: Error, CustomStringConvertible {
     var node: NodeKey
     var found: String

@@ -1,6 +1,3 @@
-// A node that waits for several others, as an author writes it.
-// Must not know where parts are kept meanwhile.
-
 /// When a join starts its step.
 public enum JoinRule: Sendable, Hashable {
     /// Once each preceding step has sent a part.
@@ -9,7 +6,7 @@ public enum JoinRule: Sendable, Hashable {
     case any
     /// Once this many parts have arrived, from any steps.
     case count(Int)
-    /// When nothing else is left to do: with all parts of the run.
+    /// When the run has no other work left, with all the parts that have arrived.
     case end
 }
 
@@ -37,16 +34,16 @@ extension JoiningNode {
     public static var opens: JoinRule { .all }
 }
 
-/// The parts that came together under one key.
+/// The input of a joining step: the parts that were sent under one key.
 public struct Joined<Part: Codable & Sendable>: Codable, Sendable {
-    /// What they were sent under.
+    /// The join key.
     public var key: String
-    /// In the order in which their pages ended; at most 10,000.
+    /// The parts, in the order in which their pages finished. At most 10,000.
     public var parts: [Part]
-    /// Whether the rule was fulfilled. Otherwise nothing else was left to do.
+    /// Whether the join's rule was met. If false, the join started because no other work was left.
     public var isComplete: Bool
 
-    /// For tests of a node.
+    /// Creates an input, for example to test a step.
     public init(key: String = "", _ parts: [Part], isComplete: Bool = true) {
         self.key = key
         self.parts = parts

@@ -1,5 +1,3 @@
-// How a module signs in, as an author writes it. Must not know lanes or cookies.
-
 public import MocraFastPath
 
 /// Signs a module in before its first page, and again when a response shows that the session has expired.
@@ -19,8 +17,8 @@ public protocol Login: Sendable {
 
     /// Signs in. Cookies that the responses set are the session's.
     ///
-    /// - Returns: Header fields for the module's requests from now on, such as a token. They go to the
-    ///   origins of its start alone.
+    /// - Returns: Header fields for the module's later requests, such as a token. They are sent only to the
+    ///   origins of its seeds and to `ModuleOptions.trustedOrigins`.
     func signIn(_ client: LoginClient) async throws -> [HeaderField]
 }
 
@@ -28,7 +26,8 @@ extension Login {
     public func isNeeded(after response: borrowing Response) -> Bool { response.status == 401 }
 }
 
-/// Fetches for a `Login`: with the session's cookies, and without robots.txt, delays and dead letters.
+/// Sends the requests of a `Login` with the session's cookies. They bypass robots.txt and politeness delays,
+/// and never become dead letters.
 public struct LoginClient: Sendable {
     let moduleCache: ModuleCache
     let answer: @Sendable (Request) async throws -> Response
@@ -36,7 +35,7 @@ public struct LoginClient: Sendable {
     /// State shared with other runs, and in a cluster with other nodes.
     public var cache: SharedCache { moduleCache.shared }
 
-    /// Fetches, and follows redirects.
+    /// Fetches a request and follows its redirects.
     ///
     /// Errors: `FetchError`.
     public func fetch(_ request: Request) async throws -> Response { try await answer(request) }

@@ -1,6 +1,3 @@
-// What stands between modules and the crawl: requests, answers and items pass through it.
-// Must not know how any of them is queued, fetched or written.
-
 public import MocraFastPath
 
 /// Sees the requests, responses and items of an engine's modules, and may change or drop them.
@@ -15,7 +12,7 @@ public import MocraFastPath
 /// ```
 /// The default implementations do nothing. An error that they throw fails the page.
 ///
-/// Isolation: as for nodes. Cost: none where no middleware is used; items are read again where one is.
+/// Isolation: as for `Node`. Cost: a module with middleware parses each item's JSON again.
 public protocol Middleware: Sendable {
     /// Requests pass lower weights first; responses and items pass them last.
     var weight: Int { get }
@@ -90,9 +87,9 @@ public enum ItemVerdict: Sendable {
     case replace(any JSONRepresentable)
 }
 
-/// The middlewares of one module.
+/// The middleware of one module.
 struct MiddlewareChain: Sendable {
-    /// By weight.
+    /// In ascending order of weight.
     let all: [any Middleware]
     let module: String
     let cache: ModuleCache
@@ -105,7 +102,7 @@ struct MiddlewareChain: Sendable {
         for one in all { one.send(&request, place(node)) }
     }
 
-    /// The node with these around it.
+    /// Wraps a step, so that its requests, responses and items pass through the chain.
     func around(_ node: ErasedNode) -> ErasedNode {
         var outer = node
         let place = place(node.key)

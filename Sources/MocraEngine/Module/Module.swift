@@ -1,18 +1,15 @@
-// A crawler, as an author hands it to the engine: name, options, header fields, workflow.
-// Must not know how it is run.
-
 public import MocraFastPath
 
-/// A named, versioned crawler with a workflow of nodes.
+/// A named, versioned crawler with a workflow of steps.
 public protocol Module: Sendable {
     /// 1 to 63 of `a-z`, `0-9`, `_` and `-`; unique in an engine.
     static var name: String { get }
     static var version: Int { get }
     var options: ModuleOptions { get }
-    /// Header fields forevery request. A request's own fields override them.
+    /// Header fields for every request. A request's own fields override them.
     ///
-    /// Credentials and cookies among them (`Authorization`, `Cookie`) go only to the origins of the requests
-    /// that the first node generates.
+    /// Credentials (`Authorization`, `Cookie`) are sent only to the origins of the first step's requests and
+    /// to `ModuleOptions.trustedOrigins`.
     var headers: [HeaderField] { get }
     /// The initial cookies of its session. They turn on `ModuleOptions.session` unless that is false.
     var cookies: [Cookie] { get }
@@ -71,10 +68,10 @@ enum MediaUse: Sendable {
 
 /// A module's settings for all its requests.
 public struct ModuleOptions: Sendable {
-    /// The hosts that the module may visit. Nil: a spider stays on the hosts that it starts on, a module's
-    /// nodes may go anywhere.
+    /// The hosts that the module may visit. If nil, a `Spider` stays on its seeds' hosts, and a `Module` may
+    /// visit any host.
     public var scope: CrawlScope?
-    /// The total timeout of a fetch; nil for the configuration's.
+    /// The total timeout of a fetch; nil uses the configuration.
     public var timeout: Duration?
     /// Added to the priority of each request.
     public var priority: Int
@@ -82,11 +79,11 @@ public struct ModuleOptions: Sendable {
     public var rateLimit: Double?
     /// Maximum concurrent requests, across all hosts; nil applies only the hosts' limits.
     public var maxInflight: Int?
-    /// Whether cookies that servers set are sent back to them, as a browser does; nil for what is configured.
+    /// Whether cookies that servers set are stored and sent back; nil uses the configuration.
     public var session: Bool?
     /// Several concurrent sessions; nil for one.
     public var sessionPool: SessionPool?
-    /// The proxies of its fetches; nil for those of the run.
+    /// The proxies for its fetches; nil uses the run's.
     public var proxyPool: ProxyPool?
     /// Its policy for the run's `ResponseCache`; nil uses the cache's default.
     public var responseCache: CacheUse?
@@ -125,7 +122,7 @@ public struct ModuleOptions: Sendable {
     /// Whether each response gives an item, so that an item is no sign that a page had content.
     var listsPages = false
 
-    /// Everything has a default.
+    /// Creates options. Each has a default.
     public init(
         scope: CrawlScope? = nil, timeout: Duration? = nil, priority: Int = 0, rateLimit: Double? = nil,
         maxInflight: Int? = nil, session: Bool? = nil, sessionPool: SessionPool? = nil,

@@ -1,16 +1,14 @@
-// How many fetches a second a module may begin, over all lanes.
-
 import MocraFastPath
 import Synchronization
 
-/// Gives out moments that lie at least so far apart.
+/// Enforces a module's rate limit across all lanes, by giving fetches evenly spaced start times.
 ///
 /// Source: the generic cell rate algorithm without a burst (ITU-T I.371).
 final class ModulePace: Sendable {
     enum Turn: Sendable, Equatable {
-        /// The caller may begin then, which is soon; nobody else gets the same moment.
+        /// The caller has reserved this start time, which is at most `soonNs` away.
         case begin(at: LoopInstant)
-        /// It is worth asking again then.
+        /// Nothing is reserved. The caller should ask again at this time.
         case askAgain(at: LoopInstant)
     }
 
@@ -19,18 +17,18 @@ final class ModulePace: Sendable {
         /// The number of nodes that share the rate. With 0, this node has no share yet.
         var divisor: UInt64 = 1
         var next = LoopInstant(nanoseconds: 0)
-        /// When whoever was sent away last is to ask again.
+        /// The turn that the last deferred caller was told to come back for.
         var asks = LoopInstant(nanoseconds: 0)
     }
 
-    /// So long a page may wait with a worker and its host's place.
+    /// The longest that a page may wait while it holds a worker and a slot of its host.
     private static let soonNs: UInt64 = 50_000_000
-    /// Nobody is sent away for longer: what comes later may be more urgent.
+    /// The longest deferral, because a more urgent page may be queued meanwhile.
     private static let lateNs: UInt64 = 30_000_000_000
 
     private let state: Mutex<State>
 
-    /// - Parameter rate: Fetches a second, above 0.
+    /// - Parameter rate: Fetches per second, above 0.
     init(rate: Double) {
         state = Mutex(State(intervalNs: UInt64(min(1_000_000_000 / rate, 86_400_000_000_000))))
     }
@@ -51,7 +49,7 @@ final class ModulePace: Sendable {
                 state.next = LoopInstant(nanoseconds: turn.nanoseconds + intervalNs)
                 return .begin(at: turn)
             }
-            // One after the other, each a little before its turn.
+            // Deferred callers return one interval apart, each shortly before its turn.
             let latest = now.nanoseconds + Self.lateNs
             let at = min(max(state.asks.nanoseconds + intervalNs, turn.nanoseconds), latest)
             state.asks = LoopInstant(nanoseconds: at)

@@ -1,5 +1,3 @@
-// How many fetches of a module may run at a time, over all lanes.
-
 import Synchronization
 
 /// Limits the concurrent fetches of a module. Those that must wait are served in order.
@@ -56,7 +54,7 @@ final class ModulePlaces: Sendable {
         }
     }
 
-    /// A place is free again.
+    /// Releases a slot that `take` acquired.
     func leave() { change { $0.taken -= 1 } }
 
     /// Sets this node's share of `count`. Fetches in flight keep their places.

@@ -1,22 +1,18 @@
-// A step of a workflow, as an author writes it: input to requests, responses to output.
-// Must not know of the frontier, or of the engine that runs it.
-
-/// The input of a workflow's first node.
+/// The input of a step that needs none, such as a workflow's first.
 public struct NoInput: Codable, Sendable, Hashable {
     public init() {}
 }
 
 /// One step of a module: turns an input into requests, and each response into an output.
 ///
-/// Isolation: the functions run on a loop of the engine, or on a parser thread for a large page. They must
-/// not block; what waits, waits with `await`. Values of a node are shared by all threads, so a node is
-/// `Sendable`.
+/// Isolation: the methods run on an event loop, or on a parser thread for a large page. They must not block;
+/// use `await` to wait. All threads share one value of the step, so it is `Sendable`.
 ///
 /// Errors: after an error (kind `parse` or `generate`) the page is retried once, and then dead-lettered.
 public protocol Node: Sendable {
-    /// What `generate` needs. `NoInput` for the first node of a workflow; another node that takes none starts
-    /// once a run, when a page of the node before it leads to nothing, or at the latest when nothing else is
-    /// left to do.
+    /// The input of `generate`; `NoInput` for a workflow's first step. A later step with `NoInput` starts
+    /// once per run: when a page of the preceding step leads to no further work, or at the latest when the
+    /// run has no other work left.
     associatedtype Input: Codable & Sendable
 
     /// The step's name in its module. Queued work refers to it, so keep it stable.
@@ -35,13 +31,13 @@ public protocol Node: Sendable {
     /// The fields that identify its items. The default, nil, stands for `ModuleOptions.itemKey`.
     static var itemKey: [String]? { get }
 
-    /// The requests for an input.
+    /// Returns the requests for an input.
     func generate(_ input: Input, _ context: GenerateContext) async throws -> [Request]
 
     /// Parses a response with a status from 200 to 299.
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput
 
-    /// Called forevery other final response: a redirect, which the engine follows itself, or a status that
+    /// Called for every other final response: a redirect, which the engine follows itself, or a status that
     /// remains after the retries. The default does nothing.
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput
 

@@ -1,11 +1,8 @@
-// What a node is told beside its input or response.
-// Must not give access to the engine's parts.
-
 public import MocraFastPath
 
-/// Where a `generate` runs.
+/// The context of a call to `generate`.
 public struct GenerateContext: Sendable {
-    /// The run that this is part of.
+    /// The current run.
     public let run: RunIdentifier
     public let module: String
     public let node: NodeKey
@@ -17,9 +14,9 @@ public struct GenerateContext: Sendable {
     public var cache: SharedCache { moduleCache.shared }
 }
 
-/// Where a `parse` runs.
+/// The context of a call to `parse`, `handleStatus` or `handleFailure`.
 public struct ParseContext: Sendable {
-    /// The run that this is part of.
+    /// The current run.
     public let run: RunIdentifier
     public let module: String
     public let node: NodeKey
@@ -27,15 +24,15 @@ public struct ParseContext: Sendable {
     public let depth: Int
     /// The page that had the link; nil for a seed URL.
     public let parent: WebURL?
-    /// The URLs that redirected to this one, the first one first.
+    /// The URLs that redirected to this one, oldest first.
     public let redirectChain: [WebURL]
     /// When the response or the failure arrived.
     public let at: WallClockInstant
-    /// From the start of the last fetch. 0 when none was made.
+    /// The duration of the last fetch, or 0 if none was made.
     /// Units: milliseconds.
     public let fetchMs: Int
     let moduleCache: ModuleCache
-    /// Counts missing fields; nil for a page that was counted, and outside of a run.
+    /// Counts missing fields. Nil if the page was already counted, and outside of a run.
     var fieldWatch: FieldWatch?
     /// Nil outside of a run.
     var selectorWatch: SelectorWatch?

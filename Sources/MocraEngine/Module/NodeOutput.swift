@@ -1,21 +1,17 @@
-// What a node makes of a response: items, requests, inputs for other nodes, an end.
-// Must not know where any of it goes. Items are written as JSON here, so that none travels in an existential
-// box.
-
 import MocraFastPath
 
-/// The result of parsing one response.
+/// The result of parsing one response. Items are serialized to JSON as they are added, to avoid boxing.
 ///
 /// Build it with the mutating methods, or return one of the static shorthands: `return .items(quotes)`.
 public struct NodeOutput: Sendable {
-    /// An input for a node, not yet matched with it.
+    /// An input for another step, before it is routed and its type is checked.
     struct Dispatch: Sendable {
-        /// Nil for the nodes that come next in the workflow.
+        /// Nil for the next steps in the workflow.
         var node: NodeKey?
         var input: any Codable & Sendable
-        /// What parts are joined by; nil for an input that starts its node by itself.
+        /// The join key of a part; nil for an ordinary input.
         var joinKey: String?
-        /// What a person is asked first.
+        /// The approval that the input must wait for, if any.
         var approval: Approval?
     }
 
@@ -59,7 +55,7 @@ public struct NodeOutput: Sendable {
         listedRequests.contains { isWanted($0.url) } || links?.contains { isWanted($0.url) } == true
     }
 
-    /// Without items and requests, of a page that is asked again.
+    /// The output without its items and requests, for a page that is fetched again.
     var dispatchesAlone: NodeOutput {
         var output = NodeOutput()
         output.dispatches = dispatches
@@ -73,7 +69,7 @@ public struct NodeOutput: Sendable {
         return output
     }
 
-    /// With these, and everything else as it is.
+    /// A copy with these items, and these requests in place of all requests and links.
     func replacing(requests: [Request], items: ItemBatch) -> NodeOutput {
         var output = self
         (output.listedRequests, output.links) = (requests, nil)
@@ -94,7 +90,7 @@ public struct NodeOutput: Sendable {
 
     // MARK: Building
 
-    /// Adds an item that writes itself.
+    /// Adds an item.
     public mutating func emit(_ item: some JSONRepresentable) {
         items.append(item)
     }
@@ -107,13 +103,13 @@ public struct NodeOutput: Sendable {
         items.append(try EncodedJSON(item))
     }
 
-    /// Adds a page to fetch, one step deeper. Its `node`, or this one if that is nil, gets the response.
+    /// Adds a request, one level deeper. Its `node` parses the response, or this step if that is nil.
     public mutating func follow(_ request: Request) {
         listLinks()
         listedRequests.append(request)
     }
 
-    /// Adds pages to fetch, one step deeper.
+    /// Adds requests, one level deeper.
     public mutating func follow(contentsOf more: some Sequence<Request>) {
         listLinks()
         listedRequests.append(contentsOf: more)
@@ -146,18 +142,17 @@ public struct NodeOutput: Sendable {
     /// Reports that data was left out or could not be read. The run's summary shows the totals.
     public mutating func warn(_ warning: CrawlWarning) { warnings.append(warning) }
 
-    /// Starts the node of that type with `input`.
+    /// Starts the step of that type with `input`.
     public mutating func next<N: Node>(_ node: N.Type, _ input: N.Input) {
         dispatches.append(Dispatch(node: N.key, input: input))
     }
 
-    /// Starts the node with that key. An input of another type than the node's is an error of kind
-    /// `generate`.
+    /// Starts the step with that key. An input of the wrong type is an error of kind `generate`.
     public mutating func next(_ node: NodeKey, _ input: some Codable & Sendable) {
         dispatches.append(Dispatch(node: node, input: input))
     }
 
-    /// Starts each node that comes next in the workflow and takes such an input.
+    /// Starts each next step in the workflow that accepts the type of `input`.
     public mutating func next(_ input: some Codable & Sendable) {
         dispatches.append(Dispatch(node: nil, input: input))
     }
@@ -167,7 +162,7 @@ public struct NodeOutput: Sendable {
         dispatches.append(Dispatch(node: N.key, input: input, approval: approval))
     }
 
-    /// As above, by the node's key.
+    /// Starts the step with that key, once an operator or the timeout has approved the input.
     public mutating func next(
         _ node: NodeKey, _ input: some Codable & Sendable, after approval: Approval
     ) {
@@ -185,49 +180,49 @@ public struct NodeOutput: Sendable {
     /// Ends the run. The output's items are kept, fetches in flight finish, and no more start.
     public mutating func stop() { stopsRun = true }
 
-    /// As above, by the node's key.
+    /// Sends a part to the joining step with that key.
     mutating func join(_ node: NodeKey, _ part: some Codable & Sendable, key: String) {
         dispatches.append(Dispatch(node: node, input: part, joinKey: key))
     }
 
-    // MARK: One thing
+    // MARK: Shorthands
 
-    /// Items that write themselves.
+    /// An output with only these items.
     public static func items(_ items: some Sequence<some JSONRepresentable>) -> NodeOutput {
         var output = NodeOutput()
         for item in items { output.emit(item) }
         return output
     }
 
-    /// Pages to fetch.
+    /// An output with only these requests.
     public static func requests(_ requests: some Sequence<Request>) -> NodeOutput {
         var output = NodeOutput()
         output.follow(contentsOf: requests)
         return output
     }
 
-    /// An input for the node of that type.
+    /// An output that starts the step of that type with `input`.
     public static func next<N: Node>(_ node: N.Type, _ input: N.Input) -> NodeOutput {
         var output = NodeOutput()
         output.next(node, input)
         return output
     }
 
-    /// An input for the node with that key.
+    /// An output that starts the step with that key with `input`.
     public static func next(_ node: NodeKey, _ input: some Codable & Sendable) -> NodeOutput {
         var output = NodeOutput()
         output.next(node, input)
         return output
     }
 
-    /// The end of this branch.
+    /// An output that ends this branch.
     public static var finish: NodeOutput {
         var output = NodeOutput()
         output.finish()
         return output
     }
 
-    /// The end of the run.
+    /// An output that ends the run.
     public static var stop: NodeOutput {
         var output = NodeOutput()
         output.stop()

@@ -1,11 +1,9 @@
-// What the site module takes from a page beside the usual: a name and an expression. Must not know a page.
-
 /// A field of a page's item, found by a CSS selector, an XPath expression, a JSONPath query or a regular
 /// expression.
 public struct SiteField: Sendable {
     public let name: String
     private let expression: PageExpression
-    /// All matches, in an array; else the first one, or null.
+    /// Whether the value is an array of all matches. Otherwise it is the first match, or null.
     private let takesAll: Bool
 
     /// An invalid field definition.
@@ -13,8 +11,8 @@ public struct SiteField: Sendable {
         public let description: String
     }
 
-    /// Reads `price=css:.price::text` for the first match, or `links[]=css:a::attr(href)` for all; `xpath:`,
-    /// `json:`, `regex:`, `js:`, `header:` and `rel:` beside `css:`, and chains with `>>`.
+    /// Parses `price=css:.price::text` for the first match, or `links[]=css:a::attr(href)` for all. The other
+    /// prefixes are `xpath:`, `json:`, `regex:`, `js:`, `header:` and `rel:`, and `>>` chains expressions.
     ///
     /// Errors: `Fault`, which describes the error and the expected form.
     public init(_ text: String) throws(Fault) {
@@ -52,7 +50,7 @@ public struct SiteField: Sendable {
         return String(name.hasSuffix("[]") ? name.dropLast(2) : name)
     }
 
-    /// What a page has of it. What is no HTML, or no JSON, has nothing of what is looked for there.
+    /// The field's matches in a page. There are none if the expression does not suit its content type.
     func value(in page: borrowing Response) -> SiteFieldValue {
         guard applies(to: page) else { return SiteFieldValue(name: name, takesAll: takesAll, values: []) }
         let parts = page.select(expression, wantsFirst: !takesAll).prefix(takesAll ? .max : 1)
@@ -66,7 +64,7 @@ public struct SiteField: Sendable {
         let type = page.contentType
         switch expression.steps[0] {
         case .css, .xpath: return page.isMarkup
-        // One that is said to be JSON and is not has a fault; any other has nothing.
+        // Invalid JSON is an error only if the response is declared as JSON.
         case .json: return type?.isJSON == true || type?.isJSONLines == true || page.isUndeclaredJSON
         case .regex, .js: return type?.isText ?? true
         case .header, .rel, .chain: return true
@@ -74,7 +72,7 @@ public struct SiteField: Sendable {
     }
 }
 
-/// A field of an item with what was found.
+/// The extracted value of a `SiteField`.
 struct SiteFieldValue: Sendable {
     enum Value: Sendable {
         case text(String)

@@ -1,16 +1,12 @@
-// The item of the site module: what is worth knowing about one fetched URL.
-// Must not know how it was fetched.
-
 import MocraFastPath
 
-/// One fetched URL.
+/// The site module's item for one fetched URL.
 ///
-/// Shape: `url`, `redirect_chain`, `depth` and `parent` always; of an answer `status`, `content_type`,
-/// `bytes` (decoded), `wire_bytes`, `title`, `links`, `fetch_ms`, `fetched_at`, and `location` for a
-/// redirect; of a failure `error` (an error kind), `message`, `fetch_ms` and `fetched_at`; `truncated` when a
-/// body was cut; then the fields that were asked for.
+/// Shape: every item has `url`, `redirect_chain`, `depth`, `parent`, `fetch_ms` and `fetched_at`. A response
+/// adds `status`, `content_type`, `bytes` (decoded), `wire_bytes`, `title` and `links`, and where they apply
+/// `location` and `truncated`. A failure adds `error` (its kind) and `message`. Selected fields follow.
 struct SiteItem: JSONRepresentable {
-    /// What items may have, which no other field can be called.
+    /// The names of the standard fields, which a selected field must not use.
     static let names = Set(SiteModule.itemFields)
 
     private struct Answer: Sendable {
@@ -35,7 +31,7 @@ struct SiteItem: JSONRepresentable {
     private let fields: [SiteFieldValue]
     private var features: SiteFeatures.Fields?
 
-    /// `failure`: what is wrong with the body, where the answer itself was no failure.
+    /// - Parameter failure: An error in processing the body. It takes precedence over the response's own.
     init(
         _ response: borrowing Response, title: String?, links: Int = 0, location: String? = nil,
         failure: FetchFailure? = nil, fields: [SiteFieldValue] = [], features: SiteFeatures.Fields? = nil

@@ -1,5 +1,4 @@
-// The built-in module behind `mocra crawl`: follows every link of the hosts in scope, one item a fetched URL.
-// An ordinary module: must use nothing that an author's module could not.
+// The built-in module behind `mocra crawl`, which emits one item per fetched URL.
 
 public import MocraFastPath
 
@@ -22,15 +21,17 @@ public struct SiteModule: Module {
     /// Set to emit only the items that changed, with a text that changes whenever the extraction does.
     package var changes: (tracking: ChangeTracking, definition: String)?
 
+    /// Creates a site crawl.
+    ///
     /// - Parameters:
-    ///   - starts: Where to begin. They define the scope, as in `CrawlScope(seeds:)`.
+    ///   - starts: The seed URLs. They define the scope, as in `CrawlScope(seeds:)`.
     ///   - allowedHosts: More hosts in scope.
-    ///   - headers: Header fields forevery request. Credentials among them go to the starts' origins alone.
-    ///   - sitemaps: Also crawl what the sitemaps list that the robots.txt of the starts' hosts name; a start
-    ///     may be a sitemap itself.
-    ///   - fields: What the item of each page has beside the usual.
-    ///   - cookies: Cookies to begin with.
-    ///   - followsCookies: Whether cookies that servers set are sent back; so they are with `cookies`.
+    ///   - headers: Header fields for every request. Credentials go only to the seeds' origins.
+    ///   - sitemaps: Whether to also crawl the sitemaps that the seeds' robots.txt files name. A seed may
+    ///     itself be a sitemap.
+    ///   - fields: Extra fields to extract from each page.
+    ///   - cookies: The session's initial cookies.
+    ///   - followsCookies: Whether cookies that servers set are sent back. Any `cookies` imply it.
     public init(
         starts: [WebURL], allowedHosts: [HostPattern] = [], headers: [HeaderField] = [],
         sitemaps: Bool = false, fields: [SiteField] = [], cookies: [Cookie] = [], followsCookies: Bool = false
@@ -58,7 +59,7 @@ public struct SiteModule: Module {
     ]
 
     public var options: ModuleOptions {
-        // What is configured counts where nothing is asked for.
+        // A nil session leaves the choice to the configuration.
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
         options.media = fields.isEmpty && features?.content == nil && changes == nil ? .unread : .text
         options.listsPages = true
@@ -96,7 +97,7 @@ extension SiteModule: SeededModule {
     }
 }
 
-/// The node of the pages. Those of sitemaps are in SiteSitemaps.swift.
+/// The step that parses pages. The sitemap steps are in SiteSitemaps.swift.
 struct SitePage: Node, SitemapReadingNode {
     static let key: NodeKey = "page"
 
@@ -215,12 +216,12 @@ struct SitePage: Node, SitemapReadingNode {
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         try await features?.links?.recordResult(of: response, context)
         if let target = response.redirectTarget {
-            // A redirect's own page is a line of courtesy that nobody sees.
+            // A browser never shows a redirect's body, so its title and links are ignored.
             let location = response.rendering == nil ? target : response.routed(target)
             return .items([SiteItem(response, title: nil, location: location.href)])
         }
         if (300..<400).contains(response.status), let location = response.header("location") {
-            // It leads nowhere that can be fetched; what it said is worth knowing.
+            // The target cannot be fetched, but the item still reports it.
             return .items([SiteItem(response, title: nil, location: location)])
         }
         return .items([SiteItem(response, title: response.title, links: response.scan.links.count)])

@@ -1,21 +1,18 @@
-// How the site module finds pages by sitemaps: robots.txt names them, they list pages and other sitemaps.
-// Ordinary nodes of a workflow; formats are SitemapParser's, robots.txt's grammar is RobotsRules's.
-
 import MocraFastPath
 
-/// Reads the robots.txt of a start's host for the sitemaps that it names. Without any, tries /sitemap.xml.
+/// Reads the robots.txt of a seed's host for the sitemaps that it names. Without any, tries /sitemap.xml.
 ///
-/// A page like any other, fetched beside the one that the rules come from: so it works with robots ignored,
-/// and what it leads to is kept and counted as everything else. No item is made of it.
+/// The file is fetched as an ordinary page, separately from the fetch for its rules. Sitemaps are thus found
+/// when robots.txt is ignored, and are stored and counted like other requests. The step emits no item.
 struct SiteRobots: Node {
     static let key: NodeKey = "robots"
     /// Marks the request for an origin whose seed URL looks like a sitemap, so that none has to be guessed.
     private static let seededKey = "sitemap_seeded"
 
-    /// Its pages are asked for by others.
+    /// Never called: other steps create this step's requests.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
 
-    /// One request for each origin among the starts.
+    /// One robots.txt request for each origin among the seeds.
     static func requests(for starts: [WebURL]) -> [Request] {
         var seen: Set<String> = []
         return starts.compactMap { start in
@@ -58,20 +55,20 @@ struct SiteRobots: Node {
     }
 }
 
-/// Reads a sitemap: its pages go to the page node, its sitemaps to this one.
+/// Reads a sitemap. The pages that it lists go to the page step, and nested sitemaps to this one.
 struct SiteSitemap: Node {
     static let key: NodeKey = "sitemap"
-    /// As the protocol allows.
+    /// The size limit of the sitemap protocol.
     static var bodyBytesMax: Int? { SitemapLimits().decodedBytesMax }
 
-    /// Where a request keeps how many indexes led to it.
+    /// The `meta` key for the number of sitemap indexes that led to a request.
     private static let levelKey = "sitemap_level"
-    /// Where a request keeps the node that gets the pages.
+    /// The `meta` key for the step that parses the listed pages.
     private static let pagesKey = "sitemap_pages"
     /// Marks the request for /sitemap.xml, which nothing has named.
     fileprivate static let guessKey = "sitemap_guess"
 
-    /// Its pages are asked for by others.
+    /// Never called: `request(_:level:pages:)` creates this step's requests.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
 
     static func request(_ url: WebURL, level: Int, pages: NodeKey = SitePage.key) -> Request {
@@ -158,8 +155,8 @@ struct SiteSitemap: Node {
             || bytes.hasPrefix(ignoringCase: "http", at: bytes.skippingWhitespace(from: 0))
     }
 
-    /// One item for the sitemap, and requests for what it lists. What cannot be read on is told by the item's
-    /// error; what was listed before it counts.
+    /// Returns one item for the sitemap, and requests for its entries. If parsing fails, the item has the
+    /// error, and the entries before it are still followed.
     static func read(_ response: borrowing Response) -> (output: NodeOutput, listsAnything: Bool) {
         let limits = SitemapLimits()
         let level = response.meta[levelKey].flatMap { Int($0) } ?? 0

@@ -1,6 +1,3 @@
-// The short way to a module: one node, started from a list of requests.
-// Must not know of workflows beyond the one node that it becomes.
-
 public import MocraFastPath
 
 /// A crawler with one step: seed URLs, and a function that parses each page.
@@ -24,7 +21,7 @@ public protocol Spider: Sendable {
     static var version: Int { get }
     /// Unless its `scope` says otherwise, the scope is `CrawlScope(seeds:)` of `start`.
     var options: ModuleOptions { get }
-    /// Header fields forevery request, in addition to the request's own.
+    /// Header fields for every request, in addition to the request's own.
     var headers: [HeaderField] { get }
     /// The initial cookies of its session. They turn on `ModuleOptions.session` unless that is false.
     var cookies: [Cookie] { get }
@@ -50,10 +47,10 @@ public struct Output<Item: Sendable>: Sendable {
 
     init() {}
 
-    /// Adds a page to fetch, one step deeper.
+    /// Adds a request, one level deeper.
     public mutating func follow(_ request: Request) { output.follow(request) }
 
-    /// Adds pages to fetch, one step deeper.
+    /// Adds a request for each link, one level deeper.
     public mutating func follow(_ links: [PageLink]) {
         for link in links { output.follow(Request(link.url)) }
     }
@@ -87,7 +84,7 @@ extension Output where Item: Encodable {
     public mutating func emit(_ item: Item) throws(JSONEncodingError) { try output.emit(item) }
 }
 
-/// A spider as a module.
+/// Adapts a `Spider` to `Module`.
 struct SpiderModule<S: Spider>: Module, SeededModule {
     let spider: S
 
@@ -95,7 +92,7 @@ struct SpiderModule<S: Spider>: Module, SeededModule {
     static var version: Int { S.version }
     var options: ModuleOptions {
         var options = spider.options
-        // Pages link to the whole web; a spider goes there only if it says so.
+        // Links lead to the whole web, so a spider leaves its seeds' hosts only with an explicit scope.
         options.scope = options.scope ?? CrawlScope(seeds: spider.start.map(\.url))
         return options
     }

@@ -1,5 +1,3 @@
-// Nodes whose inputs lead to more requests than an array should have. Must not know lanes.
-
 import MocraFastPath
 
 /// A step that yields its requests one by one, with backpressure from the crawl.
@@ -19,7 +17,7 @@ import MocraFastPath
 /// After a crash or a stop, a persistent run calls `generate` again from the beginning. Requests that it
 /// already has are deduplicated, except those with `dontFilter`.
 public protocol StreamingNode: Node {
-    /// As a `Node` has it; named again so that the compiler finds it by the function below.
+    /// Repeats `Node.Input`, so that the compiler can infer it from the `generate` below.
     associatedtype Input
 
     /// Sends the requests for an input. Do not catch the errors of `send`.
@@ -31,14 +29,14 @@ extension StreamingNode {
     public func generate(_ input: Input, _ context: GenerateContext) async throws -> [Request] { [] }
 }
 
-/// Where a `StreamingNode` puts its requests.
+/// Receives the requests of a `StreamingNode`.
 ///
-/// Isolation: the task of the `generate` that it was given to.
+/// Isolation: use it only in the task of the `generate` call that received it.
 public final class RequestOutlet {
-    /// Requests that go on together.
+    /// The number of requests that are passed on as one batch.
     static let batch = 1_000
 
-    /// How long requests wait for others. Units: milliseconds.
+    /// After this long, the next `send` passes on a partial batch. Units: milliseconds.
     private static let gatherMs = 1_000
 
     private var waiting: [Request] = []
@@ -47,7 +45,7 @@ public final class RequestOutlet {
 
     init(_ pass: @escaping ([Request]) async throws -> Void) { self.pass = pass }
 
-    /// Takes a request. Waits while far more are queued than are being fetched.
+    /// Adds a request. Suspends while the crawl has a large backlog of queued requests.
     ///
     /// Errors: `CancellationError` when the run ends.
     public func send(_ request: Request) async throws {
@@ -58,10 +56,10 @@ public final class RequestOutlet {
         passedAt = .now()
     }
 
-    /// Lets go on what has not yet.
+    /// Passes on the buffered requests.
     func finish() async throws { try await pass(takeRest()) }
 
-    /// What has not gone on yet.
+    /// Removes and returns the buffered requests.
     func takeRest() -> [Request] {
         defer { waiting = [] }
         return waiting

@@ -1,24 +1,21 @@
-// The nodes of a module and the arrows between them, with their types erased.
-// Must not know how a node is run; whether the drawing makes sense is WorkflowGraph's matter.
-
 import MocraFastPath
 
 /// The steps of a module.
 ///
-/// One after the other, or as the arrows say:
+/// List them in order, or connect them with `-->`:
 /// ```swift
 /// Workflow { List(); Detail() }
 /// Workflow { List() --> [Detail(), Reviews()] --> Merge() }
 /// ```
-/// The run starts with the first node. A step passes work on with `NodeOutput.next`: to a node that an arrow
-/// leads to, or, without arrows, to any node further down. A node that stands in several places is one node.
+/// The run starts with the first step. `NodeOutput.next` passes work along an edge or, in a workflow without
+/// edges, to any later step. A step that appears in several edges is one step.
 public struct Workflow: Sendable {
     let nodes: [ErasedNode]
-    /// Nil: each node leads to those below it.
+    /// Nil for a plain list, in which each step may lead to any later one.
     let arrows: [WorkflowArrow]?
 
-    /// The nodes and arrows between the braces. Of several lines with arrows each adds its own; a node
-    /// without one then stands alone.
+    /// Creates a workflow from the steps and edges in the closure. If any line has an edge, steps are
+    /// connected only by edges, and not by their order.
     public init(@WorkflowBuilder _ steps: () -> WorkflowStep) {
         let all = steps()
         nodes = all.nodes
@@ -31,13 +28,13 @@ public struct Workflow: Sendable {
     }
 }
 
-/// From one node to another, by their places in the list of nodes.
+/// An edge between two steps, given as indices into `Workflow.nodes`.
 struct WorkflowArrow: Sendable, Hashable {
     var from: Int
     var to: Int
 }
 
-/// A part of a workflow: nodes, arrows between them, and where the next arrow begins.
+/// A partly built workflow: its steps, its edges, and the steps from which the next `-->` leads.
 public struct WorkflowStep: Sendable {
     fileprivate(set) var nodes: [ErasedNode] = []
     fileprivate(set) var arrows: [WorkflowArrow] = []
@@ -49,7 +46,7 @@ public struct WorkflowStep: Sendable {
         ends = nodes.map { add(ErasedNode($0)) }
     }
 
-    /// The place of a node, which it has already if one like it is there.
+    /// Returns the step's index. It is appended unless a step with the same key and type exists.
     private mutating func add(_ node: ErasedNode) -> Int {
         if let known = nodes.firstIndex(where: { $0.key == node.key && $0.type == node.type }) {
             return known
@@ -59,7 +56,7 @@ public struct WorkflowStep: Sendable {
     }
 
     fileprivate mutating func add(_ other: WorkflowStep, isDrawn: Bool) {
-        // Without arrows a node that comes twice is a mistake, which the check of its key finds.
+        // Without edges, a repeated step is an error. It is kept so that validation finds its key twice.
         let places = other.nodes.map { node in
             if isDrawn { return add(node) }
             nodes.append(node)
@@ -82,14 +79,14 @@ public struct WorkflowStep: Sendable {
     }
 }
 
-/// Collects the nodes between the braces of a `Workflow`.
+/// Collects the steps in the closure of a `Workflow`.
 @resultBuilder
 public enum WorkflowBuilder {
-    /// A node by itself.
+    /// Wraps a single step.
     public static func buildExpression(_ node: some Node) -> WorkflowStep { WorkflowStep([node]) }
-    /// Nodes with arrows between them.
+    /// Accepts steps that are connected with `-->`.
     public static func buildExpression(_ step: WorkflowStep) -> WorkflowStep { step }
-    /// All of them.
+    /// Merges the lines of the closure.
     public static func buildBlock(_ steps: WorkflowStep...) -> WorkflowStep {
         let isDrawn = steps.contains { !$0.arrows.isEmpty }
         return steps.reduce(into: WorkflowStep()) { all, step in all.add(step, isDrawn: isDrawn) }
@@ -103,27 +100,27 @@ precedencegroup WorkflowArrowPrecedence {
 
 infix operator --> : WorkflowArrowPrecedence
 
-/// Outputs of one node go to the other.
+/// Adds an edge from one step to another.
 public func --> (from: any Node, to: any Node) -> WorkflowStep {
     WorkflowStep([from]).leading(to: WorkflowStep([to]))
 }
 
-/// Outputs of one node go to each of the others.
+/// Adds an edge from one step to each of several.
 public func --> (from: any Node, to: [any Node]) -> WorkflowStep {
     WorkflowStep([from]).leading(to: WorkflowStep(to))
 }
 
-/// Outputs of several nodes go to one.
+/// Adds an edge from each of several steps to one.
 public func --> (from: [any Node], to: any Node) -> WorkflowStep {
     WorkflowStep(from).leading(to: WorkflowStep([to]))
 }
 
-/// Outputs of the last nodes so far go to one more.
+/// Adds an edge from each step at the end of a chain to one more.
 public func --> (from: WorkflowStep, to: any Node) -> WorkflowStep {
     from.leading(to: WorkflowStep([to]))
 }
 
-/// Outputs of the last nodes so far go to each of the others.
+/// Adds an edge from each step at the end of a chain to each of several more.
 public func --> (from: WorkflowStep, to: [any Node]) -> WorkflowStep {
     from.leading(to: WorkflowStep(to))
 }

@@ -1,38 +1,35 @@
-// Which node may lead to which, checked once when a module is registered.
-// Pure: must not know what nodes do.
-
-/// The arrows of a workflow.
+/// The edges of a workflow, validated when its module is registered. Steps are identified by index.
 ///
 /// Source: the order is Kahn's, "Topological sorting of large networks" (1962).
 struct WorkflowGraph: Sendable {
-    /// Why nodes and arrows make no workflow. Nodes by their places.
+    /// Why a graph is not a valid workflow.
     enum Fault: Error, Sendable, Equatable {
-        /// Arrows lead round in a circle through these nodes.
+        /// These steps form a cycle.
         case cycle([Int])
-        /// Nothing leads there.
+        /// No path leads from the first step to this one.
         case unreachable(Int)
     }
 
-    /// How an output goes from one node to another.
+    /// The direction in which work passes from one step to another.
     enum Passage: Sendable, Equatable {
         case forward
-        /// To itself, or to a node that led here.
+        /// To the same step, or to one of its ancestors.
         case back
         case none
     }
 
     let count: Int
-    /// By node, in the order of the arrows.
+    /// By step, in the order of the edges.
     let successors: [[Int]]
     let predecessors: [[Int]]
-    /// Every node behind those that lead to it.
+    /// The steps in topological order.
     let order: [Int]
-    /// Without arrows a node leads to all below it, though only the next one is its successor.
+    /// Whether edges were given. If not, a step leads to all later ones, but its only successor is the next.
     private let isDrawn: Bool
-    /// By node: those that arrows lead to from it, over others too.
+    /// By step: all steps that are reachable from it.
     private let reached: [Set<Int>]
 
-    /// - Parameter arrows: Nil: one node leads to the next.
+    /// - Parameter arrows: Nil connects each step to the next.
     init(count: Int, arrows: [WorkflowArrow]?) throws(Fault) {
         self.count = count
         isDrawn = arrows != nil
@@ -81,8 +78,8 @@ struct WorkflowGraph: Sendable {
         return order
     }
 
-    /// The nodes of one circle, in the order of its arrows. From each of `nodes` one can get to a circle
-    /// backwards: each still waits for another one of them.
+    /// The steps of one cycle, in the order of its edges. Each of `nodes` has a predecessor among them, so
+    /// walking backwards must reach a cycle.
     private static func cycle(_ successors: [[Int]], among nodes: Set<Int>) -> [Int] {
         var path: [Int] = []
         var node = nodes.min() ?? 0
@@ -95,7 +92,7 @@ struct WorkflowGraph: Sendable {
         return Array(circle[first...] + circle[..<first])
     }
 
-    /// The arrows in one line, by the nodes that they come from: `list → detail, reviews; detail → merge`.
+    /// The edges on one line, grouped by source: `list → detail, reviews; detail → merge`.
     static func text(_ names: [String], _ arrows: [WorkflowArrow]) -> String {
         names.indices.compactMap { node in
             let next = arrows.filter { $0.from == node }.map { names[$0.to] }
