@@ -1,31 +1,27 @@
-// How much longer than asked for the distance between two requests to a host is, by how it bears them.
-// Pure: must not know a clock, a queue or what the host was asked.
-
 import MocraFastPath
 
-/// The distance that a host needs.
+/// Lengthens a host's politeness delay while the host is overloaded or slow.
 ///
-/// Two things lengthen it. A host that asks for less or lets the time run out gets twice the distance, and a
-/// quarter less with each answer after that: where more than about three requests in ten fail so, the
-/// distance grows up to its bound. And one whose first bytes take more than twice as long as usual gets a
-/// distance that is longer in that proportion.
+/// An overload response or a timeout doubles the delay, and each normal response takes a quarter off. The
+/// delay thus grows to its maximum if more than about three requests in ten fail. If the time to first byte
+/// exceeds twice its usual value, the delay also grows in proportion.
 ///
-/// Without a distance of its own a host is never slowed for its latency: that is then the work of the
-/// crawler's own requests, and would slow a site that does its best.
+/// Latency never slows a host whose base delay is 0: the crawler's own load then causes the latency, and the
+/// site would be throttled for no reason.
 struct AdaptiveDelayMachine: Sendable, Equatable {
-    /// The shortest distance that a failing host gets. Units: milliseconds.
+    /// The smallest base that a failure doubles. Units: milliseconds.
     static let penaltyMsMin = 50
-    /// Latency beyond twice the usual one that is taken for chance. Units: milliseconds.
+    /// Latency this far above twice the usual value still counts as noise. Units: milliseconds.
     private static let toleranceMs = 50.0
 
-    /// No distance is made longer than this. Units: milliseconds.
+    /// The upper bound of an adapted delay. Units: milliseconds.
     let delayMsMax: Int
-    /// What a host that failed gets beside, for the time being. Units: milliseconds.
+    /// The temporary minimum delay after failures. Units: milliseconds.
     private(set) var penaltyMs = 0
-    /// When the penalty was raised last: what was asked before says nothing new.
+    /// When the penalty was last raised. Failures of requests that started earlier are ignored.
     private var raisedAt = LoopInstant(nanoseconds: 0)
-    /// The latency of the last few answers, and that of the last hundred; 0 before the first. Units:
-    /// milliseconds.
+    /// Moving averages of latency over a few responses and over about a hundred. 0 before the first response.
+    /// Units: milliseconds.
     private var recentMs = 0.0
     private var usualMs = 0.0
 
@@ -33,19 +29,19 @@ struct AdaptiveDelayMachine: Sendable, Equatable {
         self.delayMsMax = delayMsMax
     }
 
-    /// The distance of a host that was to get `askedMs`: never less than that. Units: milliseconds.
+    /// The effective delay for a base delay of `askedMs`, and never less than that. Units: milliseconds.
     func delayMs(asked askedMs: Int) -> Int {
         guard penaltyMs > 0 || isSlow else { return askedMs }
         let stretchedMs = isSlow ? Double(askedMs) * recentMs / toleratedMs : 0
         return max(askedMs, min(max(penaltyMs, Int(min(stretchedMs, Double(delayMsMax)))), delayMsMax))
     }
 
-    /// The host had trouble in an earlier process. It is over the sooner if it has none now.
+    /// Restores the penalty from an earlier process. Normal responses reduce it as usual.
     mutating func restore(penaltyMs: Int) {
         self.penaltyMs = max(self.penaltyMs, min(penaltyMs, delayMsMax))
     }
 
-    /// The host answered, `latencyMs` after the request if that was measured.
+    /// Records a normal response. `latencyMs` is nil if it was not measured.
     mutating func answered(afterMs latencyMs: Double?, asked askedMs: Int) {
         if penaltyMs > 0 {
             penaltyMs = penaltyMs * 3 / 4
@@ -57,16 +53,15 @@ struct AdaptiveDelayMachine: Sendable, Equatable {
             recentMs = usualMs
             return
         }
-        // One slow page among others is nothing, several in a row are: each counts as at most three times
-        // those before it.
+        // Each sample is capped at three times the average, so that one slow page has little effect.
         recentMs += (min(latencyMs, max(3 * recentMs, 2 * Self.toleranceMs)) - recentMs) / 4
-        // What is slow for good becomes usual in the end, what is fast at once.
+        // The baseline rises slowly and falls quickly.
         usualMs += (recentMs - usualMs) / (recentMs > usualMs ? 128 : 8)
     }
 
-    /// A request that began at `startedAt` was refused for being one too many, or ran out of time.
+    /// Records an overload response or a timeout of a request that began at `startedAt`.
     mutating func strained(startedAt: LoopInstant, at now: LoopInstant, asked askedMs: Int) {
-        // Requests that ran side by side fail together, and are one sign.
+        // Concurrent requests fail together, so they raise the penalty only once.
         guard startedAt >= raisedAt else { return }
         raisedAt = now
         penaltyMs = min(max(penaltyMs, askedMs, Self.penaltyMsMin) * 2, delayMsMax)

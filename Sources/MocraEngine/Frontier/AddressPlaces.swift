@@ -1,14 +1,11 @@
-// How many fetches run at each address, over all lanes of a run.
-// Must not know what a host is beyond its lane and its number there.
-
 import MocraFastPath
 import Synchronization
 
-/// The addresses of a run's hosts.
+/// A run's concurrency limiters, one per IP address, shared by all its lanes.
 ///
 /// Isolation: any thread.
 final class AddressPlaces: Sendable {
-    /// Fetches at an address at a time.
+    /// The maximum number of concurrent fetches per address.
     private let fetchesMax: Int
     private let delayMs: Int
     private let restartedAt: LoopInstant?
@@ -36,8 +33,8 @@ final class AddressPlaces: Sendable {
     }
 
     /// - Parameters:
-    ///   - delayMs: Between the begins of two fetches at an address.
-    ///   - restartedAt: When the process began, if another one had the run before.
+    ///   - delayMs: The minimum time between the starts of two fetches at an address.
+    ///   - restartedAt: When this process started, if it resumed the run.
     init(fetchesMax: Int, delayMs: Int = 0, restartedAt: LoopInstant? = nil) {
         precondition(fetchesMax > 0, "nothing could ever be fetched")
         self.fetchesMax = fetchesMax
@@ -59,12 +56,12 @@ final class AddressPlaces: Sendable {
     }
 }
 
-/// One address, at which so many fetches may run. A host that finds no place gets one that becomes free, in
-/// the order in which hosts asked.
+/// Limits the concurrent fetches at one IP address. A *place* is one slot, and waiting hosts get freed slots
+/// in FIFO order.
 ///
 /// Isolation: any thread.
 final class AddressPlace: Sendable {
-    /// A host of a lane.
+    /// Identifies a host by its lane and its index in that lane.
     struct Host: Sendable, Equatable {
         var lane: Int
         var host: Int
@@ -73,7 +70,7 @@ final class AddressPlace: Sendable {
     private struct State {
         var running = 0
         var waiting: [Host] = []
-        /// Of `waiting`, how many have got a place already.
+        /// The number of entries at the front of `waiting` that have already got a slot.
         var served = 0
         var turns: AddressTurnMachine
         /// By port. Only those that have failed since their last response have one.
@@ -93,8 +90,7 @@ final class AddressPlace: Sendable {
         state = Mutex(State(turns: turns))
     }
 
-    /// A fetch that has a place wants to begin at `now`, and was told to ask again at `turn`, if it was.
-    /// Returns nil when it begins, else when to ask again.
+    /// As `AddressTurnMachine.take`, for a fetch that holds a slot.
     func takeTurn(_ turn: LoopInstant?, at now: LoopInstant) -> LoopInstant? {
         guard isPaced else { return nil }
         return state.withLock { $0.turns.take(turn, at: now) }
@@ -103,7 +99,7 @@ final class AddressPlace: Sendable {
     /// Whether the delay after its last fetch has passed.
     func isRested(at now: LoopInstant) -> Bool { !isPaced || state.withLock { $0.turns.mayBeginAt <= now } }
 
-    /// The fetch that began at `instant` did not after all.
+    /// Returns the turn of a fetch that was to begin at `instant`, but did not.
     func giveTurnBack(_ instant: LoopInstant) {
         guard isPaced else { return }
         state.withLock { $0.turns.giveBack(instant) }
@@ -132,7 +128,7 @@ final class AddressPlace: Sendable {
             && state.withLock { $0.breakers[url.effectivePort]?.refuses(at: .now()) ?? false }
     }
 
-    /// A fetch of `host` is to begin. False: not yet, and `end` will give `host` a place.
+    /// Takes a slot for `host`. If none is free, queues the host and returns false; `end` serves it later.
     func begin(for host: Host) -> Bool {
         state.withLock { state in
             guard state.running < fetchesMax else {
@@ -144,8 +140,7 @@ final class AddressPlace: Sendable {
         }
     }
 
-    /// A fetch is over, or a place was not needed. Returns the host that has the place now, whose fetch
-    /// counts as running; nil when none waits.
+    /// Releases a slot. Returns the waiting host that now holds it, or nil if none waits.
     func end() -> Host? {
         state.withLock { state in
             precondition(state.running > 0, "more fetches ended at an address than began")
@@ -155,7 +150,7 @@ final class AddressPlace: Sendable {
             }
             let next = state.waiting[state.served]
             state.served += 1
-            // Forgotten by halves, so that each is moved once.
+            // Compacting only when half are served keeps removal amortized O(1).
             if state.served * 2 >= state.waiting.count {
                 state.waiting.removeFirst(state.served)
                 state.served = 0

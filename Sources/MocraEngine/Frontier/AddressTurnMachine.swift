@@ -1,26 +1,23 @@
-// When fetches at one address may begin, so that a delay lies between them.
-// Pure: must not know a clock, nor whose fetches they are.
-
 import MocraFastPath
 
-/// The turns of one address.
+/// Enforces a minimum delay between the starts of fetches at one IP address.
 ///
-/// Whoever asks gets a turn of its own, so that not all who wait come back at once. A fetch that comes late
-/// for its turn still keeps the delay to the last one that began.
+/// Each caller reserves its own start time, a *turn*, so that waiters do not all return at once. A fetch that
+/// is late for its turn still waits the full delay after the previous start.
 struct AddressTurnMachine: Sendable {
     let delayMs: Int
     private var nextTurn = LoopInstant(nanoseconds: 0)
     private(set) var mayBeginAt = LoopInstant(nanoseconds: 0)
     private var mightHaveBegunAt = LoopInstant(nanoseconds: 0)
 
-    /// - Parameter restartedAt: When the process began, if another one may have asked the address before.
+    /// - Parameter restartedAt: When this process started, if an earlier one may have used the address.
     init(delayMs: Int, restartedAt: LoopInstant? = nil) {
         self.delayMs = delayMs
         if let restartedAt { mayBeginAt = restartedAt.advanced(byMs: delayMs) }
     }
 
-    /// A fetch with this turn, or without one yet, wants to begin at `now`. Returns nil when it begins, else
-    /// its turn.
+    /// Returns nil if the fetch may begin at `now`. Otherwise returns its turn, which the caller passes back
+    /// when it tries again.
     mutating func take(_ turn: LoopInstant?, at now: LoopInstant) -> LoopInstant? {
         var turnAt = turn ?? max(now, nextTurn)
         if turn == nil { nextTurn = turnAt.advanced(byMs: delayMs) }
@@ -31,11 +28,11 @@ struct AddressTurnMachine: Sendable {
         return nil
     }
 
-    /// The fetch that began at `instant` did not after all.
+    /// Undoes the start at `instant` of a fetch that did not happen.
     mutating func giveBack(_ instant: LoopInstant) {
         let end = instant.advanced(byMs: delayMs)
         if mayBeginAt == end { mayBeginAt = mightHaveBegunAt }
-        // Nobody has asked since: the next one need not wait for it.
+        // No later turn is reserved, so the next fetch can have this one.
         if nextTurn <= end { nextTurn = instant }
     }
 }

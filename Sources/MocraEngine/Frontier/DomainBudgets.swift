@@ -1,22 +1,20 @@
-// What a run may take from one registrable domain, whichever hosts it has: a name server can make them up
-// without end. Must not know lanes.
-
 import MocraFastPath
 import Synchronization
 
-/// The budgets of a run's domains.
+/// A run's page budgets per registrable domain. Per-host budgets alone are not enough, because wildcard DNS
+/// gives a domain unlimited hosts.
 ///
 /// Isolation: any thread.
 final class DomainBudgets: Sendable {
     private let pagesMax: Int
     private let domains = Mutex<[String: DomainBudget]>([:])
 
-    /// - Parameter pagesMax: Pages of a domain.
+    /// - Parameter pagesMax: The maximum number of pages per domain.
     init(pagesMax: Int) {
         self.pagesMax = pagesMax
     }
 
-    /// The same object for all hosts of a domain. A host without one, such as an address, is its own.
+    /// The budget that all hosts of a domain share. A host without a domain, such as an IP, has its own.
     func budget(ofHost host: Substring) -> DomainBudget {
         let domain = Self.domain(ofHost: host)
         return domains.withLock { domains in
@@ -34,12 +32,12 @@ final class DomainBudgets: Sendable {
     }
 
     private static func domain(ofHost host: Substring) -> String {
-        // Hosts come out of URLs, so they make one again.
+        // The host came from a URL, so it parses as one again.
         (try? WebURL("http://\(host)/"))?.registrableDomain.map { String($0) } ?? String(host)
     }
 }
 
-/// The budget of one domain. Lanes that begin a page at the same moment may each begin the last one.
+/// The budget of one domain. Lanes that start pages at the same moment can exceed it by one each.
 final class DomainBudget: Sendable {
     private let pagesMax: Int
     private let pages = Atomic<Int>(0)

@@ -1,44 +1,44 @@
 import MocraFastPath
 
-/// What became of a candidate.
+/// The result of offering a URL to the frontier.
 enum FrontierAdmission: Sendable, Equatable {
     case queued
-    /// Known already, or in a queue with a smaller depth from now on.
+    /// The URL was already known. If it is still queued, its depth may have been lowered.
     case duplicate
     case filtered(SkipReason)
 }
 
-/// What is to be done next.
+/// The frontier's next instruction to its lane.
 enum FrontierAction: Sendable, Equatable {
-    /// Fetch this request, which is leased and takes one of its host's places.
+    /// Fetch this request. It is leased, and holds a slot of its host.
     case fetch(RequestID)
-    /// Fetch this robots.txt, which takes one of the lane's places for such, and one of its host's until its
-    /// request has left.
+    /// Fetch this robots.txt. It holds one of the lane's robots.txt slots, and a slot of its host until its
+    /// request is sent.
     case fetchRobots(RobotsTicket)
-    /// Refuse this request, which is leased, for this reason.
+    /// Refuse this leased request.
     case skip(RequestID, SkipReason)
-    /// Leave this request, which is leased, where it is.
+    /// Set this leased request aside: it stays queued for a later process.
     case setAside(RequestID)
-    /// End this request, which is leased, with this failure; `wasTried` as in `HostMachine.Step`.
+    /// Fail this leased request. `wasTried` is as in `HostMachine.Step`.
     case fail(RequestID, FetchFailure, wasTried: Bool)
-    /// Find the address of this URL's host, which has this number.
+    /// Resolve this URL's host, which has this index.
     case lookup(WebURL, host: Int)
-    /// Nothing before this moment, unless an event comes first.
+    /// Nothing is due before this time, unless an event comes first.
     case wait(until: LoopInstant)
-    /// Nothing until an event comes.
+    /// Nothing is due until an event comes.
     case idle
 }
 
-/// What a request's module makes of its turn.
+/// Whether a module lets one of its requests go now.
 enum ModuleGate: Sendable, Equatable {
     case open
-    /// It is worth asking again then.
+    /// Not now. Ask again at this time.
     case closed(until: LoopInstant)
-    /// For as long as the process lives.
+    /// Not in this process.
     case shut
 }
 
-/// Whose fault made a retry necessary; each is counted apart.
+/// The cause of a retry. Each cause has its own count.
 enum RetryCause: Sendable, Equatable {
     case target
     case machine

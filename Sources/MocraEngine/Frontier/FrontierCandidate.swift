@@ -1,10 +1,8 @@
-// A URL that was found, on its way into a frontier. Must not know what becomes of it there.
-
 import MocraFastPath
 
-/// What a request is: its URL in canonical form, without a fragment, and what travels along unread.
+/// A request's canonical URL, without its fragment, and a payload that is opaque to the frontier.
 ///
-/// Shape: an object, so that candidates and entries are small and their copies cost one reference.
+/// Shape: a class, so that candidates and entries stay small and a copy retains only one reference.
 final class RequestSubject<Payload: Sendable>: Sendable {
     let url: WebURL
     /// The page that linked to it.
@@ -18,17 +16,17 @@ final class RequestSubject<Payload: Sendable>: Sendable {
     }
 }
 
-/// A URL that was found.
+/// A discovered URL that has not been admitted to the frontier yet.
 struct FrontierCandidate<Payload: Sendable>: Sendable {
     var subject: RequestSubject<Payload>
-    /// What it is known by in the seen-set; nil to fetch it even if it was seen.
+    /// Its key in the seen set. Nil bypasses deduplication.
     var identity: URLFingerprint?
     var depth: Int
     var priority: Int
     var isInScope: Bool
-    /// Whether its origin's robots.txt has a say, where the frontier heeds any.
+    /// Whether robots.txt applies to it, provided that the frontier obeys robots.txt at all.
     var obeysRobots: Bool
-    /// Whether a page led to it, so that the operator's patterns count.
+    /// Whether it was found on a page, so that the include and exclude patterns apply.
     var isLink = false
     /// Whether it is exempt from the scope, the depth limit and the include patterns, as an asset is.
     var isUnscoped = false
@@ -48,9 +46,9 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
         self.obeysRobots = obeysRobots
     }
 
-    /// What a frontier has, as a candidate again.
+    /// Turns a frontier entry back into a candidate.
     ///
-    /// It says nothing of robots.txt: a store's row is read with its module.
+    /// `obeysRobots` is not carried over: when a stored row is read, its module decides that.
     init(_ entry: RequestEntry<Payload>) {
         subject = entry.subject
         identity = entry.identity

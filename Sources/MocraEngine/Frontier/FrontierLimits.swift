@@ -1,6 +1,4 @@
-// The numbers that a frontier keeps to. Values only.
-
-/// What a frontier holds itself to.
+/// The limits and politeness settings of a lane's frontier.
 struct FrontierLimits: Sendable, Equatable {
     var maxDepth: Int?
     var maxPagesPerHost: Int?
@@ -12,13 +10,13 @@ struct FrontierLimits: Sendable, Equatable {
     var delayMs = 1_000
     var perHostConcurrency = 1
     var crawlDelayMaxMs = 60_000
-    /// Whether a host in trouble gets a longer delay, up to `crawlDelayMaxMs`.
+    /// Whether a failing or slow host gets a longer delay, up to `crawlDelayMaxMs`.
     var adaptsDelay = true
     var obeysRobots = true
     var robotsTtlMs = 86_400_000
-    /// Fetches of robots.txt files at a time.
+    /// The maximum number of concurrent robots.txt fetches.
     var robotsFetchesMax = 64
-    /// More of them, while no page is ready.
+    /// Additional robots.txt fetches that are allowed while no page is ready.
     var robotsBorrowedMax: Int = 0
     /// Whether a host's queued URLs fail with its robots.txt, or after three response timeouts in a row.
     var failsHostsEarly: Bool = false
@@ -30,6 +28,6 @@ struct FrontierLimits: Sendable, Equatable {
     var poolSize: Int?
     var loopShare = LoopShare.whole
 
-    /// How long it is believed at first that a robots.txt cannot be had, if that is less than `robotsTtlMs`.
+    /// How long a first failure to fetch robots.txt is cached, unless `robotsTtlMs` is shorter.
     static let robotsFailureTtlMs = 600_000
 }

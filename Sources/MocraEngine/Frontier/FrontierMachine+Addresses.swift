@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// A host's way to its IP address: the lookup, and the limit on fetches there.
+/// Resolves hosts, and applies the concurrency limit of their IP addresses.
 extension FrontierMachine {
     enum AddressAnswer {
         case begins
@@ -8,7 +8,7 @@ extension FrontierMachine {
         case waits
     }
 
-    /// Takes a place at the host's address.
+    /// Takes a slot at the host's address.
     mutating func beginAtAddress(_ host: Int) -> AddressAnswer {
         guard places != nil else { return .begins }
         let answer = hosts[host].address.begin(for: AddressPlace.Host(lane: lane, host: host), at: latest)
@@ -36,17 +36,17 @@ extension FrontierMachine {
         if next.lane == lane { served.append(next.host) } else { servedElsewhere.append(next) }
     }
 
-    /// A host that waited has a place at its address, which another lane's fetch left.
+    /// Gives a waiting host the slot that another lane has released at its address.
     mutating func served(_ host: Int) { served.append(host) }
 
-    /// Hosts of other lanes whose frontiers are to be told by `served`; each is named once.
+    /// Returns and clears the hosts of other lanes that were granted a slot. Their lanes must be told.
     mutating func takeServedElsewhere() -> [AddressPlace.Host] {
         guard !servedElsewhere.isEmpty else { return [] }
         defer { servedElsewhere = [] }
         return servedElsewhere
     }
 
-    /// A host was looked up, or answered from `address`.
+    /// Records a host's address, from a lookup or a response.
     mutating func found(_ host: Int, at address: InternetAddress?) {
         guard let places else { return }
         let wasHeld = hosts[host].address.isHeld

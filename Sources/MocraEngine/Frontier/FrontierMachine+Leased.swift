@@ -1,9 +1,9 @@
-// What becomes of a request between its lease and its end. Pure, like the rest of the machine.
+// The events between a request's lease and its settlement.
 
 import MocraFastPath
 
 extension FrontierMachine {
-    /// The request of the running fetch left at `now`: over the first connection, or again over another.
+    /// Records that a fetch sent its request at `now`, for the first time or again on another connection.
     mutating func requestLeft(_ id: RequestID, at now: LoopInstant) {
         guard table.contains(id), table[id].startedAt != nil else { return }
         let host = table[id].host
@@ -12,11 +12,15 @@ extension FrontierMachine {
         reschedule(host)
     }
 
-    /// Whether the requests of a request's host keep a distance, so that `requestLeft` is worth telling.
+    /// Whether the request's host has a delay, and therefore needs `requestLeft`.
     func isPaced(_ id: RequestID) -> Bool { hosts[table[id].host].politeness.isPaced }
 
-    /// The fetch of `id` is over, so its host's place is free. Its request left at `sentAt` or before; nil
-    /// when none left after the start. `report`: what it told about the host, if anything.
+    /// Ends the fetch of `id`, and frees its slot at the host.
+    ///
+    /// - Parameters:
+    ///   - sentAt: The latest time at which its request may have been sent. Nil if none was sent after the
+    ///     start.
+    ///   - report: What the fetch showed about the host, if anything.
     mutating func fetchEnded(_ id: RequestID, sentAt: LoopInstant?, _ report: HostReport? = nil) {
         guard let startedAt = table[id].startedAt else {
             preconditionFailure("no fetch runs for this request")
@@ -37,9 +41,9 @@ extension FrontierMachine {
         reschedule(host)
     }
 
-    /// As `fetchEnded`, of a page that came from somewhere else: its host was not asked, and owes no delay.
+    /// As `fetchEnded`, for a page that was served without contacting its host. No delay follows.
     mutating func spared(_ id: RequestID) {
-        // A downloader may say both.
+        // A downloader may report both a sent request and a spared host.
         if table[id].hasLeft { return fetchEnded(id, sentAt: nil) }
         precondition(table[id].startedAt != nil, "no fetch runs for this request")
         table[id].startedAt = nil
@@ -49,25 +53,25 @@ extension FrontierMachine {
         reschedule(host)
     }
 
-    /// Everything about a leased request is done.
+    /// Settles a leased request as done.
     mutating func finish(_ id: RequestID) {
         _ = settleLeased(id)
         ledger.done += 1
     }
 
-    /// A leased request was given up for a module's fault.
+    /// Settles a leased request as dead-lettered.
     mutating func bury(_ id: RequestID) {
         _ = settleLeased(id)
         ledger.dead += 1
     }
 
-    /// A leased request turned out to be one that may not be fetched.
+    /// Settles a leased request as filtered.
     mutating func refuse(_ id: RequestID, _ reason: SkipReason) {
         _ = settleLeased(id)
         countSkip(reason)
     }
 
-    /// A leased request waits for another try.
+    /// Queues a leased request for another attempt, and counts the retry.
     mutating func retry(_ id: RequestID, notBefore: LoopInstant, after cause: RetryCause = .target) {
         switch cause {
         case .target: table[id].retries += 1
@@ -110,14 +114,13 @@ extension FrontierMachine {
         table[id].starts = 0
     }
 
-    /// A leased request, of which no fetch has begun, stays queued, and this process does not come back to
-    /// it.
+    /// Drops a leased request from memory before its fetch. It stays queued for a later process.
     mutating func setAside(_ id: RequestID) {
         unlease(id)
         leave(id)
     }
 
-    /// The same for every queued request that `isMeant`, whether or not its turn has come. Returns them.
+    /// Sets aside all queued requests that match `isMeant`, due or not. Returns their payloads.
     ///
     /// Complexity: O(requests held).
     mutating func setAside(where isMeant: (Payload) -> Bool) -> [Payload] {
@@ -130,11 +133,11 @@ extension FrontierMachine {
         return found
     }
 
-    /// A request that is not leased is left where it is.
+    /// Drops an unleased request from memory. It still counts as queued, here or in the store.
     mutating func leave(_ id: RequestID) {
         let entry = remove(id)
         if seenElsewhere {
-            // The store has it, and counts it.
+            // The store keeps the request, and its ledger counts it.
             if let identity = entry.identity { seen[identity] = nil }
             ledger.queued -= 1
             ledger.discovered -= 1

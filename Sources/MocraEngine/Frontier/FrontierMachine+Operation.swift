@@ -1,8 +1,6 @@
-// What operators want of hosts, and see of them. Pure, like the rest of the machine.
-
 import MocraFastPath
 
-/// A `HostOrder` by the loop's clock.
+/// A `HostOrder` with its deadline converted to the loop's clock.
 struct FrontierOrder: Sendable, Equatable {
     var delayMs: Int?
     var blockedUntil: LoopInstant?
@@ -10,7 +8,7 @@ struct FrontierOrder: Sendable, Equatable {
 }
 
 extension FrontierMachine {
-    /// An operator's word on a host takes the place of the one before.
+    /// Applies an operator's override to a host, replacing the previous one.
     mutating func order(_ order: FrontierOrder, host name: String) {
         guard let host = hosts.apply(order, to: name) else { return }
         // Refusing its URLs takes no connection.
@@ -18,7 +16,7 @@ extension FrontierMachine {
         reschedule(host)
     }
 
-    /// What waits first for a host, at any of its origins; nil: nothing that could go does.
+    /// The payload at the head of the host's first non-empty origin queue. Delayed requests are ignored.
     mutating func firstPayload(ofHost host: Int) -> Payload? {
         for index in hosts[host].origins.indices {
             if let first = hosts[host].firstRecord(ofOrigin: index, table) { return table[first.id].payload }

@@ -1,22 +1,18 @@
-// The frontier of one lane: seen-set, ledger and the hosts in the order of their time.
-// Pure: must not know a clock, a socket or a task. Time is an argument, what is to be done is the answer.
-
 import MocraFastPath
 
-/// Hosts, queues and the ledger. `Payload` travels along unread.
+/// The frontier of one lane: its seen set, ledger and host queues. `Payload` is opaque to it.
 struct FrontierMachine<Payload: Sendable>: Sendable {
-    /// In the seen-set: where a URL is. Everything below is the slot of a queued or leased request.
+    /// Special values in the seen set. Any lower value is the slot of a queued or leased request.
     enum Seen {
         static var settled: UInt32 { .max }
-        /// Refused for its depth: to be taken after all when a shorter way to it is found.
+        /// Refused for its depth. It is admitted if a path within the depth limit is found later.
         static var tooDeep: UInt32 { .max - 1 }
     }
 
     let limits: FrontierLimits
-    /// The seen-set is a store's, and so is the ledger that counts: this one then counts what was taken in
-    /// here. `seen` holds queued URLs alone, and only where a smaller depth matters.
+    /// Whether a store holds the seen set and the authoritative ledger. If so, `ledger` counts only what this
+    /// machine has loaded, and `seen` has only the URLs in memory, and only with a depth limit.
     let seenElsewhere: Bool
-    /// Changed here and in FrontierMachine+Leased alone, like `hosts` and `table`.
     var ledger = LedgerCounts()
     /// How many URLs were refused, by reason. The sum is the ledger's `filtered`.
     private(set) var skips: [SkipReason: Int] = [:]
@@ -26,24 +22,24 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var idleHosts: IdleHostsMachine
     var table = RequestTable<Payload>()
     private var ready = ReadyHosts()
-    /// Hosts that want a robots.txt have a queue of their own.
+    /// Schedules robots.txt fetches, separately from pages.
     var errands: RobotsErrandMachine
     var lookups: LookupQueue = LookupQueue()
-    /// Changed here and in FrontierMachine+Leased alone.
+    /// Maps a fingerprint to a slot of `table`, or to a value of `Seen`.
     var seen: [URLFingerprint: UInt32] = [:]
     private var sequence: UInt64 = 0
-    /// Requests that stay queued and are not in `table` any more, where no store has them.
+    /// In a run without a store, the requests that count as queued but have left `table`.
     var setAsideCount = 0
     /// Stored requests that a module's rate limit has postponed, so that the pager can load others.
     private(set) var sentAway: [Payload] = []
     private(set) var admission: AdmissionRules
-    /// Nil where fetches at an address are not limited.
+    /// Nil without a per-address limit.
     let places: AddressPlaces?
     let lane: Int
-    /// Hosts that have got a place at their address: of this lane, and of others.
+    /// Waiting hosts that were granted a slot at their address, in this lane and in other lanes.
     var served: [Int] = []
     var servedElsewhere: [AddressPlace.Host] = []
-    /// The latest moment that is known.
+    /// The time of the last call to `next`.
     private(set) var latest = LoopInstant(nanoseconds: 0)
 
     /// - Parameters:
@@ -68,7 +64,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     // MARK: Finding URLs
 
-    /// A URL was found, to be fetched `notBefore`. Complexity: O(1) for a known one, O(log n) for a new one.
+    /// Deduplicates a URL, then queues or refuses it. Complexity: O(1) if it is known, otherwise O(log n).
     mutating func discover(
         _ candidate: FrontierCandidate<Payload>, notBefore: LoopInstant? = nil
     ) -> FrontierAdmission {
@@ -79,8 +75,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return admit(candidate, notBefore)
     }
 
-    /// Whether a URL needs no candidate: it is known, and `depth` is no shorter way to it. It is counted
-    /// then.
+    /// Whether a URL is known and `depth` is no improvement, so that the caller need not build a candidate.
+    /// If so, it is counted as a duplicate.
     mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
         guard let place = seen[identity] else { return false }
         switch place {
@@ -92,8 +88,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return true
     }
 
-    /// Takes a URL that a store has taken in, or that waited in it, or that it has found a shorter way to.
-    /// Not before `notBefore`.
+    /// Loads a URL that the store has queued, or has found a shorter path to.
     mutating func restore(
         _ candidate: FrontierCandidate<Payload>, tries: RequestTries = RequestTries(),
         notBefore: LoopInstant? = nil
@@ -101,7 +96,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         precondition(seenElsewhere, "a URL of a store in a frontier that has its own seen-set")
         if let identity = candidate.identity, let slot = seen[identity] {
             let known = table.id(at: slot)
-            // One that is being fetched goes on as it is.
+            // A request that has been leased or attempted keeps its depth.
             guard !table[known].isLeased, table[known].starts == 0, candidate.depth < table[known].depth
             else { return }
             if shorten(known, candidate) { return }
@@ -124,8 +119,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             let id = table.id(at: place)
             let entry = table[id]
             if !entry.isLeased, entry.starts == 0, candidate.depth < entry.depth {
-                // A shorter way: depth limits and the order of the queue are to follow the shortest known
-                // one.
+                // The depth limit and the queue order follow the shortest known path.
                 if shorten(id, candidate) { return .duplicate }
                 replace(id, with: candidate, notBefore: notBefore)
             }
@@ -144,7 +138,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         reschedule(host)
     }
 
-    /// Where depth does not decide the order, a queued URL keeps its place when a shorter way is found.
+    /// Lowers a queued URL's depth in place. Returns false if depth orders the queue: it must then move.
     private mutating func shorten(_ id: RequestID, _ candidate: FrontierCandidate<Payload>) -> Bool {
         guard !limits.ordersByDepth else { return false }
         table[id].depth = candidate.depth
@@ -196,12 +190,12 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     // MARK: What next
 
-    /// Requests that may be sent away in one call: a lane has other things to do as well.
+    /// The most requests that one call postpones for their module, so that the lane can do other work.
     private static var sentAwayMax: Int { 1_000 }
 
-    /// The next thing to do at `now`. Called again until it says to wait.
+    /// The next action at `now`. The caller repeats this until it gets `.wait` or `.idle`.
     ///
-    /// - Parameter gate: Whether a request may go now that it is its host's turn; nil: each may.
+    /// - Parameter gate: Whether a request's module lets it go when its host is ready. Nil allows all.
     mutating func next(at now: LoopInstant, gate: ((Payload, _ isFetch: Bool) -> ModuleGate)? = nil)
         -> FrontierAction
     {
@@ -271,7 +265,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         }
     }
 
-    /// Undoes a step whose request may not go; nil: it may.
+    /// Undoes a step that the module's gate refuses. Returns nil if the gate is open.
     private mutating func sendAway(
         _ step: HostMachine.Step, of host: Int, _ gate: (Payload, Bool) -> ModuleGate
     ) -> FrontierAction? {
@@ -297,7 +291,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return .wait(until: until)
     }
 
-    /// Those that were sent away since the last call, of a store.
+    /// Returns and clears `sentAway`.
     mutating func takeSentAway() -> [Payload] {
         defer { sentAway = [] }
         return sentAway
@@ -313,7 +307,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             switch beginAtAddress(host) {
             case .begins: break
             case .lookup(let action):
-                // New hosts with a slow name server must not take all workers either.
+                // The lookup takes a robots.txt slot, so that slow DNS cannot occupy all workers either.
                 errands.began(host)
                 hosts[host].address.isErrand = true
                 return action
@@ -327,7 +321,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return nil
     }
 
-    /// When `next` has something to do; nil when only an event can bring it. Complexity: O(1).
+    /// When `next` has work; nil if only an event can create any. Complexity: O(1).
     var readyAt: LoopInstant? {
         if !served.isEmpty || lookups.isReady { return LoopInstant(nanoseconds: 0) }
         var earliest = lookups.isBackedUp ? nil : workingSet.readyAt(canFetchRobots: errands.hasRoom)
@@ -338,31 +332,31 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     // MARK: Hosts
 
-    /// Nothing of the URL's host starts before `instant` (Retry-After).
+    /// Blocks all fetches from the URL's host until `instant`, as for Retry-After.
     mutating func block(hostOf url: WebURL, until instant: LoopInstant) {
         let host = hostIndex(of: url)
         hosts[host].politeness.block(until: instant)
         reschedule(host)
     }
 
-    /// A robots.txt is to be fetched, or fetched again, from the host of `ticket.url`.
+    /// Queues a robots.txt fetch at the host of `ticket.url`.
     mutating func enqueue(_ ticket: RobotsTicket, notBefore: LoopInstant) {
         let host = hostIndex(of: ticket.url)
         hosts[host].enqueue(ticket, notBefore: notBefore)
         reschedule(host)
     }
 
-    /// The request of a robots.txt fetch left at `now`.
+    /// Records that a robots.txt request was sent at `now`.
     mutating func robotsRequestLeft(_ ticket: RobotsTicket, at now: LoopInstant) {
         let host = hostIndex(of: ticket.url)
         hosts[host].robotsLeft(ticket.home, at: now)
         reschedule(host)
     }
 
-    /// Whether the requests of the URL's host keep a distance.
+    /// Whether the URL's host has a delay.
     mutating func isPaced(hostOf url: WebURL) -> Bool { hosts[hostIndex(of: url)].politeness.isPaced }
 
-    /// The fetch of a robots.txt is over; `sentAt` as for a page. `isSpared`: nobody was asked.
+    /// Ends a robots.txt fetch. `sentAt` is as in `fetchEnded`; `isSpared` if the host was not contacted.
     mutating func robotsFetchEnded(_ ticket: RobotsTicket, sentAt: LoopInstant?, isSpared: Bool = false) {
         errands.ended()
         let host = hostIndex(of: ticket.url)
@@ -371,7 +365,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         reschedule(host)
     }
 
-    /// It is known what the robots.txt at `home` lets through; `freshMs`: for how long, by its own fields.
+    /// Applies the outcome of the robots.txt at `home`. `freshMs` is the lifetime that its headers give it.
     mutating func robotsKnown(
         _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int? = nil, ageMs: Int = 0, at now: LoopInstant
     ) {
@@ -406,7 +400,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// A queued or leased request.
     func entry(_ id: RequestID) -> RequestEntry<Payload> { table[id] }
 
-    /// Requests held, counted by looking: must be the ledger's `queued` + `leased`.
+    /// The actual number of requests held, which must equal the ledger's `queued` + `leased`.
     var requestsHeld: Int { table.count + setAsideCount }
 
     // MARK: Helpers
@@ -421,7 +415,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, turnAt) } : nil
         ready.set(host, at: page)
         if limits.obeysRobots { errands.want(host, at: robots) }
-        // A place at an address is for a host that can use it now.
+        // A host keeps its slot at the address only if it can use it now.
         guard hosts[host].address.hasPlace else { return }
         let isReady = [page, errands.hasRoom ? robots : nil].contains { at in
             at.map { $0 <= max(latest, turnAt) } ?? false

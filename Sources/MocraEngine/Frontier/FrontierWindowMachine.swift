@@ -1,56 +1,53 @@
-// Which of the queued URLs of a kept run are in memory: of each host those that go next, the others on the
-// disk alone. Pure: must not know a clock, a disk or a URL.
-
-/// The windows of a lane's hosts onto their rows in the store.
+/// Decides which queued URLs of a persistent run are buffered in memory. Each host has a *window* of them.
 ///
-/// A host's rows lie together in the order in which they go (`FrontierKey`). Those before its `tail` are in
-/// memory. When the window is full a new URL moves the tail, or lies behind it; when half of what it had is
-/// dealt with, the next rows are read.
+/// A host's rows are stored together, in fetch order (`FrontierKey`). Those before its `tail` are in memory.
+/// When the window is full, a new URL stays on disk, and the tail moves back to it if necessary. When half of
+/// the window is consumed, the next rows are read.
 ///
 /// A host is *warm* while it has URLs in memory. A *cold* host has all its rows on disk and waits in a queue,
 /// until there is memory and the working set is short of candidates. Hosts that do not fit that queue have no
 /// window at all: `HostCursorMachine` finds them in the store.
 ///
-/// What the store's writer did arrives here in the order in which it was done. So rows that were committed
-/// before a reading are told before its result, and belong to it; later ones follow it.
+/// Events arrive in the order of the store thread. A commit that precedes a read is thus reported before the
+/// read's result, which includes its rows. Later commits are reported after the result.
 struct FrontierWindowMachine: Sendable {
-    /// Rows that are to be read: from `from` on, `count` at most.
+    /// A request to read up to `count` rows, starting at `from`.
     struct Reading: Sendable, Equatable {
-        /// The host, as keys have it.
+        /// The host key.
         var host: UInt64
         var from: FrontierKey
         var count: Int
     }
 
     private struct Window: Sendable {
-        /// From here on rows are on the disk alone, but for those in `held`; nil: all are in memory.
+        /// Rows from this key on are only on disk, except those in `held`. Nil if all rows are in memory.
         var tail: FrontierKey?
         /// How many of the host's URLs are in memory.
         var count = 0
-        /// How many of those wait for a moment of their own.
+        /// How many of those are postponed.
         var waiting = 0
-        /// The most that could go and was in memory since its last reading. At a start, while few hosts are
-        /// known, that is less than its share seems to be.
+        /// The peak of `going` since the last read. Refills are measured against it, because the host's share
+        /// looks larger at startup, while few hosts are known.
         var filled = 0
-        /// How many of its URLs were dealt with.
+        /// How many of its URLs have been settled.
         var settledCount: Int = 0
-        /// From where rows are being read, and how many at most; nil: none are.
+        /// The start and the row limit of the read in flight. Nil and 0 without one.
         var readingFrom: FrontierKey?
         var awaited = 0
-        /// What was dealt with since that reading began: its result may still have it.
+        /// The URLs that were settled since that read began. Its result may still contain them.
         var settled: Set<UInt64> = []
-        /// Whether the host stands in `cold`.
+        /// Whether the host is queued in `cold`.
         var isCold = false
         /// Whether the reading in flight is its first since it was cold.
         var isWarming = false
 
-        /// Those that take the places of others.
+        /// The URLs in memory that are not postponed. Only these count against the window's capacity.
         var going: Int { count - waiting }
     }
 
-    /// A window is never smaller: a host must not wait for the disk after each page.
+    /// The smallest window, so that a host does not wait for the disk after each page.
     static let countMin = 16
-    /// Nor larger: more at a time makes reading no cheaper.
+    /// The largest window. Larger reads are no cheaper per row.
     private static let countMax = 4_096
     /// With more URLs in memory, a window grows only as fast as its host uses it.
     private static let eagerURLsMax: Int = 8_192
@@ -59,18 +56,18 @@ struct FrontierWindowMachine: Sendable {
     /// Hosts in the first read after a handover.
     static let resumeHosts: Int = 32
 
-    /// URLs that windows are made for; half as many again may be in memory while rows are read.
+    /// The target number of URLs in memory. Memory and reads in flight may exceed it by half.
     var budget: Int
-    /// The most for one host: those that are found later want room too, and none is given back.
+    /// The cap for one host. Windows are not shrunk, so it leaves capacity for hosts that are found later.
     private let shareMax: Int
     private var windows: [UInt64: Window] = [:]
-    /// The sequence numbers of all that is in memory.
+    /// The sequence numbers of all URLs in memory.
     private var held: Set<UInt64> = []
-    /// Those of them that wait for a moment of their own.
+    /// The postponed URLs among `held`.
     private var waiting: Set<UInt64> = []
-    /// Rows that readings may bring.
+    /// The most rows that the reads in flight can return.
     private var awaited = 0
-    /// Hosts without a URL in memory, in the order of their turns.
+    /// The queue of cold hosts.
     private var cold = FirstInFirstOut<UInt64>()
     /// Windows that are cold. `cold` also has stale entries, of hosts that were expedited.
     private var coldCount = 0
@@ -101,7 +98,7 @@ struct FrontierWindowMachine: Sendable {
         held.count < Self.eagerURLsMax ? countMax : min(countMax, max(Self.countMin, 2 * settledCount))
     }
 
-    /// Whether URLs of the host are on the disk alone.
+    /// Whether the host has URLs that are only on disk.
     func hasMore(_ host: UInt64) -> Bool { windows[host].map { $0.tail != nil || $0.isCold } ?? false }
 
     func isReading(_ host: UInt64) -> Bool { windows[host]?.readingFrom != nil }
@@ -123,12 +120,12 @@ struct FrontierWindowMachine: Sendable {
     /// therefore never keep the cursor from advancing.
     private var canQueueHost: Bool { coldCount < (cursor.isActive ? scanCount / 2 : hostsMax) }
 
-    /// Whether there is no room for another host.
+    /// Whether memory is too full for more URLs.
     private var isCrowded: Bool {
         held.count - waiting.count + awaited >= budget + budget / 2 + Self.countMin
     }
 
-    /// A URL was committed as new. Whether it is to be taken into memory.
+    /// Records a newly committed URL. Returns whether to load it into memory.
     mutating func found(_ key: FrontierKey) -> Bool {
         guard var window = windows[key.host] ?? newWindow(for: key) else { return false }
         if let tail = window.tail, tail <= key { return false }
@@ -170,8 +167,8 @@ struct FrontierWindowMachine: Sendable {
         return nil
     }
 
-    /// A URL in memory waits for a moment of its own, perhaps for days: it takes no place of one that could
-    /// go, unless as many wait as there are places. What is to be read now.
+    /// Marks a URL in memory as postponed, possibly for days. It then no longer counts against its window,
+    /// unless `budget` URLs are already postponed. Returns the reads to start.
     mutating func waits(_ key: FrontierKey) -> [Reading] {
         guard waiting.count < budget, held.contains(key.sequence), waiting.insert(key.sequence).inserted
         else { return [] }
@@ -182,7 +179,7 @@ struct FrontierWindowMachine: Sendable {
     /// Whether the URL under a key is in memory.
     func holds(_ key: FrontierKey) -> Bool { held.contains(key.sequence) }
 
-    /// A URL in memory was dealt with. What is to be read now, of whichever hosts.
+    /// Removes a settled URL from its window. Returns the reads to start, for any host.
     mutating func settled(_ key: FrontierKey) -> [Reading] {
         guard held.remove(key.sequence) != nil, let index = windows.index(forKey: key.host) else {
             preconditionFailure("a URL that is not in memory was dealt with")
@@ -194,8 +191,8 @@ struct FrontierWindowMachine: Sendable {
         return more(key.host)
     }
 
-    /// Rows of a host were read: `keys`, behind which the next is `next`; nil when there is none. Says for
-    /// each whether it is to be taken into memory. `more` follows.
+    /// Takes the result of a read. `next` is the key after `keys`, or nil at the end of the host's rows.
+    /// Returns for each key whether to load it into memory. Call `more` afterwards.
     mutating func read(_ keys: [FrontierKey], host: UInt64, next: FrontierKey?) -> [Bool] {
         var window = windows[host] ?? Window()
         let isNew = keys.map { key in
@@ -203,7 +200,7 @@ struct FrontierWindowMachine: Sendable {
         }
         window.count += isNew.count { $0 }
         window.filled = window.going
-        // A URL that came meanwhile may have moved the tail to before what was read.
+        // A URL that was committed meanwhile may have moved the tail back, and that tail must stay.
         if window.tail == window.readingFrom { window.tail = next }
         awaited -= window.awaited
         window.awaited = 0
@@ -218,7 +215,7 @@ struct FrontierWindowMachine: Sendable {
         return isNew
     }
 
-    /// What is to be read now: after `read`, since all of that may have been known.
+    /// The reads to start now. It is needed after `read`, whose rows may all have been in memory already.
     mutating func more(_ host: UInt64) -> [Reading] {
         var readings = promote()
         if let own = reading(host, isItsTurn: false) { readings.append(own) }
@@ -324,7 +321,7 @@ struct FrontierWindowMachine: Sendable {
             if window.going == 0 { chill(host) }
             return nil
         }
-        // Room that becomes free is for as many hosts as there can be.
+        // A warming host gets the smallest window, so that free memory serves as many hosts as possible.
         let count = isItsTurn ? Self.countMin : capacity
         windows[host]?.readingFrom = tail
         windows[host]?.awaited = count

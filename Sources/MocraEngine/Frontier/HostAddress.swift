@@ -1,39 +1,36 @@
-// Where a host stands with the limit of fetches at its address.
-// Pure but for the shared count: must not know how a name becomes an address.
-
 import MocraFastPath
 
-/// A host's address, and its fetches there.
+/// A host's IP address, and its state in that address's concurrency limiter (`AddressPlace`).
 struct HostAddress: Sendable {
-    /// What has to happen before a fetch.
+    /// Whether a fetch may begin.
     enum Answer: Sendable, Equatable {
-        /// Nothing: it may begin.
+        /// It may begin now.
         case begins
-        /// The host's address has to be found.
+        /// The host name must be resolved first.
         case lookup
-        /// Another fetch at the address has to end, or `turnAt` to come.
+        /// It must wait for a free slot at the address, or until `turnAt`.
         case waits
     }
 
     private enum Knowledge {
         case unknown
         case lookupRuns
-        /// It has none, so nothing limits it.
+        /// No address was found, so no limit applies.
         case none
         case known(AddressPlace)
     }
 
     private var knowledge = Knowledge.unknown
     private var running = 0
-    /// Whether the address will give it a place.
+    /// Whether the host is queued for a slot.
     private var isWaiting = false
-    /// The last fetch.
+    /// When its last fetch began.
     private var begunAt = LoopInstant(nanoseconds: 0)
-    /// Whether its look-up counts as an errand for a robots.txt, which it is for.
+    /// Whether its lookup is for a robots.txt, and holds one of the lane's robots.txt slots.
     var isErrand = false
-    /// Whether it has a place that no fetch uses yet.
+    /// Whether it holds a slot that no fetch uses yet.
     private(set) var hasPlace = false
-    /// When the address may let its next fetch begin, for which it keeps a place; nil: it was told no time.
+    /// The start time that it has reserved at the address, if any. It holds a slot until then.
     private(set) var turnAt: LoopInstant?
 
     /// Nil if it is not known, or the host is reached through a proxy.
@@ -43,13 +40,13 @@ struct HostAddress: Sendable {
 
     var isLookingUp: Bool { if case .lookupRuns = knowledge { true } else { false } }
 
-    /// Whether only an event can bring a fetch.
+    /// Whether it cannot fetch until a lookup ends or a slot is granted.
     var isHeld: Bool { isLookingUp || isWaiting }
 
     /// Whether the address counts the host, or will call it.
     var isInUse: Bool { isHeld || hasPlace || running > 0 }
 
-    /// A fetch of `host` wants to begin.
+    /// Tries to begin a fetch of `host`.
     mutating func begin(for host: AddressPlace.Host, at now: LoopInstant) -> Answer {
         switch knowledge {
         case .unknown:
@@ -71,18 +68,18 @@ struct HostAddress: Sendable {
         return .begins
     }
 
-    /// A fetch did not begin after all: the host keeps the place for what comes next.
+    /// Undoes `begin`. The host keeps the slot for its next fetch.
     mutating func keepPlace() {
         precondition(running > 0 && !hasPlace, "a place is kept that was not taken")
         running -= 1
         guard case .known(let place) = knowledge else { return }
         hasPlace = true
-        // Its turn is not used up: the next thing that it fetches has it.
+        // The next fetch also inherits the unused turn.
         place.giveTurnBack(begunAt)
         turnAt = begunAt
     }
 
-    /// A fetch is over. Returns the host that has its place now, if one waited.
+    /// Ends a fetch. Returns the waiting host that now holds its slot, if any.
     mutating func end() -> AddressPlace.Host? {
         precondition(running > 0, "more fetches of a host ended than began")
         running -= 1
@@ -90,14 +87,14 @@ struct HostAddress: Sendable {
         return place.end()
     }
 
-    /// The address gave it a place.
+    /// Takes the slot that the host was waiting for.
     mutating func receivePlace() {
         precondition(isWaiting && !hasPlace, "a place for a host that did not wait")
         isWaiting = false
         hasPlace = true
     }
 
-    /// It has nothing to fetch now, so its place goes to another host, if one waits.
+    /// Releases an unused slot. Returns the waiting host that now holds it, if any.
     mutating func passPlaceOn() -> AddressPlace.Host? {
         guard hasPlace, case .known(let place) = knowledge else { return nil }
         hasPlace = false
@@ -108,8 +105,8 @@ struct HostAddress: Sendable {
     /// The next fetch begins with another lookup.
     mutating func forgetLookup() { if isLookingUp { knowledge = .unknown } }
 
-    /// The host was found, or heard, at `address`; nil: nowhere. What runs there already stays counted where
-    /// it began, so a host that has moved is believed once nothing of it runs.
+    /// Records the address from a lookup or a response; nil if there is none. A new address is ignored while
+    /// the host uses or awaits a slot, because a slot must be released where it was taken.
     mutating func found(at address: InternetAddress?, in places: AddressPlaces, now: LoopInstant) {
         if case .known(let place) = knowledge, place.address == address || address == nil { return }
         guard running == 0, !isWaiting, !hasPlace else { return }

@@ -1,65 +1,61 @@
-// When a host that does not answer is left alone, how it is tried again, and when it is given up.
-// Pure: must not know a clock, nor what waits for the host.
-//
-// Not MocraFastPath's CircuitBreakerMachine: that one has a ticket for each call and opens for ever, while a
-// frontier has a million hosts, knows when each fetch began, and has to come to an end.
-
 import MocraFastPath
 
-/// The breaker of one host.
+/// The circuit breaker of one host.
 ///
-/// Five URLs in a row that could not be fetched for want of an answer give the host a rest. Then one fetch at
-/// a time tries it: an answer ends the matter, a failure brings a rest twice as long. The failure after the
-/// fifth rest, 310 seconds of rest in all, gives the host up: what waits for it ends with that failure. A URL
-/// that is found an hour later tries once more.
+/// After five URLs in a row get no response, the host backs off (a *rest*). One fetch at a time then probes
+/// it. A response closes the breaker, and a failure doubles the backoff. A failure after the fifth backoff,
+/// 310 seconds in all, abandons the host: its queued URLs fail with that error. A URL that is due an hour
+/// later probes it again.
 ///
-/// A host that has said nothing but that it is asked too much, for an hour, is given up as well.
+/// A host that returns only 429 or 503 for an hour is also abandoned.
+///
+/// MocraFastPath's `CircuitBreakerMachine` does not fit here. It needs a ticket per call and never gives up,
+/// while a frontier has a million hosts, knows each fetch's start time and must terminate.
 struct HostBreakerMachine: Sendable, Equatable {
-    /// URLs that fail in a row before the host rests.
+    /// Consecutive failed URLs before the first backoff.
     static let failuresMax = 5
-    /// The first rest. Units: milliseconds.
+    /// The first backoff. Units: milliseconds.
     static let restMs = 10_000
     static let restsMax = 5
-    /// How long a host stays given up. Units: milliseconds.
+    /// How long a host stays abandoned. Units: milliseconds.
     static let absenceMs = 3_600_000
-    /// Requests for less in a row that a host may answer with, and for how long. Both have to be over.
+    /// A host is abandoned once its consecutive overload responses reach both this count and this duration.
     static let refusalsMax = 20
     static let refusalMs = 3_600_000
 
-    /// URLs that failed since the last answer, while it had no rest.
+    /// URLs that have failed since the last response, before the first backoff.
     private var failures: UInt8 = 0
     private var rests: UInt8 = 0
-    /// Requests for less since the last other answer, and when the first of them came.
+    /// Consecutive overload responses, and the time of the first.
     private var refusals: UInt8 = 0
     private var refusedSince = LoopInstant(nanoseconds: 0)
-    /// The begin of the last rest: a fetch that began before it says nothing about the time after.
+    /// When the last backoff or the abandonment began. Fetches that started earlier are ignored.
     private var restedAt = LoopInstant(nanoseconds: 0)
     private var loss: FetchFailure?
 
-    /// Whether the host is tried by one fetch at a time.
+    /// Whether the host is being probed, one fetch at a time.
     var isTrying: Bool { rests > 0 }
-    /// Rests since the last answer.
+    /// Backoffs since the last response.
     var restCount: Int { Int(rests) }
-    /// Whether the host was given up, and nothing was found out since.
+    /// Whether the host was abandoned. Only `loss(at:)` notices that this has expired.
     var isLost: Bool { loss != nil }
 
-    /// Until when a host that was given up stays so.
+    /// When the abandonment expires.
     var lostUntil: LoopInstant { restedAt.advanced(byMs: Self.absenceMs) }
 
-    /// With what everything that waits for the host ends at `now`; nil while there is hope, or hope again.
+    /// The failure for the queued URLs of an abandoned host. Nil if it is not abandoned at `now`.
     mutating func loss(at now: LoopInstant) -> FetchFailure? {
         if loss != nil, now >= lostUntil { loss = nil }
         return loss
     }
 
-    /// A fetch that began at `startedAt` got an answer, whichever.
+    /// Records a response, other than an overload, to a fetch that began at `startedAt`.
     mutating func answered(startedAt: LoopInstant) {
         guard failures > 0 || rests > 0 || refusals > 0, startedAt >= restedAt else { return }
         self = HostBreakerMachine()
     }
 
-    /// A fetch that began at `startedAt` was answered with a request for less, or so slowly that it comes to
-    /// one.
+    /// Records an overload: 429, 503, or a transfer that was aborted as too slow.
     mutating func refused(_ failure: FetchFailure, startedAt: LoopInstant, at now: LoopInstant) {
         guard startedAt >= restedAt, loss == nil else { return }
         let (count, since) = refusals > 0 ? (refusals, refusedSince) : (0, now)
@@ -78,10 +74,10 @@ struct HostBreakerMachine: Sendable, Equatable {
         loss = failure
     }
 
-    /// A fetch that began at `startedAt` got none. Returns until when the host is to rest now, if it is.
+    /// Records a fetch without a response. Returns the end of the backoff, if one begins.
     ///
-    /// - Parameter isFirst: The URL was not tried before. A few bad pages that are tried again and again are
-    ///   no dead host.
+    /// - Parameter isFirst: Whether this was the URL's first attempt. Retries of a few bad pages must not
+    ///   open the breaker.
     mutating func failed(
         _ failure: FetchFailure, startedAt: LoopInstant, isFirst: Bool, at now: LoopInstant
     ) -> LoopInstant? {

@@ -1,24 +1,21 @@
-// What a run may take from one host: pages, bytes, time, and its share of the domain's pages.
-// Must not know what is done once it is used up.
-
 import MocraFastPath
 
-/// The budget of a host and what was taken of it.
+/// A host's limits on pages, bytes and time, and how much of them it has used.
 struct HostBudget: Sendable {
     private let pagesMax: Int
     private let bytesMax: Int
     private let timeMsMax: Int
-    /// Nil where domains have no budget.
+    /// Nil without a per-domain limit.
     private let domain: DomainBudget?
     /// Pages whose first fetch began.
     private var pages = 0
-    /// Received with pages, heads and encoded bodies.
+    /// Bytes received for pages: headers and encoded bodies.
     private(set) var bytes = 0
-    /// Its first fetch in this process.
+    /// When its first fetch in this process began.
     private var beganAt: LoopInstant?
-    /// What that was before the page that began last.
+    /// The previous value of `beganAt`, for `takeBack`.
     private var beganBefore: LoopInstant?
-    /// The time that earlier processes took. Units: milliseconds.
+    /// The time that it used in earlier processes. Units: milliseconds.
     private var earlierMs = 0
 
     init(_ limits: FrontierLimits, domain: DomainBudget? = nil) {
@@ -28,22 +25,21 @@ struct HostBudget: Sendable {
         self.domain = domain
     }
 
-    /// Whether no other page may begin. What runs when that happens still counts, so the bytes of as many
-    /// pages as the host has fetches at a time come on top.
+    /// Whether the budget is exhausted. Fetches in flight still finish, so their bytes can exceed it.
     func isUsed(at now: LoopInstant) -> Bool {
         pages >= pagesMax || bytes >= bytesMax || domain?.isUsed ?? false
             || (timeMsMax < .max && timeMs(at: now) >= timeMsMax)
     }
 
-    /// Whether anything is counted against a limit.
+    /// Whether any limit is set.
     var isLimited: Bool { pagesMax < .max || bytesMax < .max || timeMsMax < .max || domain != nil }
 
-    /// Since its first fetch, without the time between two processes. Units: milliseconds.
+    /// The time since its first fetch, excluding downtime between processes. Units: milliseconds.
     func timeMs(at now: LoopInstant) -> Int {
         earlierMs + (beganAt.map { max(0, $0.milliseconds(to: now)) } ?? 0)
     }
 
-    /// Restores what the host took before it was last in memory. Its domain's budget still counts that.
+    /// Restores the usage of a host that is loaded again. Its domain's budget already includes it.
     mutating func restore(_ known: StoredHost) {
         pages += known.pages
         earlierMs += known.timeMs
@@ -56,7 +52,7 @@ struct HostBudget: Sendable {
         (beganBefore, beganAt) = (beganAt, beganAt ?? now)
     }
 
-    /// The page that began last did not after all.
+    /// Undoes the last `began`.
     mutating func takeBack() {
         pages -= 1
         domain?.began(-1)

@@ -1,46 +1,44 @@
-// A host as its lane sees it, for operators. Must not know how it is shown.
-
-/// What waits for one host, and how it answers.
+/// A snapshot of one host's queue and latency, for operators.
 package struct HostLook: Sendable, Equatable {
     package var host: String
-    /// URLs that wait; at least so many where `hasMore`.
+    /// Queued URLs. A lower bound if `hasMore` is set.
     package var queued = 0
-    /// Others of the host are on the disk alone.
+    /// Whether more of its URLs are only on disk.
     package var hasMore = false
     package var active = 0
-    /// Between two requests, as it is now. Units: milliseconds.
+    /// The current delay between requests. Units: milliseconds.
     package var delayMs = 0
-    /// Until when nothing begins, from now; 0: it may begin. Units: milliseconds.
+    /// The time until a fetch may begin, or 0. Units: milliseconds.
     package var nextMs = 0
-    /// It does not answer, and is tried by one fetch at a time.
+    /// Whether its circuit breaker is open, so that one fetch at a time probes it.
     package var isResting = false
     package var isDropped = false
-    /// More than its delay holds it up.
+    /// Whether Retry-After, its circuit breaker or an operator blocks it.
     package var isBlocked = false
-    /// For how long this engine has had no answer of it; 0 where nothing waits. Units: milliseconds.
+    /// The time since its last response in this engine; 0 if nothing is queued. Units: milliseconds.
     package var ageMs = 0
     package var fetches = 0
-    /// Of its answers. Units: milliseconds.
+    /// The mean and maximum duration of its fetches. Units: milliseconds.
     package var meanMs = 0
     package var maxMs = 0
 
-    /// Units: milliseconds.
+    /// The time until its block ends, or 0. Units: milliseconds.
     package var blockedMs: Int { isBlocked ? nextMs : 0 }
-    /// What waits takes at least so long at the host's delay. Units: milliseconds.
+    /// The minimum time to drain its queue at the current delay. Units: milliseconds.
     package var waitMs: Int { queued * delayMs }
 }
 
-/// Which hosts come first.
+/// The sort order of a host listing.
 package enum HostRank: String, Sendable, CaseIterable {
-    /// Those for which most URLs wait.
+    /// Most queued URLs first.
     case size
-    /// Those that answer slowest.
+    /// Highest mean latency first.
     case slow
-    /// Those whose URLs have to wait longest.
+    /// Longest time to drain the queue first.
     case wait
-    /// Those with waiting URLs whose last answer is the oldest.
+    /// Oldest last response first, among hosts with queued URLs.
     case age
-    /// Those that are blocked, for the longest first.
+    /// Longest remaining block first.
     case blocked
 
     func isBefore(_ left: HostLook, _ right: HostLook) -> Bool {
@@ -59,20 +57,20 @@ package enum HostRank: String, Sendable, CaseIterable {
     }
 }
 
-/// Which hosts somebody wants to see.
+/// Selects the hosts of a listing.
 package struct HostQuery: Sendable {
     package var rank = HostRank.size
     package var limit = 100
-    /// Only this one.
+    /// Restricts the listing to this host.
     package var name: String?
 
     package init() {}
 }
 
-/// What became of URLs that an operator added to a run.
+/// The result of adding URLs to a run.
 package struct AddedURLs: Sendable, Equatable {
     package var queued = 0
-    /// The run had found them before.
+    /// URLs that the run had already seen.
     package var known = 0
     package var refused: [(url: String, reason: SkipReason)] = []
 

@@ -1,10 +1,9 @@
-// What waits for a host that does not answer, or that nobody wants: which URL tries it, and how all end.
-// Pure: must not know a clock or a socket. When that is, HostBreakerMachine says.
+// Probes a host whose circuit breaker is open, and drains the queues of abandoned and dropped hosts.
 
 import MocraFastPath
 
 extension HostMachine {
-    /// Queued URLs that are looked at for one that may try the host.
+    /// The most queued URLs that are examined in the search for a probe.
     private static var trialsLookedAt: Int { 16 }
 
     private static var timeoutsMax: UInt8 { 3 }
@@ -25,12 +24,12 @@ extension HostMachine {
         }
     }
 
-    /// Puts a URL that was not tried yet, from the far end of an origin's queue, before all others of it,
-    /// and gives the origin. Each rest is followed by another origin's.
+    /// Chooses the probe after a backoff: moves an untried URL from the far end of an origin's queue to its
+    /// front. Returns the origin, which rotates with each backoff.
     ///
-    /// What stands together in a queue was often found together: where a part of a site hangs, or one of
-    /// its ports is closed, its neighbours would fail too, and the whole site be taken for dead. And one URL
-    /// alone would use up its retries.
+    /// Neighbours in a queue were often found together. If one section of a site hangs, or one port is
+    /// closed, they would all fail and the whole host would be abandoned. Probing with a single URL would use
+    /// up its retries.
     mutating func chooseTrial<Payload>(_ table: RequestTable<Payload>) -> Int? {
         var waiting: [Int] = []
         for index in origins.indices where !waitsForRobots(index) {
@@ -53,8 +52,8 @@ extension HostMachine {
         return index
     }
 
-    /// Ends the next URL of a host that was given up, whether its time has come or not. One whose time is
-    /// after the host's next chance is left to that.
+    /// Fails the next URL of an abandoned host, due or not. URLs that are delayed until the abandonment
+    /// expires stay queued.
     mutating func nextLost<Payload>(_ failure: FetchFailure, _ table: RequestTable<Payload>) -> Step? {
         while let first = delayed.first, first.notBefore < politeness.lostUntil {
             _ = delayed.removeFirst()
@@ -69,7 +68,7 @@ extension HostMachine {
         return nil
     }
 
-    /// Refuses the next URL of a host that an operator has dropped, whether its time has come or not.
+    /// Refuses the next URL of a host that an operator has dropped, due or not.
     mutating func nextDropped<Payload>(_ table: RequestTable<Payload>) -> Step? {
         while let first = delayed.first {
             _ = delayed.removeFirst()
@@ -83,13 +82,13 @@ extension HostMachine {
         return nil
     }
 
-    /// Whether any URL waits for the host, now or later.
+    /// Whether the host has any queued URL, due or delayed.
     mutating func isAnyWaiting<Payload>(_ table: RequestTable<Payload>) -> Bool {
         while let first = delayed.first, !table.contains(first.record.id) { _ = delayed.removeFirst() }
         return delayed.count > 0 || origins.indices.contains { firstRecord(ofOrigin: $0, table) != nil }
     }
 
-    /// Whether any URL waits for a host that was given up and ends with it.
+    /// Whether `nextLost` has a URL to fail.
     mutating func isWaitedFor<Payload>(_ table: RequestTable<Payload>) -> Bool {
         while let first = delayed.first, !table.contains(first.record.id) { _ = delayed.removeFirst() }
         if let first = delayed.first, first.notBefore < politeness.lostUntil { return true }

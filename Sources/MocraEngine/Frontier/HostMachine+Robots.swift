@@ -1,5 +1,4 @@
-// A host's errands for the robots.txt files of its origins.
-// Pure: must not know a clock or a socket. How many errands run at a time is RobotsErrandMachine's.
+// Schedules the robots.txt fetches of a host's origins. `RobotsErrandMachine` limits their concurrency.
 
 import MocraFastPath
 
@@ -10,10 +9,10 @@ extension HostMachine {
         tickets.append((ticket, notBefore))
     }
 
-    /// The next robots.txt to fetch at `now`; nil when there is none yet.
+    /// The next robots.txt to fetch at `now`, or nil if none is due.
     ///
-    /// It keeps the host's delay like any request. Its place it keeps only until its request has left: how
-    /// long the answer takes is nothing to the host's other origins.
+    /// The fetch obeys the host's delay. It holds a slot of the host only until its request is sent, so that
+    /// a slow response does not block the host's other origins.
     mutating func nextRobots<Payload>(at now: LoopInstant, _ table: RequestTable<Payload>) -> RobotsTicket? {
         guard politeness.allowsStart(at: now) else { return nil }
         let ticket: RobotsTicket
@@ -35,7 +34,7 @@ extension HostMachine {
         return ticket
     }
 
-    /// The request for a robots.txt, or for a hop to the one at `home`, left.
+    /// Records that a request was sent for the robots.txt at `home`, or for one of its redirects.
     mutating func robotsLeft(_ home: WebURL, at now: LoopInstant) {
         guard let index = errandsHolding.firstIndex(of: home) else {
             return politeness.left(at: now, isFirst: false)
@@ -45,7 +44,7 @@ extension HostMachine {
         politeness.ended(sentAt: nil, hadLeft: true)
     }
 
-    /// The fetch is over; `sentAt` as for a page. `isSpared`: nobody was asked.
+    /// Ends a robots.txt fetch. The parameters are those of `FrontierMachine.robotsFetchEnded`.
     mutating func robotsEnded(_ home: WebURL, sentAt: LoopInstant?, isSpared: Bool) {
         guard let index = errandsHolding.firstIndex(of: home) else {
             // A host without a delay is not told when the request leaves, but the file may set a Crawl-delay.
@@ -64,15 +63,15 @@ extension HostMachine {
         let ruling = origins[index].robotsMemory.settle(
             outcome, freshMs: freshMs, ageMs: ageMs, ttlMs: limits.robotsTtlMs,
             failureTtlMs: FrontierLimits.robotsFailureTtlMs, at: now)
-        // Long enough for a page behind the errands of all origins: where the host's delay is longer than a
-        // robots.txt may be kept, it would be asked for nothing else for ever.
+        // The rules must last until a page can follow the robots.txt fetches of all origins. Otherwise a host
+        // whose delay exceeds their lifetime would only ever fetch robots.txt.
         let turnsMs = politeness.distanceMs * (origins.count + 1)
         let until = max(ruling.until, max(now, politeness.nextStart).advanced(byMs: turnsMs))
         origins[index].robots = .known(ruling.outcome, until: until)
         origins[index].isFailureTold = false
     }
 
-    /// Takes out a URL that waits for a robots.txt for nothing, since the host's budget is used up.
+    /// If the host's budget is exhausted, dequeues a URL that would wait for robots.txt in vain.
     mutating func nextOverBudget<Payload>(at now: LoopInstant, _ table: RequestTable<Payload>) -> RequestID? {
         guard budget.isLimited, budget.isUsed(at: now), let index = bestOriginWithoutRobots(table),
             let first = firstRecord(ofOrigin: index, table), table[first.id].starts == 0
@@ -81,8 +80,8 @@ extension HostMachine {
         return first.id
     }
 
-    /// The host has to wait for others at its address. Rules that hold now hold for the next URL as well,
-    /// however long that takes: else such a host might ask for nothing but them.
+    /// Called when the host must wait at its address. Keeps valid rules usable for the next URL even if they
+    /// expire meanwhile; otherwise the host might only ever refetch robots.txt.
     mutating func keepRules(at now: LoopInstant) {
         for index in origins.indices {
             guard case .known(_, let until) = origins[index].robots, now < until else { continue }
@@ -90,8 +89,8 @@ extension HostMachine {
         }
     }
 
-    /// Nobody wants the host's own rules any more. Errands for other hosts, whose rules are here, go on: what
-    /// waits for these would wait for ever.
+    /// Cancels the host's own queued robots.txt fetches. Those that other hosts have redirected here stay,
+    /// because their URLs would otherwise wait forever.
     mutating func forgetRobots() {
         let homes = tickets.map(\.ticket.home).filter { $0.host == name }
         tickets.removeAll { $0.ticket.home.host == name }
@@ -102,7 +101,7 @@ extension HostMachine {
 
     // MARK: Queries
 
-    /// The earliest moment at which `nextRobots` may have a ticket; nil when only an event can bring one.
+    /// The earliest time at which `nextRobots` may return a ticket; nil if that depends on an event.
     mutating func robotsReadyAt<Payload>(_ table: RequestTable<Payload>) -> LoopInstant? {
         guard !politeness.isFull else { return nil }
         var earliest = tickets.map(\.notBefore).min()
@@ -110,7 +109,7 @@ extension HostMachine {
         return earliest.map { max($0, politeness.nextStart) }
     }
 
-    /// The origin whose first URL goes before those of the others, among origins that lack a robots.txt.
+    /// Among the origins that need their robots.txt fetched, the one whose next URL sorts first.
     private mutating func bestOriginWithoutRobots<Payload>(_ table: RequestTable<Payload>) -> Int? {
         guard !politeness.isLost, !isDropped else { return nil }
         var best: (index: Int, record: QueueRecord)?

@@ -1,37 +1,31 @@
-// One host of the frontier: what waits for it, and what may go next.
-// Pure: must not know a clock or a socket. When it may go is HostPoliteness's, how many hosts there are the
-// frontier's.
-
 import MocraFastPath
 
-/// The queue of one host: events in, at most one step out at a time.
+/// The queues of one host, which decide its next request. `HostPoliteness` decides when that may start.
 struct HostMachine: Sendable {
     /// What the host does next.
     enum Step: Sendable, Equatable {
-        /// Fetch a page. The host's place is taken.
+        /// Fetch a page. It has taken one of the host's slots.
         case fetch(RequestID)
         /// Refuse a page.
         case skip(RequestID, SkipReason)
-        /// End a page with the failure that its origin's robots.txt met, or after which its host was given
-        /// up. `wasTried`: that was for this page's sake; others only share its fate.
+        /// Fail a page because its origin's robots.txt could not be fetched, or its host was abandoned.
+        /// `wasTried` is true if a fetch was attempted on this page's behalf.
         case fail(RequestID, FetchFailure, wasTried: Bool)
     }
 
     let name: String
     var politeness: HostPoliteness
-    /// Changed here and in HostMachine+Robots alone, like the two that follow.
     var origins: [OriginQueue] = []
     var tickets: [(ticket: RobotsTicket, notBefore: LoopInstant)] = []
-    /// The homes of the errands whose requests have not left, which hold a place of the host.
+    /// The `home` URLs of robots.txt fetches whose request is not sent yet. Each holds a slot of the host.
     var errandsHolding: [WebURL] = []
-    /// Changed here and in HostMachine+Breaker alone.
+    /// Requests that are postponed, by due time.
     var delayed = MinHeap<DelayedRecord>()
     var budget: HostBudget
-    /// Changed by the frontier alone.
     var address = HostAddress()
-    /// Nil where nothing guards against traps.
+    /// Nil if trap detection is off.
     var traps: TrapGuardMachine?
-    /// An operator wants nothing of the host.
+    /// Whether an operator has dropped the host, so that all its URLs are refused.
     var isDropped = false
     /// Its stored state has not arrived yet, so nothing may be fetched.
     var isLoading = false
@@ -50,7 +44,7 @@ struct HostMachine: Sendable {
 
     // MARK: Events
 
-    /// The index of the URL's origin, made when it is new. Complexity: O(number of the host's origins).
+    /// The index of the URL's origin, which is added if it is new. Complexity: O(origins).
     mutating func originIndex(of url: WebURL, obeysRobots: Bool) -> Int {
         for index in origins.indices where origins[index].obeysRobots == obeysRobots {
             if url.hasOrigin(origins[index].origin) { return index }
@@ -67,7 +61,7 @@ struct HostMachine: Sendable {
         delayed.insert(DelayedRecord(notBefore: notBefore, record: record, origin: origin))
     }
 
-    /// The next step at `now`; nil when there is none yet. Not to be called before `readyAt`.
+    /// The next step at `now`, or nil if none is due. Do not call it before `readyAt`.
     mutating func next<Payload>(at now: LoopInstant, _ table: RequestTable<Payload>) -> Step? {
         if isDropped { return nextDropped(table) }
         if let failure = politeness.loss(at: now) { return nextLost(failure, table) }
@@ -86,7 +80,7 @@ struct HostMachine: Sendable {
         return decide(entry, record.id, origin: index, at: now)
     }
 
-    /// What robots.txt makes of the first URL of an origin.
+    /// Applies robots.txt to the first URL of an origin.
     private mutating func decide<Payload>(
         _ entry: RequestEntry<Payload>, _ id: RequestID, origin index: Int, at now: LoopInstant
     ) -> Step? {
@@ -97,7 +91,7 @@ struct HostMachine: Sendable {
             if step != nil { origins[index].robotsServeUntil = LoopInstant(nanoseconds: 0) }
             return step
         case .known:
-            // What has expired counts as unknown from now on, so that it is fetched again.
+            // Expired rules become unknown, so that robots.txt is fetched again.
             origins[index].robots = .unknown
             return nil
         case .unknown, .fetching:
@@ -119,12 +113,12 @@ struct HostMachine: Sendable {
         case .failed(let failure):
             _ = origins[index].queue.removeFirst()
             let report = HostReport(failure, at: now)
-            // A port that is closed says nothing of a host that answers at another one.
+            // A closed port does not count against a host that responds on another origin.
             let answersElsewhere =
                 failure.kind == .connect
                 && origins.indices.contains { $0 != index && origins[$0].robotsMemory.known != nil }
             if report.isHostAway, !answersElsewhere, timeouts == nil {
-                // Like a page that failed: the others are tried for themselves, or wait until it is back.
+                // Only this page fails. The next one fetches robots.txt again, subject to the breaker.
                 origins[index].robots = .unknown
                 politeness.heard(report, startedAt: now)
             }
@@ -136,7 +130,7 @@ struct HostMachine: Sendable {
     private mutating func start<Payload>(
         _ entry: RequestEntry<Payload>, _ id: RequestID, origin: Int, at now: LoopInstant
     ) -> Step? {
-        // Judged when its turn comes, since what its host's pages are like is known then and here alone.
+        // Traps are checked only now, when the most is known about the host's pages.
         if entry.isJudged, traps?.refuses(entry.url, parent: entry.subject.parent) == true {
             _ = origins[origin].queue.removeFirst()
             return .skip(id, .trap)
@@ -150,14 +144,14 @@ struct HostMachine: Sendable {
         return .fetch(id)
     }
 
-    /// An operator's word takes the place of the one before.
+    /// Applies an operator's override, replacing the previous one.
     mutating func heed(_ order: FrontierOrder) {
         politeness.order(delayMs: order.delayMs, blockedUntil: order.blockedUntil)
         isDropped = order.isDropped
         if isDropped { forgetRobots() }
     }
 
-    /// The page that `next` gave is not fetched now after all.
+    /// Undoes the `.fetch` step that `next` has just returned.
     mutating func takeBack(isFirst: Bool) {
         politeness.spared()
         if isFirst { budget.takeBack() }
@@ -200,25 +194,26 @@ struct HostMachine: Sendable {
         origins.contains { $0.queue.count > 0 } || delayed.first.map { $0.notBefore <= now } == true
     }
 
-    /// One of its URLs, or where a robots.txt would be; nil when nothing waits for it.
+    /// Some URL on this host, for resolving its name. Nil if it has neither a ticket nor an origin.
     var anyURL: WebURL? {
         tickets.first?.ticket.url ?? origins.first.map { RobotsTicket(origin: $0.origin).url }
     }
 
-    /// About how many URLs wait for it. Complexity: O(origins).
+    /// The number of queued URLs, which may include stale records. Complexity: O(origins).
     var waitingCount: Int {
-        // By index, since an element that is handed to a closure is copied.
+        // Iterates by index, because passing an element to a closure copies it.
         var waiting = delayed.count
         for index in origins.indices { waiting += origins[index].queue.count }
         return waiting
     }
 
-    /// What waits takes at least so long at the host's delay. Units: milliseconds. Complexity: O(origins).
+    /// The minimum time to drain its queues at the current delay. Units: milliseconds. Complexity:
+    /// O(origins).
     var waitMs: Int { politeness.distanceMs > 0 ? waitingCount * politeness.distanceMs : 0 }
 
-    /// The earliest moment at which `next` may have a step; nil when only an event can bring one.
+    /// The earliest time at which `next` may return a step; nil if that depends on an event.
     ///
-    /// Mutating since records of settled requests are dropped on the way.
+    /// It is mutating because it drops the stale records of settled requests.
     mutating func readyAt<Payload>(_ table: RequestTable<Payload>) -> LoopInstant? {
         if isDropped { return isAnyWaiting(table) ? LoopInstant(nanoseconds: 0) : nil }
         if politeness.isLost {
@@ -253,8 +248,7 @@ struct HostMachine: Sendable {
         }
     }
 
-    /// The origin whose first URL goes before those of the others, among origins that do not wait for
-    /// robots.txt.
+    /// Among the origins that do not wait for robots.txt, the one whose next URL sorts first.
     private mutating func bestOrigin<Payload>(_ table: RequestTable<Payload>) -> Int? {
         var best: (index: Int, record: QueueRecord)?
         for index in origins.indices where !waitsForRobots(index) {
@@ -273,7 +267,7 @@ struct HostMachine: Sendable {
         }
     }
 
-    /// The record of the origin's first URL that is not settled yet.
+    /// The record at the head of an origin's queue, after dropping those of settled requests.
     mutating func firstRecord<Payload>(
         ofOrigin index: Int, _ table: RequestTable<Payload>
     ) -> QueueRecord? {

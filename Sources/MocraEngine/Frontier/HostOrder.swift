@@ -1,27 +1,25 @@
-// What an operator wants of a host while runs go on. Must not know who that is, nor a clock.
-
 import Synchronization
 
-/// An operator's word on one host, beside what is configured.
+/// An operator's override of one host's settings, which applies to active runs too.
 package struct HostOrder: Codable, Sendable, Equatable {
-    /// The delay in the place of `politeness.delay_ms`; a longer Crawl-delay counts all the same. Nil: as
-    /// configured. Units: milliseconds.
+    /// Replaces `politeness.delay_ms` unless it is nil. A longer Crawl-delay still applies. Units:
+    /// milliseconds.
     package var delayMs: Int?
-    /// Nothing of the host is fetched before then. Units: milliseconds since 1970.
+    /// The host is not fetched before this time. Units: milliseconds since 1970.
     package var blockedUntilMs: Int64?
-    /// Why everything that waits for the host is refused, and what is found of it later; nil: it is not.
+    /// If set, the reason why the host is dropped. Its queued and future URLs are refused.
     package var droppedFor: String?
 
-    /// As configured.
+    /// Creates an override that changes nothing.
     package init() {}
 
-    /// Whether it asks for anything at `now`.
+    /// Whether it has no effect at `now`.
     package func isEmpty(at now: WallClockInstant) -> Bool {
         delayMs == nil && droppedFor == nil && (blockedUntilMs ?? 0) <= now.milliseconds
     }
 }
 
-/// The orders for all hosts, which runs read when they begin; later ones are told by `Engine.order`.
+/// The overrides of all hosts. A run reads them when it starts, and gets changes through `Engine.order`.
 ///
 /// Isolation: any thread.
 package final class HostOrders: Sendable {
@@ -31,6 +29,6 @@ package final class HostOrders: Sendable {
 
     package var all: [String: HostOrder] { orders.withLock { $0 } }
 
-    /// Nil takes the order back.
+    /// Nil removes the host's override.
     package func set(_ host: String, _ order: HostOrder?) { orders.withLock { $0[host] = order } }
 }

@@ -1,42 +1,40 @@
-// When a host may be asked again: delay, concurrency, Crawl-delay, Retry-After and how it bears all that, as
-// a pure value. Must not know what is asked, nor a clock.
-
 import MocraFastPath
 
-/// What one host is owed.
+/// Decides when a host's next fetch may start, from its delay, concurrency, Crawl-delay, Retry-After and
+/// health.
 ///
-/// The delay lies between the moments at which two requests leave. A request leaves when its connection
-/// stands and its thread gets to it, which may be long after its fetch began; so where there is a delay, no
-/// other fetch begins before the driver has told that it left, or that the fetch is over.
+/// The delay is measured between the times at which requests are sent. A request is sent once its connection
+/// is ready and its thread gets to it, which may be long after its fetch began. A host with a delay therefore
+/// starts no other fetch until the driver reports that the request was sent, or that the fetch ended.
 struct HostPoliteness: Sendable, Equatable {
     /// The configured delay. Units: milliseconds.
     let delayMs: Int
-    /// Fetches at a time.
+    /// The maximum number of concurrent fetches.
     let concurrency: Int
     /// The delay that robots.txt asks for, already capped. Units: milliseconds.
     private(set) var crawlDelayMs = 0
-    /// The distance that counts: the longer of the two, or more for a host in trouble. Units: milliseconds.
+    /// The effective delay: the longer of the two, or more for a failing host. Units: milliseconds.
     private(set) var distanceMs: Int
-    /// Nil where the distance does not adapt.
+    /// Nil if the delay does not adapt.
     private var adaptive: AdaptiveDelayMachine?
     private(set) var rateLimit: RateLimitMachine = RateLimitMachine()
     private var breaker = HostBreakerMachine()
-    /// Fetches that run.
+    /// Fetches in flight.
     private(set) var active = 0
-    /// Of them, those whose request is not known to have left.
+    /// Fetches in flight whose request is not known to have been sent.
     private var unsent = 0
     private var lastStart: LoopInstant?
-    /// What it was before the fetch that began last.
+    /// The previous value of `lastStart`, for `returnTurn`.
     private var startBefore: LoopInstant?
     private var blockedUntil = LoopInstant(nanoseconds: 0)
-    /// An operator's delay in the place of the configured one; -1: there is none. Units: milliseconds.
+    /// An operator's replacement for the configured delay, or -1. Units: milliseconds.
     private var orderedMs: Int32 = -1
     /// Subrequests that wait or are in flight. They go before new pages.
     var subrequests: Int32 = 0
-    /// An operator's block, which is also taken back.
+    /// The end of an operator's block. Unlike `blockedUntil`, it can be lifted.
     private var heldUntil = LoopInstant(nanoseconds: 0)
 
-    /// - Parameter adaptiveMsMax: The longest distance that a host in trouble gets; nil to leave it as it is.
+    /// - Parameter adaptiveMsMax: The longest delay for a failing host. Nil turns adaptation off.
     init(delayMs: Int, concurrency: Int, adaptiveMsMax: Int? = nil) {
         precondition(delayMs >= 0 && concurrency > 0)
         self.delayMs = delayMs
@@ -45,12 +43,12 @@ struct HostPoliteness: Sendable, Equatable {
         adaptive = adaptiveMsMax.map { AdaptiveDelayMachine(delayMsMax: $0) }
     }
 
-    /// Whether only an event can make room for another fetch.
+    /// Whether no fetch may start until another ends or sends its request.
     var isFull: Bool {
         active + Int(subrequests) >= (breaker.isTrying ? 1 : concurrency) || (isPaced && unsent > 0)
     }
 
-    /// Whether requests have to keep a distance.
+    /// Whether the host has a delay.
     var isPaced: Bool { distanceMs > 0 }
 
     /// The earliest moment at which a fetch may start, if the host is not full.
@@ -65,7 +63,7 @@ struct HostPoliteness: Sendable, Equatable {
     /// Whether its last request ended in a backoff, or it was abandoned.
     var isTroubled: Bool { breaker.isTrying || breaker.isLost || lastStart.map { blockedUntil > $0 } == true }
 
-    /// Whether more than its delay holds it up: Retry-After, its breaker, or an operator.
+    /// Whether Retry-After, the circuit breaker or an operator blocks the host.
     func isBlocked(at now: LoopInstant) -> Bool { now < max(blockedUntil, heldUntil) }
 
     /// When `isBlocked` ends.
@@ -76,7 +74,7 @@ struct HostPoliteness: Sendable, Equatable {
         max(now, lastStart?.advanced(byMs: distanceMs) ?? now)
     }
 
-    /// A request that is not the frontier's has left, or will at `instant`.
+    /// Records a request from outside the frontier, which was or will be sent at `instant`.
     mutating func noteRequest(at instant: LoopInstant) {
         lastStart = max(lastStart ?? instant, instant)
         startBefore = lastStart
@@ -91,15 +89,15 @@ struct HostPoliteness: Sendable, Equatable {
         (startBefore, lastStart) = (lastStart, now)
     }
 
-    /// The request of a fetch left, for the first time or again over another connection.
+    /// Records that a fetch sent its request, for the first time or again on another connection.
     mutating func left(at now: LoopInstant, isFirst: Bool) {
         if isFirst { unsent -= 1 }
         precondition(unsent >= 0, "more requests left than fetches started")
         if let last = lastStart { lastStart = max(last, now) }
     }
 
-    /// A fetch is over; its request left at `sentAt` or before, or at its start if that is nil. `hadLeft`:
-    /// that was told already.
+    /// Ends a fetch. Its request was sent by `sentAt`, or at its start if that is nil. `hadLeft` says whether
+    /// `left` was called for it.
     mutating func ended(sentAt: LoopInstant?, hadLeft: Bool) {
         precondition(active > 0, "more fetches ended than started")
         active -= 1
@@ -107,9 +105,9 @@ struct HostPoliteness: Sendable, Equatable {
         if let sentAt, let last = lastStart { lastStart = max(last, sentAt) }
     }
 
-    /// The fetch that began last is over, and was none: nobody was asked.
+    /// Ends the latest fetch, which did not contact the host.
     ///
-    /// Where there is a delay, no other began beside it.
+    /// With a delay, no other fetch can have started since, so its turn can be returned.
     mutating func spared() {
         ended(sentAt: nil, hadLeft: false)
         returnTurn()
@@ -118,38 +116,38 @@ struct HostPoliteness: Sendable, Equatable {
     /// The fetch that began last has sent nothing, so no delay counts from it.
     mutating func returnTurn() { if isPaced { lastStart = startBefore } }
 
-    /// Nothing starts before `instant`. An earlier moment than the one already set changes nothing.
+    /// Blocks the host until `instant`. It never shortens a block.
     mutating func block(until instant: LoopInstant) {
         blockedUntil = max(blockedUntil, instant)
     }
 
-    /// Whether an operator lets nothing begin at `now`.
+    /// Whether an operator's block is in effect at `now`.
     func isHeld(at now: LoopInstant) -> Bool { now < heldUntil }
 
-    /// What an operator wants; nil: as configured.
+    /// Applies an operator's delay and block. Nil removes either.
     mutating func order(delayMs: Int?, blockedUntil: LoopInstant?) {
         orderedMs = delayMs.map { Int32(clamping: max(0, $0)) } ?? -1
         heldUntil = blockedUntil ?? LoopInstant(nanoseconds: 0)
         adapt()
     }
 
-    /// The longest Crawl-delay that any of the host's robots.txt files asked for counts.
+    /// Applies a Crawl-delay. The longest among the host's robots.txt files wins.
     mutating func crawlDelay(ms: Int) {
         crawlDelayMs = max(crawlDelayMs, ms)
         adapt()
     }
 
-    /// What the host gets beside for having failed. Units: milliseconds.
+    /// The temporary minimum delay after failures. Units: milliseconds.
     var penaltyMs: Int { adaptive?.penaltyMs ?? 0 }
 
-    /// The host had trouble in an earlier process.
+    /// Restores the penalty from an earlier process.
     mutating func restore(penaltyMs: Int) {
         adaptive?.restore(penaltyMs: penaltyMs)
         adapt()
     }
 
-    /// A fetch that began at `startedAt` told something about the host. `isFirst`: its URL was not tried
-    /// before.
+    /// Updates the breaker and the delay with the outcome of a fetch that began at `startedAt`. `isFirst`
+    /// says whether it was the URL's first attempt.
     mutating func heard(_ report: HostReport, startedAt: LoopInstant, isFirst: Bool = true) {
         let askedMs = askedMs
         switch report.sign {
@@ -165,7 +163,7 @@ struct HostPoliteness: Sendable, Equatable {
             }
             adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs)
         case .timedOut(let failure):
-            // One that does not answer at all is not asked too often; it rests.
+            // Once the breaker is open, its backoff applies and the delay grows no further.
             if !breaker.isTrying {
                 adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs)
             }
@@ -187,19 +185,19 @@ struct HostPoliteness: Sendable, Equatable {
     /// Fails everything that waits for the host.
     mutating func abandon(_ failure: FetchFailure, at now: LoopInstant) { breaker.abandon(failure, at: now) }
 
-    /// Whether the host may have been given up; `loss(at:)` knows.
+    /// Whether the host was abandoned. Only `loss(at:)` notices that this has expired.
     var isLost: Bool { breaker.isLost }
 
-    /// Until when a host that was given up stays so.
+    /// When the abandonment expires.
     var lostUntil: LoopInstant { breaker.lostUntil }
 
-    /// Rests of the host since its last answer; if any, the next fetch is to find out if it answers again.
+    /// Backoffs since the last response. If there are any, the next fetch is a probe.
     var restCount: Int { breaker.restCount }
 
-    /// With what everything that waits for the host ends at `now`; nil unless the host was given up.
+    /// The failure for the queued URLs of an abandoned host. Nil if it is not abandoned at `now`.
     mutating func loss(at now: LoopInstant) -> FetchFailure? { breaker.isLost ? breaker.loss(at: now) : nil }
 
-    /// What configuration or operator, and robots.txt, ask for. Units: milliseconds.
+    /// The base delay: the configured or overridden one, or a longer Crawl-delay. Units: milliseconds.
     private var askedMs: Int { max(orderedMs < 0 ? delayMs : Int(orderedMs), crawlDelayMs) }
 
     /// What `distanceMs` would be with another configured delay. Nil stands for the run's own.

@@ -1,26 +1,23 @@
-// What a fetch that is over tells about its host, beside what it means for its URL.
-// Must not know what is made of it: that is HostPoliteness's.
-
 import MocraFastPath
 
-/// A host as the end of one fetch shows it.
+/// What one finished fetch shows about its host's health. `HostPoliteness` acts on it.
 struct HostReport: Sendable, Equatable {
     enum Sign: Sendable, Equatable {
-        /// It answered, so long after the request; nil when that was not measured. Units: milliseconds.
+        /// The host responded, with this time to first byte if that was measured. Units: milliseconds.
         case answered(afterMs: Double?)
-        /// It asked for less, by 429 or 503, or by being slow.
+        /// It returned 429 or 503, or the transfer was aborted as too slow.
         case overloaded(FetchFailure)
-        /// It let the time run out.
+        /// The fetch timed out.
         case timedOut(FetchFailure)
-        /// It could not be connected to, or its name not be looked up, for the time being.
+        /// The connection or the DNS lookup failed with a transient error.
         case unreachable(FetchFailure)
-        /// The fetch ended for another reason, which may not be the host's.
+        /// The fetch failed for a reason that may not be the host's fault.
         case unclear
     }
 
     var sign: Sign
     var at: LoopInstant
-    /// Received with the answer, head and encoded body.
+    /// Bytes received: headers and encoded body.
     var bytes: Int
 
     init(_ sign: Sign, at now: LoopInstant, bytes: Int = 0) {
@@ -29,7 +26,7 @@ struct HostReport: Sendable, Equatable {
         self.bytes = bytes
     }
 
-    /// Whether it says that the host does not answer for the time being.
+    /// Whether the host timed out or was unreachable.
     var isHostAway: Bool {
         switch sign {
         case .timedOut, .unreachable: true
@@ -37,7 +34,7 @@ struct HostReport: Sendable, Equatable {
         }
     }
 
-    /// After an answer.
+    /// The report for a response.
     init(_ download: borrowing Download, at now: LoopInstant) {
         let (status, timing) = (download.status, download.timing)
         let isMeasured = timing.totalUs > 0
@@ -51,12 +48,12 @@ struct HostReport: Sendable, Equatable {
         self.init(sign, at: now, bytes: download.wireBytes)
     }
 
-    /// After a fetch without an answer.
+    /// The report for a fetch without a response.
     init(_ failure: FetchFailure, at now: LoopInstant) {
         switch failure.kind {
         case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal:
             self.init(.timedOut(failure), at: now)
-        // A name that does not exist fails at once, however often: no reason to wait.
+        // A permanent error, such as a nonexistent name, fails at once and needs no backoff.
         case .connect where failure.isRetryable, .dns where failure.isRetryable:
             self.init(.unreachable(failure), at: now)
         case .slow:

@@ -1,22 +1,19 @@
-// What is known about an origin's robots.txt, and the errand that fetches it.
-// Must not know robots.txt's grammar (RobotsRules has it) nor how a fetch is done.
-
 import MocraFastPath
 
-/// One fetch of a robots.txt, or of a hop on the way to it.
+/// A pending fetch of a robots.txt, or of one of its redirects.
 ///
-/// A redirect may lead to another host. The ticket then waits in that host's queue like a page, since its
-/// delay holds for this fetch too; what came of it goes back to the origin of `home`.
+/// A redirect may lead to another host. The ticket then waits in that host's queue, because that host's delay
+/// applies. The outcome goes back to the origin of `home`.
 struct RobotsTicket: Sendable, Equatable {
     /// `/robots.txt` of the origin that the rules are for.
     var home: WebURL
-    /// What to fetch now.
+    /// The URL to fetch next.
     var url: WebURL
     var redirects = 0
     var retries = 0
-    /// Retries for faults of this machine.
+    /// Retries after errors of this machine.
     var localRetries = 0
-    /// Rules from before go on to hold when this fetch fails, so nobody has to wait for another try of it.
+    /// Whether earlier rules exist. They stay in use if this fetch fails, so it is not retried.
     var isRefresh = false
     /// The cookies that redirects from the origin of `home` have set, by name, to pass a cookie gate.
     var cookies: [String: String] = [:]
@@ -39,41 +36,41 @@ struct RobotsTicket: Sendable, Equatable {
     }
 }
 
-/// What came of fetching a robots.txt.
+/// The outcome of fetching a robots.txt.
 enum RobotsOutcome: Sendable {
     case rules(RobotsRules)
     case allowAll
     case disallowAll
-    /// No answer could be had, so the origin's URLs end with the same failure.
+    /// The fetch got no response, so the origin's URLs fail with the same error.
     case failed(FetchFailure)
 }
 
-/// What an origin's robots.txt lets through at some moment.
+/// The state of an origin's robots.txt.
 enum RobotsKnowledge: Sendable {
     case unknown
     case fetching
     case known(RobotsOutcome, until: LoopInstant)
 }
 
-/// One scheme, host and port: its robots.txt, and its URLs in the order in which they go.
+/// The URL queue and robots.txt state of one scheme, host and port.
 ///
-/// URLs of modules that do not heed robots.txt are in a queue of their own.
+/// URLs of modules that ignore robots.txt have a separate queue.
 struct OriginQueue: Sendable {
-    /// `scheme://host:port`, the port only where it is not the scheme's own.
+    /// `scheme://host:port`, without a default port.
     let origin: String
     let obeysRobots: Bool
     var robots: RobotsKnowledge
     var robotsMemory = RobotsMemory()
-    /// Whether a page has ended with the failure that the last fetch of it met.
+    /// Whether a page has already failed with the error of the last robots.txt fetch.
     var isFailureTold = false
-    /// Until when the next URL may be judged by what is known, even where that is to be kept for less.
+    /// Until this time, the next URL may use the rules even if they have expired.
     var robotsServeUntil = LoopInstant(nanoseconds: 0)
     var queue = MinHeap<QueueRecord>()
 }
 
-/// A URL's place in its origin's queue: by priority, then by depth (breadth first), then as discovered.
+/// A URL's position in its origin's queue: by priority, then depth (breadth first), then discovery.
 ///
-/// A record whose identifier is stale is passed over, so that nothing has to be looked for inside a heap.
+/// Records with a stale identifier are skipped on dequeue, so removing a request never searches a heap.
 struct QueueRecord: Sendable, Comparable {
     var priority: Int
     var depth: Int
@@ -87,7 +84,7 @@ struct QueueRecord: Sendable, Comparable {
     }
 }
 
-/// A URL that waits for its own moment, after a failure.
+/// A URL that is postponed, for example until its retry.
 struct DelayedRecord: Sendable, Comparable {
     var notBefore: LoopInstant
     var record: QueueRecord

@@ -1,26 +1,23 @@
-// What an answer to a robots.txt request means: RFC 9309 §2.3.1 as a pure function.
-// Must not know robots.txt's grammar, a clock or a socket.
-
 import MocraFastPath
 
-/// Steps of the errand that a `RobotsTicket` stands for.
+/// Decides what follows a robots.txt fetch, according to RFC 9309 §2.3.1.
 struct OriginRobotsMachine: Sendable {
     /// How a fetch of the ticket's URL ended.
     enum Answer: Sendable, Equatable {
-        /// An answer; `location` where it redirects, `retryAfterMs` where it asks to wait.
+        /// A response, with its redirect target and Retry-After if it has them.
         case status(Int, location: WebURL?, retryAfterMs: Int?)
         case failed(FetchFailure)
     }
 
     /// What to do next.
     enum Step: Sendable, Equatable {
-        /// Read the body: it has the rules.
+        /// Parse the body as the rules.
         case readRules
         case allowAll
         case disallowAll
         /// The origin's URLs end with this failure.
         case failed(FetchFailure)
-        /// Fetch this ticket after so long; where `blocksHost`, nothing else of the host goes before it.
+        /// Fetch this ticket after a delay. With `blocksHost`, the host's other requests wait as long.
         case fetch(RobotsTicket, afterMs: Int, blocksHost: Bool)
     }
 
@@ -29,13 +26,13 @@ struct OriginRobotsMachine: Sendable {
 
     let policy: ErrorPolicy
 
-    /// - Parameter random: Evenly distributed over all values; decides how long a retry waits.
+    /// - Parameter random: A uniformly distributed value, for the retry's jitter.
     func step(_ ticket: RobotsTicket, _ answer: Answer, random: UInt64) -> Step {
         switch answer {
         case .status(200..<300, _, _):
             return .readRules
         case .status(_, .some(let location), _):
-            // More hops than that: the file counts as unavailable, which lets everything through.
+            // After too many redirects the file counts as unavailable, which allows everything.
             guard ticket.redirects < Self.redirectsMax else { return .allowAll }
             var next = ticket
             next.url = location
@@ -56,8 +53,7 @@ struct OriginRobotsMachine: Sendable {
             if let again = again(ticket, facts, random: random) { return again }
             switch failure.kind {
             case .decode, .bomb, .tooLarge:
-                // The server is there, but its rules cannot be read: the same as when it answers with a
-                // fault.
+                // The server responded, but its rules are unreadable. Treat that like a 5xx.
                 return .disallowAll
             default:
                 return .failed(failure)
@@ -65,18 +61,18 @@ struct OriginRobotsMachine: Sendable {
         }
     }
 
-    /// An answer that is neither success nor a redirect that leads somewhere.
+    /// Handles a response that is neither a success nor a redirect with a target.
     private func step(_ ticket: RobotsTicket, status: Int, retryAfterMs: Int?, random: UInt64) -> Step {
         guard let kind = ErrorKind(status: status) else {
-            // 1xx never gets here; a redirect without a target names no file, so there is none. What lies
-            // above 5xx is nobody's: a server that answers so does not say that everything is free.
+            // 1xx never gets here. A redirect without a target means that there is no file. A status above
+            // 599 is undefined, so it grants no permission.
             return status < 400 ? .allowAll : .disallowAll
         }
         var facts = facts(kind, ticket)
         facts.retryAfterMs = retryAfterMs
         if let again = again(ticket, facts, random: random) { return again }
-        // §2.3.1.3: unavailable (4xx) lets everything through; §2.3.1.4: unreachable (5xx) nothing. A server
-        // that asks for fewer requests (429) has not said that there is no file, so it counts as unreachable.
+        // §2.3.1.3: unavailable (4xx) allows everything. §2.3.1.4: unreachable (5xx) allows nothing. A 429
+        // does not say that the file is missing, so it counts as unreachable.
         return kind == .http4xx ? .allowAll : .disallowAll
     }
 
@@ -87,7 +83,7 @@ struct OriginRobotsMachine: Sendable {
         return facts
     }
 
-    /// Another try, where the policy has one; what is known already is not waited for.
+    /// A retry, if the policy allows one. A refresh is never retried, since the old rules still apply.
     private func again(_ ticket: RobotsTicket, _ facts: FailureFacts, random: UInt64) -> Step? {
         guard !ticket.isRefresh,
             case .retry(let afterMs, let holdsHost) = policy.decide(facts, random: random).step

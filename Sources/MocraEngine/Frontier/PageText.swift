@@ -1,26 +1,23 @@
-// What a page says, as hashes of its pieces of text, so that pages which say the same can be told.
-// Pure: must not know how many pages say it. Not a parser: scripts count as text, since some pages are made
-// of them.
-
 import Glibc
 import MocraFastPath
 
-/// The pieces of a page's text without what is different on each page of a trap: numbers, dates and tokens.
+/// Hashes of a page's text, for detecting repeated content. They ignore what varies between the pages of a
+/// trap: numbers, dates and tokens.
 ///
-/// A piece is the text between two tags, or the file name of a picture. One that says nothing but the words
-/// of the page's own URL is left out.
+/// A *piece* is the text between two tags, or the file name of an image. A piece that has only words from the
+/// page's own URL is left out. Scripts count as text, because some pages consist of them.
 struct PageText: Sendable, Equatable {
-    /// One piece, or several of a page that has many.
+    /// The hashes of one piece, or of several on a page with many.
     struct Piece: Sendable, Equatable {
-        /// With all its words.
+        /// The hash of all its words.
         var whole: UInt32
-        /// Without the words of the URL, which a title often repeats. The same as `whole` when it has none.
+        /// The hash without the URL's words, which titles often repeat. Equals `whole` if it has none.
         var bare: UInt32
     }
 
-    /// A page with fewer words says too little to be compared: one of pictures, or one that a script fills.
+    /// A page with fewer words, such as a gallery or an empty script shell, is too short to compare.
     static let wordsMin = 16
-    /// Of a page with more pieces several are taken together, without leaving any out.
+    /// A page with more pieces has adjacent ones merged. None is dropped.
     static let piecesMax = 256
 
     private(set) var pieces: [Piece] = []
@@ -28,12 +25,12 @@ struct PageText: Sendable, Equatable {
     /// One hash of the numbers and short codes that are not in the page's URL.
     private(set) var figures: UInt32 = 0
 
-    /// A page that says nothing.
+    /// The text of an empty page.
     init() {}
 
     var saysEnough: Bool { words >= Self.wordsMin }
 
-    /// Complexity: O(n), some three nanoseconds a byte.
+    /// Complexity: O(n), about 3 ns per byte.
     init(_ body: Span<UInt8>, of url: WebURL) {
         var scan = TextScan(leavingOut: Self.words(of: url))
         scan.read(body)
@@ -42,7 +39,7 @@ struct PageText: Sendable, Equatable {
         pieces = Self.condensed(scan.pieces)
     }
 
-    /// The words of a URL, its escapes decoded.
+    /// The words of a URL, after percent-decoding.
     private static func words(of url: WebURL) -> WordSet {
         var set = WordSet()
         var word = TextWord()
@@ -70,7 +67,7 @@ struct PageText: Sendable, Equatable {
         return letter &- 0x61 < 6 ? letter - 0x61 + 10 : nil
     }
 
-    /// Where a row of pieces ends depends on the pieces themselves, so that one new piece changes one row.
+    /// Merges pieces into groups with content-defined boundaries, so that a new piece changes only one group.
     private static func condensed(_ pieces: [TextPiece]) -> [Piece] {
         var perRow: UInt64 = 1
         while pieces.count > piecesMax * Int(perRow) { perRow *= 2 }
@@ -90,7 +87,7 @@ struct PageText: Sendable, Equatable {
     }
 }
 
-/// A word as it is read.
+/// The running hash of one word.
 private struct TextWord {
     struct Hashes {
         /// Nil for a number or a token.
@@ -116,11 +113,11 @@ private struct TextWord {
 
     var isEmpty: Bool { letters == 0 && digits == 0 }
 
-    /// False for a byte that ends a word. Letters count without their case, those outside ASCII as they are.
+    /// Returns false for a byte that ends the word. Only ASCII letters are case-folded.
     @inline(__always)
     mutating func take(_ byte: UInt8) -> Bool {
         if ASCII.isLetter(byte) || byte >= 0x80 {
-            // No multiplication here: this is done for nearly each byte of a page's text.
+            // Avoids multiplication, because this runs for nearly every byte of text.
             hash = (hash << 5 | hash >> 59) ^ UInt64(byte >= 0x80 ? byte : byte | 0x20)
             letterBits |= byte
             letters &+= 1
@@ -156,7 +153,7 @@ private struct TextWord {
     }
 }
 
-/// A piece as it is read: nought for one without words.
+/// The running hashes of one piece; 0 while it has no words.
 private struct TextPiece {
     var whole: UInt64 = 0
     var bare: UInt64 = 0
@@ -168,7 +165,7 @@ private struct TextPiece {
     }
 }
 
-/// A few words, with a mask in front that nearly all others fail at.
+/// A small set of word hashes. A 64-bit mask rejects most non-members without a search.
 private struct WordSet {
     private var mask: UInt64 = 0
     private var hashes: [UInt64] = []
@@ -189,7 +186,7 @@ private struct WordSet {
     }
 }
 
-/// One pass over a page.
+/// Splits a page into pieces, in one pass.
 private struct TextScan {
     private(set) var pieces: [TextPiece] = []
     private(set) var words = 0
@@ -250,7 +247,7 @@ private struct TextScan {
         return min(end + 1, body.count)
     }
 
-    /// The file name of a picture, digits and all: it is the content of a page that shows pictures.
+    /// Adds an image's file name as a piece, including its digits: it is the content of a gallery page.
     private mutating func takePicture(_ body: Span<UInt8>, _ tag: Range<Int>) {
         guard let source = tag.first(where: { body.hasPrefix(ignoringCase: "src=", at: $0) }) else { return }
         var name: UInt64 = 0

@@ -1,12 +1,8 @@
-// The hosts that have something to fetch, ordered by when they may be asked next.
-// Must not know why a host has to wait.
-
 import MocraFastPath
 
-/// A heap of hosts by time, in which a host's time can be changed.
+/// An indexed min-heap of hosts, ordered by when each may fetch next.
 ///
-/// Among hosts of the same time the one whose time was set first comes first, so hosts without a delay take
-/// turns.
+/// Ties go to the host whose time was set first, so hosts without a delay are served round robin.
 struct ReadyHosts: Sendable {
     private struct Place: Sendable {
         var at: LoopInstant
@@ -51,7 +47,7 @@ struct ReadyHosts: Sendable {
         }
     }
 
-    /// Puts a host behind all others of the same time. Complexity: O(log n).
+    /// Moves a host behind all others with the same time. Complexity: O(log n).
     mutating func yield(_ host: Int) {
         guard host < positions.count, positions[host] >= 0 else { return }
         let position = Int(positions[host])

@@ -1,9 +1,6 @@
-// The queued and leased requests of a frontier, by slot and generation.
-// Must not know in which order they go.
-
 import MocraFastPath
 
-/// Names a request that the frontier holds. Stale once the request is settled.
+/// Identifies a request in a `RequestTable`. It becomes stale when the request is removed.
 struct RequestID: Sendable, Hashable {
     var slot: UInt32
     var generation: UInt32
@@ -11,35 +8,35 @@ struct RequestID: Sendable, Hashable {
 
 /// A request that is queued or leased.
 ///
-/// Shape: plain numbers and one reference, since entries are looked at and copied several times a link.
+/// Shape: plain numbers and one reference, because an entry is copied several times per link.
 struct RequestEntry<Payload: Sendable>: Sendable {
-    /// Nil in a slot that is free.
+    /// Nil in a free slot.
     private var held: RequestSubject<Payload>?
-    /// What it is known by in the seen-set; nil when it is fetched even if seen.
+    /// Its key in the seen set. Nil if it bypasses deduplication.
     let identity: URLFingerprint?
     var depth: Int
     let priority: Int
     /// Indices of its host, and of its origin within the host.
     let host: Int
     let origin: Int
-    /// Fetches begun so far, in this process or before.
+    /// Fetches started so far, including those of earlier processes.
     var starts: Int
     /// Retries that count against the limit.
     var retries: Int
-    /// Retries after a fault of this machine, which cost none of the others.
+    /// Retries after errors of this machine, which do not count against that limit.
     var localRetries: Int
-    /// Retries after a fault of the module.
+    /// Retries after errors in the module.
     var moduleRetries: Int
     var isLeased = false
-    /// The start of the running fetch, which takes one of the host's places; nil when none runs.
+    /// When its current fetch began, which holds a slot of the host. Nil if none is in flight.
     var startedAt: LoopInstant?
-    /// Whether the running fetch's request has left.
+    /// Whether the current fetch has sent its request.
     var hasLeft = false
     let sessionUse: SessionUse
     /// Whether it has taken its host's `SessionTurn`.
     var holdsSession = false
 
-    /// Whether the trap guard wants to know what the page says.
+    /// Whether the trap guard wants the page's `PageText`.
     var isTextWanted = false
 
     init(_ candidate: FrontierCandidate<Payload>, host: Int, origin: Int, _ tries: RequestTries) {
@@ -65,10 +62,10 @@ struct RequestEntry<Payload: Sendable>: Sendable {
 
     fileprivate var isFree: Bool { held == nil }
 
-    /// Gives up what it refers to.
+    /// Releases the subject.
     fileprivate mutating func free() { held = nil }
 
-    /// Whether the trap guard has a say: not over what a person named, and not over what was begun.
+    /// Whether the trap guard may refuse it. Seeds and requests that were already attempted are exempt.
     var isJudged: Bool { starts == 0 && depth > 0 }
 
     var tries: RequestTries {
@@ -77,9 +74,9 @@ struct RequestEntry<Payload: Sendable>: Sendable {
     }
 }
 
-/// Slots with generations, so that an outdated identifier is noticed.
+/// A frontier's queued and leased requests. Each slot has a generation, to detect stale identifiers.
 ///
-/// Shape: two arrays, since most who ask want to know only whether a request is still there.
+/// Shape: generations have their own array, because most callers only test whether a request still exists.
 struct RequestTable<Payload: Sendable>: Sendable {
     /// How often each slot was emptied.
     private var generations: [UInt32] = []
@@ -93,7 +90,7 @@ struct RequestTable<Payload: Sendable>: Sendable {
             entries[Int(slot)] = entry
             return id(at: slot)
         }
-        // The two highest numbers mean something else in the seen-set.
+        // The seen set reserves the two highest slot numbers.
         precondition(entries.count < Int(UInt32.max) - 2, "the frontier is full")
         entries.append(entry)
         generations.append(0)
@@ -110,10 +107,10 @@ struct RequestTable<Payload: Sendable>: Sendable {
         return entry
     }
 
-    /// A slot that is free has another generation than any identifier that was given out.
+    /// Removal advances the generation, so no identifier that was issued matches a free slot.
     func contains(_ id: RequestID) -> Bool { generations[Int(id.slot)] == id.generation }
 
-    /// The identifier of whatever is in a slot now.
+    /// The identifier of a slot's current request.
     func id(at slot: UInt32) -> RequestID {
         RequestID(slot: slot, generation: generations[Int(slot)])
     }
@@ -124,7 +121,7 @@ struct RequestTable<Payload: Sendable>: Sendable {
     }
 
     subscript(id: RequestID) -> RequestEntry<Payload> {
-        // In place, since most callers want one field.
+        // Avoids copying the entry, since most callers want one field.
         _read {
             precondition(contains(id), "a request was used after it was settled")
             yield entries[Int(id.slot)]

@@ -1,20 +1,16 @@
-// Which robots.txt files of a lane are fetched now, and which have to wait: their own fetch budget.
-// Pure: must not know a clock, a socket or what a host is beyond its number.
-
 import MocraFastPath
 
-/// The errands for robots.txt of one lane.
+/// Schedules the robots.txt fetches (*errands*) of one lane.
 ///
-/// They have a queue and places of their own beside those for pages. So hosts that take their time over a
-/// robots.txt fill these places and no others: the lane's workers go on with the pages of hosts whose rules
-/// are known, and a host goes on with the origins whose rules are known.
+/// They have their own queue and concurrency limit. Slow robots.txt responses therefore cannot take all
+/// workers from the hosts and origins whose rules are already known.
 struct RobotsErrandMachine: Sendable {
-    /// How long one fetch may take in all. Units: milliseconds.
+    /// The total timeout of one fetch. Units: milliseconds.
     ///
-    /// Shorter than a page's: a file of at most 500 KiB that takes longer has a server that fails.
+    /// It is shorter than a page's, because a working server delivers 500 KiB, the size limit, in less.
     static let timeoutMs = 15_000
 
-    /// Errands that may run at a time.
+    /// The maximum number of concurrent fetches, including `borrowedMax`.
     let runningMax: Int
     /// Those of them that may begin only while no page is ready.
     private let borrowedMax: Int
@@ -28,19 +24,19 @@ struct RobotsErrandMachine: Sendable {
 
     // MARK: Events
 
-    /// The host wants to fetch a robots.txt at `instant` or later; nil: it wants none. Complexity: O(log n).
+    /// Sets when the host can next fetch a robots.txt; nil if it needs none. Complexity: O(log n).
     mutating func want(_ host: Int, at instant: LoopInstant?) {
         waiting.set(host, at: instant)
     }
 
-    /// One of the host's errands has begun. Others of the same time come before its next one.
+    /// Counts a started fetch, and moves its host behind the others that are due at the same time.
     mutating func began(_ host: Int) {
         precondition(running < runningMax, "more robots.txt files are fetched than may be")
         running += 1
         waiting.yield(host)
     }
 
-    /// An errand is over, however it ended.
+    /// Counts a finished fetch, whatever its outcome.
     mutating func ended() {
         precondition(running > 0, "more robots.txt fetches ended than began")
         running -= 1
@@ -48,18 +44,18 @@ struct RobotsErrandMachine: Sendable {
 
     // MARK: Queries
 
-    /// Whether another errand may begin.
+    /// Whether another fetch may begin.
     var hasRoom: Bool { running < runningMax }
 
-    /// Whether the next errand would take a worker that pages have first call on.
+    /// Whether the next fetch would borrow a worker from pages.
     var isBorrowing: Bool { running >= runningMax - borrowedMax }
 
-    /// The host whose errand goes first at `now`; nil when none may. Complexity: O(1).
+    /// The host whose fetch is next at `now`; nil if none may begin. Complexity: O(1).
     func next(at now: LoopInstant) -> Int? {
         guard hasRoom, let first = waiting.first, first.at <= now else { return nil }
         return first.host
     }
 
-    /// When an errand may begin; nil when only an event can make that so. Complexity: O(1).
+    /// When the next fetch may begin; nil if that depends on an event. Complexity: O(1).
     var readyAt: LoopInstant? { hasRoom ? waiting.first?.at : nil }
 }

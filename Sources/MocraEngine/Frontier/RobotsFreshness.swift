@@ -1,13 +1,9 @@
-// How long a robots.txt may be kept by the header fields of its answer (RFC 9309 §2.4, RFC 9111 §4.2.1).
-// Must not know a clock: the present is an argument. What a crawler makes of it is RobotsMemory's.
-
-/// The freshness that an answer gives itself.
+/// Derives the cache lifetime of a robots.txt from its response headers (RFC 9309 §2.4, RFC 9111 §4.2.1).
 enum RobotsFreshness {
-    /// How long from `now` the answer is fresh: nought for one that is not to be kept, nil where it does not
-    /// say.
+    /// The remaining lifetime: 0 if the response must not be cached, and nil if its headers do not say.
     ///
-    /// `max-age` wins over Expires. What cannot be read counts as not said, but a broken Expires, which
-    /// stands for the past (RFC 9111 §5.3).
+    /// `max-age` overrides Expires. Invalid values are ignored, except that an invalid Expires means already
+    /// expired (RFC 9111 §5.3).
     static func freshMs(
         cacheControl: String?, expires: String?, date: String?, age: String?, now: WallClockInstant
     ) -> Int? {
@@ -18,7 +14,7 @@ enum RobotsFreshness {
             if text.hasPrefix("max-age=") { maxAge = maxAge ?? seconds(text.dropFirst(8)) }
         }
         if let maxAge {
-            // What it spent in caches on the way is gone (RFC 9111 §4.2.3).
+            // Subtracts the time that it spent in other caches (RFC 9111 §4.2.3).
             return max(0, maxAge - (age.flatMap { seconds($0[...]) } ?? 0)) * 1_000
         }
         guard let expires else { return nil }
@@ -27,7 +23,7 @@ enum RobotsFreshness {
         return Int(clamping: max(0, end.milliseconds - start.milliseconds))
     }
 
-    /// Digits, with or without quotes; more than ten years count as ten.
+    /// Parses a number of seconds, which may be quoted. It is capped at ten years.
     private static func seconds(_ text: Substring) -> Int? {
         let digits = text.filter { $0 != "\"" && $0 != " " }
         guard !digits.isEmpty, digits.utf8.allSatisfy({ ASCII.isDigit($0) }) else { return nil }

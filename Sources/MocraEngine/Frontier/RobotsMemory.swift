@@ -1,15 +1,11 @@
-// What an origin's robots.txt said last, and what holds while it cannot be had: RFC 9309 §2.3.1.4 and §2.4.
-// Pure: must not know a clock, a socket or robots.txt's grammar.
-
 import MocraFastPath
 
-/// The rules of one origin through successes and failures.
+/// The cached robots.txt rules of one origin (RFC 9309 §2.3.1.4 and §2.4).
 ///
-/// A success holds until it is stale. While the server fails, what it said before goes on to hold; without
-/// that, nothing may be fetched. After 30 days of failure the file counts as unavailable, which lets
-/// everything through.
+/// Rules apply until they expire. If a refetch fails, the previous rules stay in use; without any, nothing
+/// may be fetched. After 30 days of failures the file counts as unavailable, which allows everything.
 struct RobotsMemory: Sendable {
-    /// What holds from now on, and until when.
+    /// The outcome to apply, and when it expires.
     struct Ruling: Sendable {
         var outcome: RobotsOutcome
         var until: LoopInstant
@@ -17,15 +13,15 @@ struct RobotsMemory: Sendable {
 
     /// §2.4: "Crawlers SHOULD NOT use the cached version for more than 24 hours".
     static let freshMsMax = 86_400_000
-    /// What an answer's own fields cannot undercut: many servers forbid all caching without a thought, and
-    /// would else be asked for it before each page.
+    /// The shortest lifetime that headers can set. Many servers forbid all caching by default, and would
+    /// otherwise get a robots.txt request before each page.
     static let freshMsMin = 600_000
     /// §2.3.1.4: "a reasonably long period of time (for example, 30 days)".
     static let failingMsMax = 30 * 86_400_000
 
-    /// The last success: rules, or that there are none.
+    /// The last successful outcome: `.rules` or `.allowAll`.
     private(set) var known: RobotsOutcome?
-    /// When the first of the failures since the last success was.
+    /// When the current series of failures began.
     private(set) var failingSince: LoopInstant?
     private(set) var failures = 0
 
@@ -34,13 +30,13 @@ struct RobotsMemory: Sendable {
         min(ttlMs, freshMsMax, max(freshMs ?? .max, freshMsMin))
     }
 
-    /// Takes what came of a fetch at `now`.
+    /// Records the outcome of a fetch at `now`.
     ///
     /// - Parameters:
-    ///   - freshMs: How long the answer may be kept by its own fields; nil when it does not say.
+    ///   - freshMs: The lifetime from the response's headers, if they give one.
     ///   - ageMs: How long ago another run received it.
-    ///   - ttlMs: How long the configuration believes an answer.
-    ///   - failureTtlMs: The wait after the first failure in a row; it doubles with each that follows.
+    ///   - ttlMs: The configured lifetime.
+    ///   - failureTtlMs: The wait after a first failure. It doubles with each consecutive one.
     mutating func settle(
         _ outcome: RobotsOutcome, freshMs: Int?, ageMs: Int = 0, ttlMs: Int, failureTtlMs: Int,
         at now: LoopInstant
@@ -56,7 +52,7 @@ struct RobotsMemory: Sendable {
         case .disallowAll, .failed:
             let since = failingSince ?? now
             failingSince = since
-            // 2²⁰ times any wait is past a day.
+            // Capping the shift avoids overflow. The wait has reached `longest` by then.
             let wait = min(longest, failureTtlMs << min(failures, 20))
             failures += 1
             let until = now.advanced(byMs: wait)

@@ -1,13 +1,10 @@
-// Whose turn it is at a host that several runs crawl at the same time.
-// Pure: must not know a clock, a fetch or a task.
-
 import MocraFastPath
 
-/// One host as several runs see it: one of them has it at a time.
+/// Gives a host to one run at a time, when several runs crawl it.
 ///
-/// A run keeps the distance between its own fetches, so only the change from one run to another is guarded
-/// here. It comes when nothing of the run that has the host is under way, and what either of them owes the
-/// host has passed. Runs follow one another in the order in which they asked.
+/// Each run enforces the delay between its own fetches, so only handovers are guarded here. A handover
+/// happens when the owner has no fetch in flight, and the delays of both runs have passed. Runs are served in
+/// FIFO order.
 struct SharedHostMachine: Sendable {
     typealias Run = Int
 
@@ -18,19 +15,19 @@ struct SharedHostMachine: Sendable {
 
     private var owner: Run?
     private var underWay = 0
-    /// Nil: nobody has asked the host.
+    /// When the last fetch ended; nil if there was none.
     private(set) var endedAt: LoopInstant?
     private var owedMs = 0
     /// The longest delay of any run that has asked for the host.
     private var longestDelayMs = 0
     private var waiting: [Waiting] = []
-    /// The host said how long nobody is to ask it.
+    /// The end of a block that the host asked for, as with Retry-After.
     private(set) var blockedUntil = LoopInstant(nanoseconds: 0)
 
-    /// - Parameter askedAt: When somebody may have asked the host of whom nothing else is known.
+    /// - Parameter askedAt: The latest time at which the host may have had an unrecorded request.
     init(askedAt: LoopInstant? = nil) { endedAt = askedAt }
 
-    /// A fetch of `run` wants to begin at `now`, with that delay to any other one. False: it has to wait.
+    /// Begins a fetch of `run`, whose delay for the host is `delayMs`. Returns false if it must wait.
     mutating func begin(_ run: Run, at now: LoopInstant, delayMs: Int) -> Bool {
         longestDelayMs = max(longestDelayMs, delayMs)
         guard waiting.isEmpty, now >= blockedUntil, owner == run || (underWay == 0 && now >= freeAt(delayMs))
@@ -40,8 +37,8 @@ struct SharedHostMachine: Sendable {
         return true
     }
 
-    /// Until when nobody may ask at all, whoever's turn it is. `delayMs` counts where no run has had the
-    /// host, and another process may have asked it.
+    /// The time before which no run may fetch. `delayMs` applies only before the first owner, since another
+    /// process may have sent a request.
     func refusesUntil(_ delayMs: Int) -> LoopInstant { owner == nil ? freeAt(delayMs) : blockedUntil }
 
     private func freeAt(_ delayMs: Int) -> LoopInstant {
@@ -49,31 +46,32 @@ struct SharedHostMachine: Sendable {
         return max(endedAt.advanced(byMs: max(owedMs, delayMs)), blockedUntil)
     }
 
-    /// A fetch of `run` waits, until `handOver` names the run.
+    /// Queues `run` until `handOver` returns it.
     mutating func wait(_ run: Run, delayMs: Int) {
         if !waiting.contains(where: { $0.run == run }) { waiting.append(Waiting(run: run, delayMs: delayMs)) }
     }
 
-    /// No fetch of `run` waits any more.
+    /// Removes `run` from the queue.
     mutating func gaveUp(_ run: Run) { waiting.removeAll { $0.run == run } }
 
-    /// A fetch is over. Another run keeps away for so long.
+    /// Ends a fetch. Other runs must wait at least `delayMs`.
     mutating func ended(at now: LoopInstant, delayMs: Int) {
         precondition(underWay > 0, "more fetches of a host ended than began")
         underWay -= 1
         (endedAt, owedMs) = (now, delayMs)
     }
 
-    /// Nobody asks before then.
+    /// Blocks the host for all runs until `instant`.
     mutating func block(until instant: LoopInstant) { blockedUntil = max(blockedUntil, instant) }
 
-    /// When the first run that waits may have the host; nil while none waits, or something is under way.
+    /// When the first waiting run may take over; nil if none waits or a fetch is in flight.
     var handsOverAt: LoopInstant? {
         guard let first = waiting.first, underWay == 0 else { return nil }
         return freeAt(first.run == owner ? 0 : first.delayMs)
     }
 
-    /// Gives the host to the run that waits first, `count` of whose fetches begin. Not before `handsOverAt`.
+    /// Gives the host to the first waiting run, and begins `count` of its fetches. Do not call it before
+    /// `handsOverAt`.
     mutating func handOver(_ count: (Run) -> Int) -> Run {
         precondition(underWay == 0 && !waiting.isEmpty, "a host was taken from its run")
         let next = waiting.removeFirst().run

@@ -1,6 +1,3 @@
-// The driver of SharedHostMachine: whoever has to wait for a host sleeps here.
-// Must not know what is fetched.
-
 package import MocraFastPath
 import Synchronization
 
@@ -15,12 +12,12 @@ import Synchronization
 ///
 /// Isolation: any thread.
 public final class SharedHosts: Sendable {
-    /// What a fetch hears that wants to begin.
+    /// The result of `begin`.
     enum Answer: Sendable, Equatable {
         case begins
         /// The task was cancelled.
         case cancelled
-        /// The host wants to be left alone for longer than a worker is to wait.
+        /// The host is blocked for longer than a worker should wait.
         case blocked(until: LoopInstant)
     }
 
@@ -33,7 +30,7 @@ public final class SharedHosts: Sendable {
     private struct Host {
         var machine: SharedHostMachine
         var waiters: [Waiter] = []
-        /// Whether somebody sleeps until it can change hands.
+        /// Whether a task is sleeping until the next handover.
         var isWatched = false
     }
 
@@ -66,17 +63,17 @@ public final class SharedHosts: Sendable {
         }
     }
 
-    /// Longer blocks are not waited for here. Units: milliseconds.
+    /// The longest block that a worker waits out in `begin`. Units: milliseconds.
     static let blockMsMax = 5_000
-    /// What a login waits for, which has no other time to come back. Units: milliseconds.
+    /// The same for a login, which cannot be postponed like a page. Units: milliseconds.
     static let loginMsMax = 60_000
 
     private let state: Mutex<State>
     private let graceMs: Int
     private let onBlock: (@Sendable (String, LoopInstant) -> Void)?
 
-    /// - Parameter isRestart: Whether another process may have asked hosts until just now: each then waits
-    ///   its delay first.
+    /// - Parameter isRestart: Whether an earlier process may just have sent requests. If so, each host waits
+    ///   its delay before the first fetch.
     public convenience init(isRestart: Bool = false) {
         self.init(restartedAt: isRestart ? .now() : nil, graceMs: SharedHostMachine.graceMs)
     }
@@ -105,7 +102,7 @@ public final class SharedHosts: Sendable {
         }
     }
 
-    /// A number for a run.
+    /// Returns a new run identifier.
     func join() -> Int {
         state.withLock { state in
             state.runs += 1
@@ -113,8 +110,8 @@ public final class SharedHosts: Sendable {
         }
     }
 
-    /// Returns once a fetch of the run may begin, or is not to. `delayMs` is what the run owes the host;
-    /// `waitMsMax`: whoever would have to wait for longer hears that.
+    /// Waits until a fetch of `run` may begin. `delayMs` is the run's delay for the host. Returns `.blocked`
+    /// at once if the host is blocked for more than `waitMsMax`.
     func begin(
         _ host: String, for run: Int, delayMs: Int, waitMsMax: Int = SharedHosts.blockMsMax
     ) async -> Answer {
@@ -131,9 +128,9 @@ public final class SharedHosts: Sendable {
         return await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 let answer = state.withLock { state -> Answer? in
-                    // Cancelled before this, the handler found nobody.
+                    // A cancellation handler that has already run found no waiter to resume.
                     if Task.isCancelled { return .cancelled }
-                    // Nor did a block that came meanwhile.
+                    // Neither did a `block` call since the check above.
                     let until = state.hosts[host]?.machine.blockedUntil ?? now
                     if now.milliseconds(to: until) > waitMsMax { return .blocked(until: until) }
                     state.update(host) { host in
@@ -149,7 +146,7 @@ public final class SharedHosts: Sendable {
         }
     }
 
-    /// A fetch that began is over; `delayMs` is what the host is owed.
+    /// Ends a fetch that `begin` allowed. Other runs must wait at least `delayMs`.
     func ended(_ host: String, delayMs: Int) {
         let isWaitedFor = state.withLock { state in
             state.hosts[host]?.machine.ended(at: .now(), delayMs: delayMs)
@@ -163,7 +160,7 @@ public final class SharedHosts: Sendable {
         state.withLock { $0.hosts[host]?.machine.blockedUntil }.flatMap { $0 > .now() ? $0 : nil }
     }
 
-    /// Nobody asks the host before then: it has said so.
+    /// Blocks the host for all runs. If the block is long, current waiters return with `.blocked`.
     func block(_ host: String, until instant: LoopInstant) {
         if let onBlock, instant > blockedUntil(host) ?? .now() { onBlock(host, instant) }
         let sentAway = state.withLock { state -> [Waiter] in
@@ -191,7 +188,7 @@ public final class SharedHosts: Sendable {
         waiter?.continuation.resume(returning: .cancelled)
     }
 
-    /// Sees to it that the host changes hands when it can.
+    /// Schedules the host's next handover, if one is pending and none is scheduled.
     private func watch(_ host: String) {
         let instant = state.withLock { state -> LoopInstant? in
             guard let known = state.hosts[host], !known.isWatched else { return nil }
@@ -203,7 +200,7 @@ public final class SharedHosts: Sendable {
         Task {
             let now = LoopInstant.now()
             if instant > now {
-                // Nobody cancels this task.
+                // This task is never cancelled.
                 try? await Task.sleep(for: .nanoseconds(instant.nanoseconds - now.nanoseconds))
             }
             handOver(host)
@@ -215,7 +212,7 @@ public final class SharedHosts: Sendable {
             guard var known = state.hosts[host] else { return [] }
             known.isWatched = false
             defer { state.hosts[host] = known }
-            // Somebody may have had it meanwhile, which moved the moment.
+            // A fetch or a block may have postponed the handover meanwhile.
             guard let instant = known.machine.handsOverAt, instant <= .now() else { return [] }
             let waiters = known.waiters
             let run = known.machine.handOver { run in waiters.count { $0.run == run } }
@@ -227,7 +224,7 @@ public final class SharedHosts: Sendable {
     }
 }
 
-/// A run among those that share hosts.
+/// A run's handle on `SharedHosts`.
 struct SharedHostsSeat: Sendable {
     let hosts: SharedHosts
     let run: Int

@@ -1,15 +1,13 @@
-// What a run knows of a host, as the store keeps it: a restart must not forget it.
-// Must not know when the host was asked last: after a restart every host waits its whole delay.
-
-/// The value of a row of table `hosts`, under the host's name.
+/// The persistent state of a host: the value of its row in the table `hosts`, keyed by its name. The time of
+/// its last request is not stored, since every host waits its full delay after a restart.
 ///
 /// ```
 /// format (1 byte, 4) | Crawl-delay in ms, capped | not before (signed ms, or 0) | shapes | key of each
 ///                    | penalty in ms | pages | bytes | suspects | key and repeats of each | time in ms
 /// ```
-/// A row of format 1 ends before the shapes, one of format 2 behind them, one of format 3 before the time.
+/// Format 1 ends before the shapes, format 2 after them, and format 3 before the time.
 struct StoredHost: Sendable, Equatable {
-    /// Suspects that are kept.
+    /// The most suspect shapes that are stored.
     static let suspectsMax = 64
 
     var crawlDelayMs = 0
@@ -17,13 +15,13 @@ struct StoredHost: Sendable, Equatable {
     var blockedUntil: WallClockInstant?
     /// The shapes of URLs that were closed as traps (`URLShape`).
     var closedShapes: [UInt64] = []
-    /// How much distance it got for being in trouble (`AdaptiveDelayMachine`).
+    /// The adaptive delay's penalty (`AdaptiveDelayMachine`).
     var penaltyMs = 0
-    /// What was taken of its budget; nought where it has none.
+    /// The used part of its budget; 0 if it has no budget.
     var pages = 0
     var bytes = 0
     var timeMs = 0
-    /// Shapes that may be traps, with what speaks for it so far.
+    /// Shapes that may be traps, with their repeat counts.
     var suspects: [UInt64: UInt8] = [:]
 
     var encoded: [UInt8] {

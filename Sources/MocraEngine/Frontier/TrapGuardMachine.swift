@@ -1,6 +1,3 @@
-// Whether a host makes URLs without end: which shapes of URLs are closed since their pages bring nothing new.
-// Pure: must not know a clock, a socket or how a page is read.
-
 import MocraFastPath
 
 /// The trap guard of one host.
@@ -15,15 +12,15 @@ import MocraFastPath
 /// Leaf pages and hierarchies of fixed depth therefore never count, in whatever order they are fetched. A
 /// closed shape affects only URLs that were found on a page of a closed shape, not those that an index lists.
 ///
-/// What a page says is held against the finest of its shapes that has a crowd: a calendar is closed with its
-/// own URLs and not with the folder that it is in, while a folder of random names, each a shape of its own,
-/// is closed as a folder.
+/// A page counts against the most specific of its shapes that has many pages (a *crowd*). A calendar is thus
+/// closed without the rest of its folder, while a folder of random names, each a shape of its own, is closed
+/// as a whole.
 struct TrapGuardMachine: Sendable {
-    /// What the next process is to know of a shape.
+    /// A change to persist for the next process.
     enum Finding: Sendable, Equatable {
-        /// It is closed from now on.
+        /// This shape is now closed.
         case closed(UInt64)
-        /// So much speaks for traps now, by shape.
+        /// The new repeat counts of these shapes.
         case suspected([UInt64: UInt8])
     }
 
@@ -34,12 +31,12 @@ struct TrapGuardMachine: Sendable {
         case newFigures
     }
 
-    /// What is known of a shape.
+    /// The statistics of one shape.
     private struct Crowd: Sendable {
         var pages: UInt32 = 0
         /// Pages that counted against it, less eight for each page with new text.
         var repeats: UInt8 = 0
-        /// So many pages more are read without a gap.
+        /// How many more pages are read in a row, without sampling.
         var watched: UInt8 = 0
         /// Pages with new figures since the last of them that counted.
         var figurePages: UInt8 = 0
@@ -50,16 +47,15 @@ struct TrapGuardMachine: Sendable {
         var depthMin = UInt32.max
     }
 
-    /// Pages of a host before its shapes are counted: most hosts of a large crawl stay below, and cost
-    /// nothing.
+    /// Shapes are counted only after this many pages, so most hosts of a broad crawl cost nothing.
     static let hostPagesMin = 16
-    /// Pages that make a crowd.
+    /// The pages that a shape needs before any count against it.
     static let crowdMin = 32
-    /// Pages up to which a path is one of many.
+    /// A path shape with at most this many pages is rare, and its pages count against its folder or area.
     static let rareMax = 4
-    /// One in so many pages of a crowd is read while they differ.
+    /// While a shape's pages differ, only one in this many is read.
     static let readingGap: UInt32 = 16
-    /// Pages that are read in a row when there is a suspicion.
+    /// The pages that are read in a row after a repetition.
     static let watchedMax: UInt8 = 8
     /// Repeats at which a shape is closed.
     static let repeatsMax: UInt8 = 48
@@ -67,14 +63,14 @@ struct TrapGuardMachine: Sendable {
     static let figurePagesPerRepeat: UInt8 = 32
     /// List pages that one new entry vouches for. More than `readingGap`, since entries are sampled.
     static let creditMax: UInt8 = 32
-    /// A finding comes after so many repeats more: a crawl that is killed often must get on with a trap.
+    /// Repeat counts are persisted at this interval, so that a crawl that is killed often still closes traps.
     static let findingGap: UInt8 = 8
-    /// What a page with something new counts against them.
+    /// The repeats that a page with new text cancels.
     static let newWeight: UInt8 = 8
-    /// Shapes that are counted, and shapes that are closed.
+    /// The most shapes that are counted, and that are closed.
     static let crowdsMax = 512
     static let closedMax = 256
-    /// Pieces of text that are remembered, in each of two generations.
+    /// The most text hashes in each of the two generations.
     static let piecesMax = 1_024
 
     private var pagesStarted = 0
@@ -86,12 +82,12 @@ struct TrapGuardMachine: Sendable {
 
     // MARK: Events
 
-    /// Closes shapes that were closed in an earlier process.
+    /// Restores the shapes that an earlier process closed.
     mutating func close(_ keys: some Sequence<UInt64>) {
         for key in keys where closed.count < Self.closedMax { closed.insert(key) }
     }
 
-    /// Goes on with shapes that an earlier process suspected.
+    /// Restores the repeat counts of an earlier process.
     mutating func suspect(_ shapes: [UInt64: UInt8]) {
         guard !shapes.isEmpty else { return }
         pagesStarted = max(pagesStarted, Self.hostPagesMin)
@@ -102,7 +98,7 @@ struct TrapGuardMachine: Sendable {
         }
     }
 
-    /// A page is fetched for the first time. Returns whether `read` is to be told what it says.
+    /// Counts a page's first fetch. Returns whether its text should be passed to `read`.
     mutating func started(_ url: WebURL, depth: Int) -> Bool {
         pagesStarted += 1
         guard pagesStarted > Self.hostPagesMin else { return false }
@@ -110,7 +106,7 @@ struct TrapGuardMachine: Sendable {
         let shape = URLShape(url)
         for level in 0..<URLShape.levels {
             let key = shape.keys[level]
-            // A path without a query is its own shape twice.
+            // Adjacent levels can share a key, as for a URL without a query. Count it once.
             if level > 0, key == shape.keys[level - 1] { continue }
             var crowd = crowds[key] ?? Crowd()
             crowd.pages += 1
@@ -127,7 +123,7 @@ struct TrapGuardMachine: Sendable {
         repetition: Repetition?, finding: Finding?
     ) {
         let shape = URLShape(url)
-        // A page that was on its way when its shape was closed says nothing against the wider ones.
+        // A page whose shape was closed during its fetch must not count against wider shapes.
         guard !isClosed(shape), let key = bearer(of: shape), var crowd = crowds[key] else {
             return (nil, nil)
         }
@@ -142,7 +138,7 @@ struct TrapGuardMachine: Sendable {
                 guard let repeats = crowds[key]?.repeats, repeats > 0 else { continue }
                 let left = repeats - min(repeats, Self.newWeight)
                 crowds[key]?.repeats = left
-                // Less is not remembered.
+                // Lower counts were never persisted.
                 if repeats >= Self.findingGap { lowered[key] = left }
             }
             // No words at all: a document or another file that is not HTML.
@@ -183,7 +179,7 @@ struct TrapGuardMachine: Sendable {
 
     // MARK: Queries
 
-    /// Shapes that are counted.
+    /// The number of shapes that are counted.
     var crowdCount: Int { crowds.count }
 
     /// Whether any shape is on its way to being closed.
@@ -206,10 +202,10 @@ struct TrapGuardMachine: Sendable {
 
     // MARK: Helpers
 
-    /// The shape against which a page counts: the finest that has a crowd.
+    /// The shape that a page counts against: the most specific one with `crowdMin` pages.
     ///
-    /// A folder or an area only answers for pages whose paths are nearly all different. The first pages of a
-    /// path that will have a crowd of its own would else close what is beside it.
+    /// A folder or an area qualifies only if the page's path shape is rare. Otherwise the first pages of a
+    /// common path shape could close its unrelated neighbours.
     private func bearer(of shape: URLShape) -> UInt64? {
         for level in 0..<URLShape.levels {
             let pages = crowds[shape.keys[level]]?.pages ?? 0
@@ -219,10 +215,10 @@ struct TrapGuardMachine: Sendable {
         return nil
     }
 
-    /// Remembers what a page says. Returns whether any of it is new in its area of the site.
+    /// Records a page's text. Returns whether any of it is new in its area of the site.
     ///
-    /// Two generations: what still occurs goes over into the younger one, the rest is forgotten with the
-    /// older. Forgetting makes pages look new, so it cannot close a shape.
+    /// Hashes that recur move to the younger of two generations, and the rest are evicted with the older.
+    /// Eviction makes pages look new, so it cannot close a shape.
     private mutating func learn(_ text: PageText, in area: UInt64) -> Bool {
         let salt = UInt32(truncatingIfNeeded: area)
         var isNew = false
@@ -246,7 +242,7 @@ struct TrapGuardMachine: Sendable {
         return isKnown
     }
 
-    /// Makes room for new shapes. Those with many pages stay.
+    /// Evicts the shapes with the fewest pages.
     private mutating func forgetSmallCrowds() {
         var pagesMin: UInt32 = 4
         while crowds.count > Self.crowdsMax / 2 {

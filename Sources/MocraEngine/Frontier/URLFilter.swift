@@ -1,17 +1,15 @@
-// Which URLs a run may come to, by patterns of its operator. Must not know hosts: those are the scope's.
-
 import MocraFastPath
 
-/// `frontier.include` and `frontier.exclude`. A start goes before them.
+/// The patterns of `frontier.include` and `frontier.exclude`. Seeds are exempt from them.
 struct URLFilter: Sendable, Equatable {
-    /// Of several one has to fit; none: every URL does.
+    /// A URL must match one of these, unless there are none.
     private let include: URLPatterns
     private let exclude: URLPatterns
 
-    /// Lets everything pass.
+    /// A filter that allows every URL.
     init() { (include, exclude) = (URLPatterns([]), URLPatterns([])) }
 
-    /// Of patterns that the configuration has accepted.
+    /// The patterns must have passed the configuration's validation.
     init(include: [String], exclude: [String]) {
         func compiled(_ text: String) -> TextPattern {
             do {

@@ -1,25 +1,21 @@
-// What a URL has in common with others of its host, and whether its path alone shows that a site makes URLs
-// without end.
-// Pure: must not know what the pages say; TrapGuardMachine puts the two together.
-
 import MocraFastPath
 
-/// A URL with its numbers and tokens left out, in four ways of ever less detail.
+/// Hashes of a URL's pattern, without its numbers and tokens, at four levels of decreasing detail.
 ///
-/// The keys are the same in every process, since a store keeps those that were closed.
+/// The hashes must be the same in every process, because those of closed shapes are stored.
 struct URLShape: Sendable, Equatable {
     /// How many keys a shape has.
     static let levels = 4
     /// The key of the path with any query.
     static let pathLevel = 1
-    /// Folders that name an area of a site.
+    /// The number of leading folders that define an area of a site.
     private static let areaFolders = 2
 
-    /// Path and names of the query's parameters in any order; the path with any query; its folder; its area,
-    /// which is its first two folders and all below.
+    /// By level: the path with the query's parameter names in any order, the path alone, its folder, and its
+    /// area (the first two folders).
     ///
-    /// A folder that a token names is one shape with all its files, since it is a session more often than
-    /// not: the first three are the same then.
+    /// A folder that is named by a token is usually a session. All its files then have one shape, and the
+    /// first three keys are equal.
     private(set) var keys: [4 of UInt64]
 
     /// The area of the site that the URL is in.
@@ -53,7 +49,7 @@ struct URLShape: Sendable, Equatable {
         }
         var names: UInt64 = 0
         while index < bytes.count {
-            // At the question mark or an ampersand. A sum, so that the order of the parameters is all one.
+            // `index` is at a `?` or `&`. The hashes are summed, so that parameter order is irrelevant.
             var name = ShapeHash(1)
             index += 1
             while index < bytes.count, bytes[index] != UInt8(ascii: "="), bytes[index] != UInt8(ascii: "&") {
@@ -74,13 +70,13 @@ struct URLShape: Sendable, Equatable {
     }
 }
 
-/// A hash of words, with one mark for all numbers and tokens.
+/// A hash of a sequence of words, in which all numbers and tokens are equal.
 private struct ShapeHash {
     private static let start: UInt64 = 0xCBF2_9CE4_8422_2325
     private static let prime: UInt64 = 0x100_0000_01B3
     /// A longer word is a token, even without a digit.
     private static let wordBytesMax = 20
-    /// A shorter word of letters and digits may be a name.
+    /// A shorter mix of letters and digits may be a name, and does not mark a session.
     private static let tokenBytesMin = 8
 
     private(set) var value: UInt64
@@ -93,7 +89,7 @@ private struct ShapeHash {
 
     init(_ seed: UInt64) { value = (Self.start ^ seed) &* Self.prime }
 
-    /// The next byte of a path or of a parameter's name. An escape belongs to its word.
+    /// Hashes the next byte of a path or parameter name. A percent-escape is part of its word.
     @inline(__always)
     mutating func take(_ byte: UInt8) {
         if ASCII.isLetter(byte) || ASCII.isDigit(byte) || byte == UInt8(ascii: "%") {
@@ -124,19 +120,20 @@ private struct ShapeHash {
 }
 
 extension URLShape {
-    /// A path of more segments is nothing that a person made.
+    /// A path with more segments is a trap.
     static let segmentsMax = 50
-    /// So many times in a row is a sequence of segments no coincidence.
+    /// A path that has a sequence of segments this many times in a row is a trap.
     static let repeatsMax = 6
-    /// Segments of a sequence that is looked for.
+    /// The longest sequence that is searched for, in segments.
     static let sequenceMax = 4
 
-    /// Whether the path alone shows that relative links lead ever deeper: too many segments, or a sequence of
-    /// them again and again.
+    /// Whether the path alone shows a loop of relative links: it has too many segments, or repeats a
+    /// sequence.
     ///
-    /// Numbers and single letters do not count: folders that spread many files, and the tiles of maps, are
-    /// full of them.
-    /// Complexity: O(length of the path); it allocates only for paths that are deep.
+    /// Repeated numbers and single letters do not count, since they are common in sharded folders and map
+    /// tiles.
+    ///
+    /// Complexity: O(length of the path). It allocates only for deep paths.
     static func isEndless(_ url: WebURL) -> Bool {
         let path = url.path
         let text = path.utf8
@@ -146,7 +143,7 @@ extension URLShape {
         guard slashes <= segmentsMax else { return true }
         let segments = path.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
         for length in 1...sequenceMax {
-            // Segments in a row that equal the one `length` before, and how many of them are words.
+            // Consecutive segments that equal the one `length` before, and how many of them are words.
             var equal = 0
             var words = 0
             for index in segments.indices.dropFirst(length) {
