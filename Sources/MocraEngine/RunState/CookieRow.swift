@@ -1,7 +1,4 @@
-// A session's cookie as the store keeps it: a row of table `cookies`.
-// Must not know jars: which cookies are written when is SessionCookies'.
-
-/// A cookie with whose it is.
+/// A row of the table `cookies`: one cookie, with the module and session that own it.
 ///
 /// ```
 /// key:   module | session | site | 1 with subdomains, else 0 | domain | path | name
@@ -46,7 +43,7 @@ struct CookieRow: Sendable, Equatable {
         return writer.bytes
     }
 
-    /// - Errors: `RowError` for anything that was not written here.
+    /// Errors: `RowError` for a malformed row.
     init(key: RawSpan, value: RawSpan) throws(RowError) {
         var reader = RowReader(key)
         module = try reader.text()

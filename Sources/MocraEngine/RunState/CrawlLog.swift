@@ -1,9 +1,9 @@
 import MocraFastPath
 
-/// How far the crawl log was cut: the value of the meta row "log_cut".
+/// The meta row "log_cut", which records how much of the crawl log retention has deleted.
 ///
 /// ```
-/// format (1 byte, 1) | the last row that was dropped | how many were
+/// format (1 byte, 1) | last deleted row | number of deleted rows
 /// ```
 struct LogCut: Sendable, Equatable {
     static let key = Array("log_cut".utf8)
@@ -34,11 +34,11 @@ struct LogCut: Sendable, Equatable {
 ///
 /// Isolation: the partition's store thread. Any thread may read.
 final class CrawlLog {
-    /// Rows that one change drops at most: a page that is committed meanwhile waits a millisecond or two.
+    /// The most rows deleted in one batch, so that a page's commit waits only a millisecond or two.
     static let cutRowsMax: Int = 500
 
     private let store: any Store
-    /// The last rows of URLs that wait for another try, where this process has written them.
+    /// The latest log row of each URL that awaits a retry, if this process wrote it.
     private var lastRows: [FrontierKey: UInt64] = [:]
     /// Nil until this process has cut the log.
     private var lastCut: LogCut?
@@ -72,7 +72,7 @@ final class CrawlLog {
         }
     }
 
-    /// Visits the rows of the log, by the time of their fetches, until `visit` says false.
+    /// Visits the log's rows in the order of their fetches, until `visit` returns false.
     func scan(reversed: Bool, _ visit: (LogRow) -> Bool) throws(StoreError) {
         try store.scan(.log, from: [], below: nil, reversed: reversed) { _, value throws(StoreError) in
             do throws(RowError) {
@@ -83,23 +83,23 @@ final class CrawlLog {
         }
     }
 
-    /// Drops the oldest rows of fetches that ended before a moment, and says whether there may be more.
+    /// Deletes the oldest rows from before `moment`. Returns whether there may be more.
     ///
-    /// It begins where the last cut ended, so as not to pass over what the store has yet to clear away.
-    /// Rows of table `seen` stay: without them a URL would be fetched again where it is found again.
+    /// It starts where the last cut ended, to avoid scanning tombstones. Rows of the table `seen` stay, or a
+    /// URL would be refetched when it is found again.
     ///
-    /// - Parameter latest: a row from after it was written while the clock was wrong, and must not keep all
-    ///   that follow it.
+    /// - Parameter latest: Rows dated after this were written with a wrong clock. They are deleted too, since
+    ///   they would otherwise retain all rows behind them.
     func cut(
         before moment: WallClockInstant, latest: WallClockInstant = WallClockInstant(milliseconds: .max),
         _ batch: inout StoreBatch
     ) throws(StoreError) -> Bool {
         var cut: LogCut
         if let lastCut { cut = lastCut } else { cut = try readCut() }
-        // Where the last row is later than that as well, it is this process's clock that is behind.
+        // If even the newest row is after `latest`, it is this process's clock that is behind.
         var latest = latest
         try store.scan(.log, from: [], below: nil, reversed: true) { _, value throws(StoreError) in
-            // A row that cannot be read tells no time; `mocra verify` names it.
+            // An unreadable row is ignored here; `mocra verify` reports it.
             if let at = try? LogRow.moment(value), at > latest {
                 latest = WallClockInstant(milliseconds: .max)
             }
@@ -128,7 +128,7 @@ final class CrawlLog {
         return rows == Self.cutRowsMax
     }
 
-    /// How far the log was cut, as the disk has it.
+    /// Reads the stored `LogCut`.
     func readCut() throws(StoreError) -> LogCut {
         guard let value = try store.value(.meta, LogCut.key) else { return LogCut() }
         do throws(RowError) {

@@ -1,5 +1,4 @@
-// Work that was in a module's hands when its process ended: counted, and given up when it happens again.
-// Must not know how the marks were kept.
+// Counts the crashes during which module code had a page or input, and dead-letters repeat offenders.
 
 import MocraFastPath
 
@@ -13,7 +12,7 @@ extension DeadLetterWriter {
         }
     }
 
-    /// One more process ended while a module had this page. After `RunOpening.deathsMax` it is a dead letter.
+    /// Counts a crash against a page. At `RunOpening.deathsMax` crashes it is dead-lettered.
     func countDeath(
         of key: FrontierKey, at moment: WallClockInstant, _ batch: inout StoreBatch
     ) throws(StoreError) {
@@ -47,7 +46,7 @@ extension DeadLetterWriter {
         frontier.counts.counters.errors[.poison, default: 0] += 1
     }
 
-    /// The same of an input whose node was generating.
+    /// The same for an input whose step was in `generate`.
     func countDeath(
         ofTask sequence: UInt64, at moment: WallClockInstant, _ batch: inout StoreBatch
     ) throws(StoreError) {

@@ -10,10 +10,10 @@ struct DeadLetterWriter {
 
     init(_ frontier: FrontierStore) { self.frontier = frontier }
 
-    /// The reason in letters of URLs that ended with their host.
+    /// The dead-letter reason of a URL that was never fetched, for example because its host was abandoned.
     private static let untried = "host"
 
-    /// Adds the letter of a URL that is given up. What settles it is another call, in the same batch.
+    /// Adds a URL's dead letter. The caller must settle the URL in the same batch.
     func addLetter(
         _ candidate: Candidate, _ kind: ErrorKind, _ record: FetchRecord?, tries: RequestTries,
         _ batch: inout StoreBatch
@@ -37,7 +37,7 @@ struct DeadLetterWriter {
             work, kind, reason, record, lastLog: pending.place.map(frontier.crawlLog.lastRow) ?? 0, &batch)
     }
 
-    /// - Parameter last: The number of the log row of its last try; 0: it had none.
+    /// - Parameter last: The log row of its last attempt; 0 if it had none.
     private func addLetter(
         _ work: FailedWork, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord?, lastLog last: UInt64,
         _ batch: inout StoreBatch
@@ -79,7 +79,7 @@ struct DeadLetterWriter {
         frontier.counts.counters.errors[kind, default: 0] += 1
     }
 
-    /// Gives up a queued URL whose node is registered no more.
+    /// Dead-letters a queued URL whose step is no longer registered.
     func buryLost(_ row: FrontierRow, _ key: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) {
         guard let names = frontier.modules.names(row.node) else {
             throw .corrupt(path: frontier.store.path, reason: "a queued URL of an unnamed step")
@@ -106,7 +106,7 @@ struct DeadLetterWriter {
         "module \"\(names.module)\" no longer has step \"\(names.node)\": restore it, then requeue"
     }
 
-    /// Gives up an input that waits: its letter takes the place of its row. False: there is none.
+    /// Replaces a queued input with its dead letter. Returns false if the input does not exist.
     func bury(
         task sequence: UInt64, _ kind: ErrorKind, _ text: String, at moment: WallClockInstant,
         _ batch: inout StoreBatch
@@ -139,7 +139,7 @@ struct DeadLetterWriter {
         batch.delete(.tasks, StoredTask.key(sequence))
     }
 
-    /// The tries before, the first one first, as far as the log still has them.
+    /// The earlier attempts that are still in the log, oldest first.
     private func history(_ last: UInt64) throws(StoreError) -> [FailedAttempt] {
         var attempts: [FailedAttempt] = []
         var next = last
@@ -153,16 +153,16 @@ struct DeadLetterWriter {
         return attempts.reversed()
     }
 
-    /// What a letter was made of again.
+    /// What requeuing a dead letter has queued.
     enum Requeued: Sendable {
         case request(FrontierRow, FrontierKey)
         case input(StoredTask, StoredTask.Place)
-        /// Another letter of the same URL had queued it.
+        /// Nothing: the URL is already queued.
         case known
     }
 
-    /// Takes a letter out and queues what it holds, in a run that goes on. Nil: there is no such letter any
-    /// more. On an error nothing is changed.
+    /// Removes a dead letter and requeues its work in an active run. Returns nil if it no longer exists. An
+    /// error changes nothing.
     func take(_ id: UUIDv7, _ batch: inout StoreBatch) -> Result<Requeued?, StoreError> {
         Result { () throws(StoreError) -> Requeued? in
             var requeued: Requeued?
@@ -182,15 +182,15 @@ struct DeadLetterWriter {
         }
     }
 
-    /// Queues what a letter holds again, as if it had just been found. What takes the letter out is the
-    /// caller's, in the same batch.
+    /// Queues a dead letter's work as if it were newly found. The caller must delete the dead letter in the
+    /// same batch.
     ///
-    /// Errors: `corrupt` for a letter whose request or input cannot be read; nothing is changed then.
+    /// Errors: `corrupt` if its request or input is unreadable. Nothing is queued then.
     @discardableResult
     func requeue(
         _ letter: DeadLetter, node: Int, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
-        // Its node may still be gone: the next start is to look.
+        // Its step may still be missing, so the next start must check again.
         batch.delete(.meta, LostNodes.key)
         let input: FailedInput?
         let work: FailedWork?
@@ -231,7 +231,7 @@ struct DeadLetterWriter {
         let known = try identity.flatMap { identity throws(StoreError) in
             try frontier.seenRow(identity, of: work.request)
         }
-        // Another letter of the same URL, which came back with an import, may have queued it.
+        // An imported dead letter for the same URL may already have queued it.
         if case .queued = known?.fate { return .known }
         let isOurs = work.run == frontier.run
         frontier.counts.reopen(
@@ -250,7 +250,7 @@ struct DeadLetterWriter {
         return .request(row, key)
     }
 
-    /// The machine's name, for people who look for what failed where.
+    /// This machine's host name, which dead letters record.
     private static let nodeID: String = unsafe withUnsafeTemporaryAllocation(of: CChar.self, capacity: 256) {
         buffer in
         guard let address = buffer.baseAddress, unsafe gethostname(address, buffer.count - 1) == 0 else {

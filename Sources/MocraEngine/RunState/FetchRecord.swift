@@ -1,19 +1,17 @@
-// How one fetch went: what the crawl log says of it.
-
-/// The facts of a fetch that outlive its response.
+/// The outcome of a fetch, which outlives its response and goes into the crawl log.
 struct FetchRecord: Sendable, Equatable {
-    /// 0: no answer.
+    /// 0 without a response.
     var status = 0
     var bytes = 0
     var wireBytes = 0
     var fetchMs = 0
-    /// When the answer, or the failure, was there.
+    /// When the response or the failure arrived.
     var at: WallClockInstant
     var error: ErrorKind?
     var message = ""
-    /// What its answer did to the session's cookies.
+    /// The session cookies that the response changed.
     var cookies: CookieChanges?
-    /// Whether it failed in a way that a later retry may not meet.
+    /// Whether the failure is transient, so that a later retry may succeed.
     var isTransient: Bool = false
 
     init(at: WallClockInstant) {
@@ -38,7 +36,7 @@ struct FetchRecord: Sendable, Equatable {
         message = failure.message
     }
 
-    /// An answer that counts as a failure.
+    /// The record of a response that counts as a failure.
     init(_ failure: FetchFailure, of answer: FetchRecord) {
         self = answer
         error = failure.kind

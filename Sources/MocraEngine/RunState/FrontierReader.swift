@@ -2,12 +2,12 @@ import MocraFastPath
 
 /// Reads a partition's queued URLs and hosts for its lane, some at a time.
 struct FrontierReader {
-    /// The rows of a host that were read.
+    /// The result of reading one host's rows.
     struct Rows: Sendable {
-        /// The host, as keys have it.
+        /// The host key.
         var host: UInt64
         var queued: [QueuedURL] = []
-        /// The first row of the host behind them; nil when there is none.
+        /// The host's first row after these; nil if there is none.
         var next: FrontierKey?
     }
 
@@ -28,7 +28,7 @@ struct FrontierReader {
         var page: HostPage?
     }
 
-    /// Hosts that have queued URLs, as keys have them.
+    /// The keys of hosts that have queued URLs.
     struct HostPage: Sendable {
         var hosts: [UInt64] = []
         /// Where the next scan starts; nil at the end of the table.
@@ -54,7 +54,7 @@ struct FrontierReader {
         return result
     }
 
-    /// Reads rows of a host, in the order in which they go.
+    /// Reads a host's rows in fetch order.
     private func rows(_ reading: FrontierWindowMachine.Reading) throws(StoreError) -> Rows {
         var rows = Rows(host: reading.host)
         try frontier.table.scan(from: reading.from) { key, value throws(StoreError) in

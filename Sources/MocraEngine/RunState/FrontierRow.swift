@@ -1,9 +1,6 @@
-// A queued URL as the store keeps it: the value of a row of table `frontier`.
-// Must not know where it goes; the key is FrontierKey's.
-
 import MocraFastPath
 
-/// A request with everything it takes to fetch it after a restart.
+/// The value of a row in the table `frontier`: all that is needed to fetch a request after a restart.
 ///
 /// ```
 /// format (1 byte, 1) | flags | node | depth | priority (signed) | parent's log row | URL
@@ -11,15 +8,15 @@ import MocraFastPath
 ///         bit 2: tries: starts, retries, local, module, deaths, last log row, not before (signed ms, or 0)
 ///         bit 3: method, header fields, body, meta, own priority, time-out + 1, retries allowed + 1
 ///         bit 4: redirect chain              bit 5: fetched even if seen
-///         bit 6: laps, number of the node that it is asked again for + 1, or 0
+///         bit 6: laps, then 1 + the step that it is refetched for, or 0
 ///         bit 7: names of session and downloader, or empty
-///         bit 8: idempotency key, or empty; use of the cache: 0 unsaid, 1 never, 2 as served, 3 + ms fixed
+///         bit 8: idempotency key, or empty; cache use: 0 unset, 1 never, 2 as served, 3 + ms fixed
 ///         bit 9: lineage (8 bytes)
 /// ```
-/// Numbers, texts and bytes are RowCoding's. The node is a number of the store's `StoredModules`.
+/// The encodings are those of `RowWriter`. The node is a step's number in `StoredModules`.
 struct FrontierRow: Sendable {
     private static let format: UInt8 = 1
-    /// What a row may not reach; a count beyond is no count but damage.
+    /// The longest list in a row. A larger count means corruption.
     private static let partsMax = 1 << 16
 
     var node: Int
@@ -30,14 +27,14 @@ struct FrontierRow: Sendable {
     var parent: WebURL?
     var redirectChain: [WebURL] = []
     var tries = RequestTries()
-    /// The request waits until then; nil: it does not.
+    /// The earliest time for its fetch, if it is delayed.
     var notBefore: WallClockInstant?
     var parentLog: UInt64 = 0
     var lastLog: UInt64 = 0
     var deaths = 0
-    /// How often the work that led here came back to a node.
+    /// How often the work that led here has returned to an earlier step, or to the same one.
     var laps: UInt16 = 0
-    /// The node for whose sake the page is asked again; nil: it is asked for itself.
+    /// The step whose failed input caused this page to be refetched. Nil for an ordinary request.
     var fallsBackFor: Int?
     var lineage = Lineage.root
 }
@@ -145,9 +142,9 @@ extension FrontierRow {
         writer.number(request.maxRetries.map { $0 + 1 } ?? 0)
     }
 
-    /// Reads a row's value.
+    /// Decodes a row's value.
     ///
-    /// Errors: `RowError` for anything that `write` did not write.
+    /// Errors: `RowError` for a malformed row.
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
         let format = try reader.byte()

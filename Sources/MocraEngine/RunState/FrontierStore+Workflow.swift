@@ -1,16 +1,17 @@
-// The page that an input came from, kept with the input, so that it can be asked again.
+// Inputs that wait for approval, and fallbacks: refetching the page that produced a failed input.
 
 import MocraFastPath
 
 extension FrontierStore {
-    // MARK: What waits for a person
+    // MARK: Approvals
 
-    /// Decides, and queues what starts. `isOffline`: no node is registered, and all may be there later.
+    /// Applies decisions, and queues the approved inputs. With `isOffline`, no step is registered, so inputs
+    /// are released without checking for theirs.
     func release(
         _ choice: HeldChoice, isOffline: Bool = false, _ batch: inout StoreBatch
     ) throws(StoreError) -> (HeldRelease, [(StoredTask, StoredTask.Place)]) {
         let release: HeldRelease
-        // A node that is gone may get an input: the next start is to look.
+        // An input may be for a step that no longer exists, so the next start must check again.
         if isOffline { batch.delete(.meta, LostNodes.key) }
         switch choice {
         case .one(let number, let decision):
@@ -32,7 +33,7 @@ extension FrontierStore {
         return (release, tasks)
     }
 
-    /// All that wait, by their numbers.
+    /// All inputs that wait for approval, by number.
     func held() -> Result<[Int: HeldInput], StoreError> {
         Result { () throws(StoreError) in
             var held: [Int: HeldInput] = [:]
@@ -41,10 +42,9 @@ extension FrontierStore {
         }
     }
 
-    // MARK: Pages that inputs came from
+    // MARK: Fallbacks
 
-    /// For how many inputs of a module's nodes a page was asked once more, by node; `resets`: it may be so
-    /// again.
+    /// By step of a module, the number of pages that were refetched for it. `resets` allows them again.
     func fallbackGates(
         of module: String, resets: Bool, _ batch: inout StoreBatch
     ) throws(StoreError) -> [String: Int] {
@@ -62,7 +62,7 @@ extension FrontierStore {
         return used
     }
 
-    /// A page as a row, without what it has gone through.
+    /// Encodes a page as a frontier row, without its attempts and log references.
     static func originRow(of entry: RequestEntry<PendingRequest>, _ modules: ModuleNumbers) -> [UInt8] {
         var candidate = Candidate(entry)
         candidate.payload.place = nil
@@ -71,8 +71,9 @@ extension FrontierStore {
         return writer.bytes
     }
 
-    /// Queues the page again that a failed input came from, and drops the input: once a page and node. Other
-    /// inputs of that page are dropped as well, since they come again with it. Nil: it did, or there is none.
+    /// Drops a failed input and requeues the page that produced it, once per page and step. The page's other
+    /// failed inputs are only dropped, since the refetch produces them again. Returns nil if the fallback is
+    /// used up or there is no such page.
     func fallBack(
         from place: StoredTask.Place, _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission? {
@@ -81,7 +82,7 @@ extension FrontierStore {
         let node: Int
         do throws(RowError) {
             let row = unsafe try FrontierRow(task.origin.span.bytes)
-            // A page that no node reads any more leads to nothing.
+            // A refetch is useless if either step is no longer registered.
             guard modules.isRegistered(row.node), modules.isRegistered(task.node) else { return nil }
             page = try candidate(row, FrontierKey(host: 0, order: 0, depth: 0, sequence: 0))
             node = try modules.position(task.node).node

@@ -1,12 +1,10 @@
-// The durable half of the frontier: seen-set, queue rows, log and ledger, changed together.
-// Must not know lanes, tasks or the disk; it adds to batches and reads the store.
-
 import MocraFastPath
 
-/// One partition of a run's rows: the hosts of one lane. Until `split` it is the whole run.
+/// The persistent side of the frontier: it changes the seen set, queue, log and ledger together. It covers
+/// one partition, the hosts of one lane, or the whole run until `split`.
 ///
-/// Every function adds its changes to the caller's batch, counts them at once, and is undone by nothing: a
-/// batch that cannot be written ends the run, and the next start reads what the disk has.
+/// Each method adds its changes to the caller's batch and updates the counts at once. There is no rollback: a
+/// batch that cannot be written ends the run, and the next start reads the state from disk.
 ///
 /// Guard of `@unchecked Sendable`: used on its partition's store thread only, once it was handed over.
 final class FrontierStore: @unchecked Sendable {
@@ -17,15 +15,15 @@ final class FrontierStore: @unchecked Sendable {
     /// The same for all of a page's plain links.
     typealias FoundLinks = (links: PlainLinks, refusal: SkipReason?)
 
-    /// What became of found URLs.
+    /// The result of admitting URLs.
     struct Admission: Sendable {
-        /// New in the frontier, or under a smaller depth from now on, with their places.
+        /// The URLs that are newly queued or now have a smaller depth, with their keys.
         var queued: [QueuedURL] = []
-        /// Of them, those that were not in the frontier before.
+        /// How many of them are new.
         var newCount = 0
-        /// Starts that were refused, for whoever named them.
+        /// Seeds that were refused, to be reported to the user.
         var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
-        /// What join parts and followers started.
+        /// The inputs that completed joins and follower steps have queued.
         var started: [(task: StoredTask, place: StoredTask.Place)] = []
         /// Inputs that now wait for approval.
         var held: [HeldInput] = []
@@ -47,7 +45,7 @@ final class FrontierStore: @unchecked Sendable {
         }
     }
 
-    /// How a queued URL ends.
+    /// The outcome of a queued URL.
     enum Settlement: Sendable, Equatable {
         case done
         case filtered(SkipReason)
@@ -57,11 +55,11 @@ final class FrontierStore: @unchecked Sendable {
     let store: any Store
     let run: RunIdentifier
     let letters: DeadLetterStore
-    /// As `RunOptions.trace`. Before the first change.
+    /// As `RunOptions.trace`. Set it before the first change.
     var trace: TraceContext?
     /// As `RunOptions.settingsVersions`.
     var settingsVersions: (profile: UInt32, configuration: UInt32) = (0, 0)
-    /// `frontier.max_url_length`, for warnings. Before the first change.
+    /// `frontier.max_url_length`, for warnings. Set it before the first change.
     var maxURLLength = FrontierConfiguration().maxURLLength
     var workflow: StoredWorkflow
     let identifiers = UUIDv7Generator()
@@ -372,16 +370,16 @@ final class FrontierStore: @unchecked Sendable {
         try seen.put(seenKey, row, &batch)
     }
 
-    // MARK: What becomes of queued URLs
+    // MARK: Changing queued URLs
 
-    /// Writes down a fetch of a queued URL, and says the number of its row.
+    /// Logs a fetch of a queued URL. Returns the number of its log row.
     func log(_ entry: LogRow, of place: StoredPlace, _ batch: inout StoreBatch) -> UInt64 {
         let number = sequences.nextLog(&counts)
         crawlLog.add(entry, number: number, of: place, &batch)
         return number
     }
 
-    /// A queued URL is dealt with.
+    /// Removes a URL from the queue, and records its outcome in the ledger and the seen set.
     func settle(
         _ request: Request, at place: StoredPlace, identity: URLFingerprint?, depth: Int,
         _ settlement: Settlement, log: UInt64, _ batch: inout StoreBatch
@@ -407,7 +405,7 @@ final class FrontierStore: @unchecked Sendable {
             SeenRow(fate: fate, depth: depth, parentLog: place.parentLog, lastLog: log), &batch)
     }
 
-    /// A queued URL waits for another try, or has a new count of deaths.
+    /// Rewrites a queued URL's row, for a retry or a new crash count.
     func update(
         _ candidate: Candidate, _ tries: RequestTries, notBefore: WallClockInstant?, _ batch: inout StoreBatch
     ) throws(StoreError) {
@@ -420,7 +418,7 @@ final class FrontierStore: @unchecked Sendable {
         try table.set(key, row, &batch)
     }
 
-    /// Items of a page, in the order in which sinks get them; says the number of their row.
+    /// Appends a page's items to the outbox. Returns the sequence number of their row.
     func putItems(_ items: ItemBatch, _ batch: inout StoreBatch) -> UInt64 {
         counts.counters.items += items.count
         return putRecords(items, &batch)
@@ -433,7 +431,7 @@ final class FrontierStore: @unchecked Sendable {
         return sequence
     }
 
-    /// A node's input that is to be turned into requests.
+    /// Queues a step's input, from which its `generate` will make requests.
     func putTask(_ task: StoredTask, parentLog: UInt64, _ batch: inout StoreBatch) -> StoredTask.Place {
         let sequence = sequences.nextFrontier(&counts)
         var task = task
@@ -448,7 +446,7 @@ final class FrontierStore: @unchecked Sendable {
         for origin in origins { batch.put(.meta, Array("\(prefix)/\(origin)".utf8), [1]) }
     }
 
-    /// A page was answered for good.
+    /// Counts a page's final response.
     func count(page record: FetchRecord) { counts.counters.count(record) }
 
     /// Adds what lanes counted, and writes the counters and the seen set's changes. Last in every change.
@@ -475,12 +473,12 @@ final class FrontierStore: @unchecked Sendable {
 
     // MARK: Reading
 
-    /// What is known of a URL; nil when it was never found.
+    /// A URL's row in the seen set; nil if it was never found.
     func seenRow(_ identity: URLFingerprint, of request: Request) throws(StoreError) -> SeenRow? {
         try seen.row(seenKey(identity, of: request))
     }
 
-    /// A queued URL as it was last written; nil where there is none.
+    /// The latest version of a queued URL's row; nil if there is none.
     func queuedRow(_ key: FrontierKey) throws(StoreError) -> FrontierRow? { try table.row(key) }
 
     /// An input that waits; nil where there is none.
@@ -493,7 +491,7 @@ final class FrontierStore: @unchecked Sendable {
         }
     }
 
-    /// A queued row as the lanes have it.
+    /// Converts a stored row into a lane's candidate.
     func candidate(_ row: FrontierRow, _ key: FrontierKey) throws(RowError) -> Candidate {
         let position = try modules.position(row.node)
         var pending = PendingRequest(

@@ -1,16 +1,13 @@
-// Inputs that wait for a person, as rows beside the gates and joins of a run.
-// Pure: must not know the store, lanes or node types.
-
 import MocraFastPath
 
-/// An input that waits, with what is asked.
+/// A step's input that waits for approval. It is stored in a `WorkflowTable`.
 ///
 /// ```
-/// held/    | number (4 bytes)   since | until, or 0 | decision then | whether it is escalated | reason |
+/// held/    | number (4 bytes)   since | until, or 0 | timeout decision | whether it is escalated | reason |
 ///                               count of facts: name, value of each | the input, as in table `tasks`
 /// heldLast/ | 0 (4 bytes)       the last number that was given out
 /// ```
-/// Moments are milliseconds since 1970.
+/// Times are milliseconds since 1970.
 struct HeldInput: Sendable, Equatable {
     var task: StoredTask
     var approval: Approval
@@ -18,12 +15,12 @@ struct HeldInput: Sendable, Equatable {
     var until: WallClockInstant?
     var isEscalated = false
 
-    /// More characters of a fact nobody reads.
+    /// A longer fact is truncated.
     private static let factBytesMax = 4_096
-    /// The decisions by their numbers in rows.
+    /// A row stores a decision as its index in this list.
     private static let decisions: [Decision] = [.approve, .reject, .escalate]
 
-    /// Asks from now on.
+    /// Starts the approval's timeout at `since`.
     init(_ task: StoredTask, _ approval: Approval, since: WallClockInstant) {
         self.task = task
         self.approval = approval
@@ -77,7 +74,7 @@ struct HeldInput: Sendable, Equatable {
         text.utf8.count <= factBytesMax ? text : String(text.prefix(factBytesMax / 4)) + "…"
     }
 
-    /// As an operator sees it.
+    /// The public view of this input.
     func suspension(_ number: Int, module: String, node: String) -> Suspension {
         Suspension(
             id: number, module: module, node: node, approval: approval, page: task.parent, since: since,
@@ -85,29 +82,29 @@ struct HeldInput: Sendable, Equatable {
     }
 }
 
-/// Which inputs go on, and how.
+/// Selects the waiting inputs to decide on.
 enum HeldChoice: Sendable {
     case one(Int, Decision)
-    /// Those whose time is over.
+    /// All whose timeout has passed at this time.
     case due(WallClockInstant)
 }
 
-/// What became of inputs that waited.
+/// The result of deciding on waiting inputs.
 struct HeldRelease: Sendable {
-    /// Nodes that start now.
+    /// The approved inputs.
     var tasks: [StoredTask] = []
     var rejected = 0
-    /// Whether the one that was asked for waited.
+    /// Whether any selected input was waiting.
     var isFound = false
-    /// When the next of those that were looked at has waited long enough.
+    /// The earliest timeout among the examined inputs that still wait.
     var next: WallClockInstant?
 
-    /// So many do not wait any more.
+    /// The number of inputs that no longer wait.
     var ended: Int { tasks.count + rejected }
 }
 
 extension WorkflowTable {
-    /// Lets an input wait.
+    /// Stores an input under the next number.
     mutating func hold(_ input: HeldInput) throws(StoreError) {
         let counter = WorkflowKey.bytes(.heldLast, 0)
         var number = 1
@@ -125,7 +122,7 @@ extension WorkflowTable {
         set(WorkflowKey.bytes(.held, number), input.bytes)
     }
 
-    /// An input that waits; nil: it does not any more.
+    /// A waiting input; nil if it no longer waits.
     func held(_ number: Int) throws(StoreError) -> HeldInput? {
         guard let bytes = try row(WorkflowKey.bytes(.held, number)) else { return nil }
         do throws(RowError) {
@@ -135,15 +132,15 @@ extension WorkflowTable {
         }
     }
 
-    /// Decides on one of those that wait.
+    /// Applies a decision to one waiting input.
     mutating func release(_ number: Int, _ decision: Decision) throws(StoreError) -> HeldRelease {
         var release = HeldRelease()
         if let input = try held(number) { decide(input, number, decision, &release) }
         return release
     }
 
-    /// Decides on those whose time is over. `numbers` are all that wait; what `canStart` says no to waits on,
-    /// as its node is not there.
+    /// Applies the timeout decision to the inputs among `numbers` that are due. An input keeps waiting if
+    /// `canStart` is false for its step.
     mutating func releaseDue(
         at now: WallClockInstant, of numbers: [Int], canStart: (Int) -> Bool
     ) throws(StoreError) -> HeldRelease {

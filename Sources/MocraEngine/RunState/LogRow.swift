@@ -1,26 +1,23 @@
-// One fetch as it ended: the value of a row of table `log`, in the order in which they ended.
-// Must not know how it is shown.
-
 import MocraFastPath
 
-/// A line of the crawl log.
+/// A row of the table `log`: the outcome of one fetch. Rows are in the order in which fetches ended.
 ///
 /// ```
-/// key:   sequence (8 bytes, the highest first), from 1
+/// key:   sequence (8 bytes, big-endian), from 1
 /// value: format (1 byte, 1) | end (1 byte) | moment (signed ms) | node | status | error (text, or empty) |
 ///        bytes | bytes on the wire | ms | depth | attempt | parent's log row | log row of the try before |
 ///        URL | message
 /// ```
 package struct LogRow: Sendable, Equatable {
-    /// What the fetch led to.
+    /// What became of the URL after the fetch.
     package enum End: UInt8, Sendable, CaseIterable {
         /// The URL is done.
         case done = 1
-        /// It is tried again.
+        /// It will be retried.
         case retried = 2
-        /// It is a dead letter.
+        /// It was dead-lettered.
         case dead = 3
-        /// It was refused after all.
+        /// It was filtered after its admission.
         case filtered = 4
     }
 
@@ -29,16 +26,16 @@ package struct LogRow: Sendable, Equatable {
 
     package var end: End
     package var at: WallClockInstant
-    /// A number of the store's `StoredModules`.
+    /// The step's number in `StoredModules`.
     package var node: Int
-    /// 0: no answer.
+    /// 0 without a response.
     package var status = 0
     package var error: ErrorKind?
     package var bytes = 0
     package var wireBytes = 0
     package var fetchMs = 0
     package var depth = 0
-    /// Which try it was, from 1; 0: it ended without a fetch.
+    /// The attempt's number, from 1; 0 if the URL ended without a fetch.
     package var attempt = 0
     package var parentLog: UInt64 = 0
     package var previousLog: UInt64 = 0
@@ -78,7 +75,7 @@ package struct LogRow: Sendable, Equatable {
         writer.text(message)
     }
 
-    /// When the fetch of a row ended, without reading the rest.
+    /// Decodes only the time of a row.
     static func moment(_ bytes: RawSpan) throws(RowError) -> WallClockInstant {
         var reader = RowReader(bytes)
         guard try reader.byte() == 1 else {

@@ -1,24 +1,22 @@
-// What waits for nodes that their modules had in an earlier process, and have no more.
-
 import MocraFastPath
 
-/// Makes dead letters of it, so that the rest of the run goes on and nothing is lost.
+/// Dead-letters the queued work of steps that a module no longer has, so that the run can resume without
+/// losing it.
 ///
-/// A module that is missing as a whole is another case: somebody has forgotten it, and the run does not
-/// begin.
+/// A module that is missing entirely is treated as a mistake instead, and the run does not start.
 ///
 /// ```
-/// meta row "lost": the numbers of the nodes of which nothing waits any more
+/// meta row "lost": the numbers of the removed steps whose work has been dead-lettered
 /// ```
 package struct LostNodes {
     package static let key = Array("lost".utf8)
-    /// Rows that are given up in one batch.
+    /// The most rows that are dead-lettered in one batch.
     private static let batchMax = 1_000
 
     private let nodes: Set<Int>
     private let frontier: FrontierStore
 
-    /// Nil, as at nearly every start: there are none, or they were seen to.
+    /// Nil in the usual case: no step is missing, or its work was already dead-lettered.
     init?(_ frontier: FrontierStore) throws(StoreError) {
         self.frontier = frontier
         nodes = Set(frontier.modules.lost)
@@ -31,9 +29,9 @@ package struct LostNodes {
         return writer.bytes
     }
 
-    /// Before the lanes begin. Complexity: O(what is queued).
+    /// Call it before the lanes start. Complexity: O(queued URLs and inputs).
     func bury(_ writer: StoreWriter) async throws(StoreError) {
-        // Those that were lost are there again.
+        // The missing steps are back.
         guard !nodes.isEmpty else { return try await writer.commit { $0.delete(.meta, Self.key) } }
         var next: FrontierKey? = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
         while let from = next {
@@ -51,7 +49,7 @@ package struct LostNodes {
         }
     }
 
-    /// Returns where to go on; nil at the end.
+    /// Handles one batch. Returns the key to continue from, or nil at the end.
     private func buryRows(from: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) -> FrontierKey? {
         var found: [(FrontierRow, FrontierKey)] = []
         var next: FrontierKey?

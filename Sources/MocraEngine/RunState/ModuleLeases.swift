@@ -1,15 +1,12 @@
-// The marks of a lane: which of its pages and inputs a module has right now.
-// Must not know what a mark's survival leads to: RunOpening counts deaths.
-
-/// Work that a module can take a process down with.
+/// Identifies a page or input that is in module code, so that a crash can be blamed on it.
 enum LeaseMark: Sendable, Hashable {
-    /// A queued page, by its row of table `frontier`.
+    /// A queued page, by its key in the table `frontier`.
     case request(FrontierKey)
-    /// An input of a node, by its row of table `tasks`.
+    /// A step's input, by its key in the table `tasks`.
     case task(UInt64)
 
     /// ```
-    /// kind (1 byte: 1 page, 2 input) | key (24 bytes, or 8) | noughts to 32
+    /// kind (1 byte: 1 page, 2 input) | key (24 bytes, or 8) | zero padding to 32 bytes
     /// ```
     var bytes: [UInt8] {
         var writer = RowWriter(capacity: LeaseBoard.markBytes)
@@ -45,21 +42,21 @@ enum LeaseMark: Sendable, Hashable {
     }
 }
 
-/// The slots of one lane.
+/// One lane's slots on the `LeaseBoard`.
 struct ModuleLeases: Sendable {
     private let board: LeaseBoard
     private var free: [Int] = []
 
     init(_ board: LeaseBoard) { self.board = board }
 
-    /// Marks work before a module gets it; nil when no slot is free, and its death would not be noticed.
+    /// Marks work before module code gets it. Returns nil if no slot is free; a crash then goes uncounted.
     mutating func take(_ mark: LeaseMark) -> Int? {
         guard let slot = free.popLast() ?? board.newSlot() else { return nil }
         board.set(slot, mark.bytes)
         return slot
     }
 
-    /// The module is done with it.
+    /// Clears a mark after the module code has returned.
     mutating func give(back slot: Int) {
         board.clear(slot)
         free.append(slot)

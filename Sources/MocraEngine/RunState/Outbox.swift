@@ -1,20 +1,16 @@
-// Between the commit of a page and the sinks: items in the order of their commits, and how far the sinks are.
-// Must not know pages; it moves rows of table `outbox`.
-
 import MocraFastPath
 import Synchronization
 
-/// Hands committed items to the sinks, each at its own pace, and moves their commit points behind them.
+/// Delivers committed items to the sinks in commit order, and records each sink's position.
 ///
-/// What a sink has is known by its commit point, which is written down after the sink has made its items
-/// durable; after a crash the sink goes back to that place and gets the rest again. So a sink that can go
-/// back has every item once; another one may see the last few twice, and knows them by their identity.
+/// A position is stored after the sink has made its items durable. After a crash, the sink is rewound to it
+/// and gets the later items again. A sink that can rewind thus has each item exactly once. Any other may get
+/// the last few twice, with ids for deduplication.
 ///
-/// A sink that is slow, or waits for its server, holds up no other one, until so much waits for it that lanes
-/// do.
+/// A slow sink does not delay the others. Once its backlog is full, the lanes wait.
 ///
 /// ```
-/// meta row "outbox": last row that all sinks have, also those that are not there | count
+/// meta row "outbox": last row that all sinks have, including absent ones | count
 ///                    | per sink: name | last row that it has | 1 + position, or 0
 /// ```
 final class Outbox: Sendable {
@@ -23,7 +19,7 @@ final class Outbox: Sendable {
         var items: ItemBatch
     }
 
-    /// What one sink has not got yet.
+    /// The delivery queue of one sink.
     private struct Line {
         /// Other shards on the node write to the sink too.
         let isShared: Bool
@@ -32,7 +28,7 @@ final class Outbox: Sendable {
         var hasFailed = false
         /// The drain's pause between commits, which `close` cuts short.
         var pause: Task<Void, Never>?
-        /// Its drain, while nothing is there.
+        /// Its delivery task, while that waits for entries.
         var drain: CheckedContinuation<Void, Never>?
 
         var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax }
@@ -60,9 +56,9 @@ final class Outbox: Sendable {
         /// range tombstones would cost every reader of the table quadratic time.
         var undeleted: (all: UInt64, own: UInt64) = (1, 1)
         var isClosed = false
-        /// Lanes begin nothing more, so they need not wait.
+        /// Set when the lanes are closing, so that they need not wait for the sinks.
         var letsPass = false
-        /// Lanes that wait for room.
+        /// Workers that wait for the backlog to shrink.
         var waiting: [CheckedContinuation<Void, Never>] = []
 
         var hasRoom: Bool { isClosed || letsPass || !lines.contains { $0.isFull } }
@@ -74,46 +70,46 @@ final class Outbox: Sendable {
         }
     }
 
-    /// How far the sinks are, as the store has it.
+    /// The stored delivery positions of the sinks.
     struct Position: Sendable, Equatable {
         struct Place: Sendable, Equatable {
             /// The last row that the sink has.
             var sequence: UInt64
-            /// Where that ends in the sink; nil where it cannot go back.
+            /// The sink's own offset after that row; nil if it cannot rewind.
             var position: UInt64?
         }
 
-        /// The last row that all have.
+        /// The last row that all sinks have.
         var sequence: UInt64 = 0
         var sinks: [String: Place] = [:]
     }
 
     static let key = Array("outbox".utf8)
-    /// How long items gather after a commit.
+    /// The pause after a sink's commit, in which more items accumulate.
     private static let gatherMs = 50
     /// A shared sink's commit also costs a position file and a journal record. The shards of a node therefore
     /// deliver together at this interval, or once they have `sharedGatherBytes`.
     private static let sharedGather: Duration = .seconds(1)
     private static let sharedGatherBytes: Int = 1 << 20
-    /// How long they wait for others where a sink has `commitBytes`.
+    /// The longest that a commit is deferred to reach the lower bound of a sink's `commitBytes`.
     private static let commitMs = 10_000
 
-    /// One that takes everything and does nothing stands where there is none.
+    /// Never empty: a run without sinks has a `NoSink`.
     private let sinks: [any Sink]
     private let names: [String]
     private let routing: SinkRouting
     private let tracer: (any StageTracer)?
-    /// The last row that was there when this process began.
+    /// The last outbox row when this process began.
     let openedAt: UInt64
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
 
     /// - Parameters:
-    ///   - opening: How far sinks were when this process began, also those that are not there: they may be
-    ///     again, and what they lacked then stays for them.
-    ///   - openedAt: The last row that was there then.
-    ///   - names: What the store calls sinks.
+    ///   - opening: The sinks' positions when this process began. It includes sinks that are now absent: they
+    ///     may return, so the rows that they lacked are kept.
+    ///   - openedAt: The last outbox row at that time.
+    ///   - names: Gives each sink its name in the store.
     init(
         _ sinks: [any Sink], of run: RunIdentifier, writer: StoreWriter, from opening: Position = Position(),
         openedAt: UInt64 = 0, names: SinkNames, routing: SinkRouting = SinkRouting(),
@@ -153,9 +149,9 @@ final class Outbox: Sendable {
         sinks.compactMap { $0 as? any UpsertingSink }.filter { $0.upserts }
     }
 
-    // MARK: What lanes and the writer do
+    // MARK: Producers
 
-    /// Items of row `sequence`, whose commit is durable. In the order of the commits; never waits.
+    /// Queues the items of a row whose commit is durable. Call it in commit order. It never waits.
     func push(_ sequence: UInt64, _ items: ItemBatch) {
         let drains = state.withLock { state in
             state.lines.indices.compactMap { index in
@@ -166,7 +162,7 @@ final class Outbox: Sendable {
         for drain in drains { drain.resume() }
     }
 
-    /// What an earlier process left, at once: a sink gets it in the same pieces as then.
+    /// Queues the rows of an earlier process in one step, so that a sink gets the same batches as before.
     func restore(_ rows: [(sequence: UInt64, items: ItemBatch)]) {
         let drains = state.withLock { state in
             let absent = state.position.sinks.filter { !names.contains($0.key) }.values.map(\.sequence).min()
@@ -195,7 +191,7 @@ final class Outbox: Sendable {
     /// Whether `waitForRoom` would return at once.
     var hasRoom: Bool { state.withLock { $0.hasRoom } }
 
-    /// Returns when the sinks are not too far behind, or will never be.
+    /// Waits until no sink's backlog is full, or backpressure has ended.
     func waitForRoom() async {
         await withCheckedContinuation { continuation in
             let goesOn = state.withLock { state in
@@ -210,7 +206,7 @@ final class Outbox: Sendable {
         }
     }
 
-    /// Nobody waits for room any more: the lanes are about to end.
+    /// Ends backpressure, because the lanes are closing.
     func letPass() {
         let waiting = state.withLock { state in
             state.letsPass = true
@@ -219,7 +215,7 @@ final class Outbox: Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    /// No more items come; `drain` returns once the sinks have all.
+    /// Signals that no more items will come. `drain` returns once the sinks have them all.
     func close() {
         let all = state.withLock { state in
             state.isClosed = true
@@ -229,7 +225,7 @@ final class Outbox: Sendable {
         for continuation in all { continuation.resume() }
     }
 
-    // MARK: The drains
+    // MARK: Delivery
 
     private enum DrainEnd: Sendable {
         case ended
@@ -237,13 +233,13 @@ final class Outbox: Sendable {
         case timeUp
     }
 
-    /// How long the others may go on once a sink has failed. Units: milliseconds.
+    /// How long the other sinks may continue after one has failed. Units: milliseconds.
     private static let overtimeMs = 10_000
 
-    /// Gives the sinks what comes until `close`; the last commit points are durable on return.
+    /// Delivers items until `close`. The final positions are durable on return.
     ///
-    /// - Parameter onFailure: is told at once of a sink's error, or the store's. The other sinks go on for a
-    ///   while; what any did not get stays in the store.
+    /// - Parameter onFailure: Called at once with an error of a sink or the store. The other sinks continue
+    ///   for up to `overtimeMs`, and undelivered items stay in the store.
     func drain(onFailure: @escaping @Sendable (EngineError) -> Void) async {
         // A task keeps the memory of its deepest call, and this one lives as long as the run. It therefore
         // only waits, and child tasks do the work.
@@ -281,7 +277,7 @@ final class Outbox: Sendable {
                 guard end == .failed, !isTimed else { continue }
                 isTimed = true
                 group.addTask {
-                    // Cancelled once the others have ended.
+                    // Cancelled if the other sinks finish in time.
                     try? await Task.sleep(for: .milliseconds(Self.overtimeMs))
                     return .timeUp
                 }
@@ -290,7 +286,7 @@ final class Outbox: Sendable {
         }
     }
 
-    /// A sink takes nothing more: nobody is to wait for it.
+    /// Discards a failed sink's backlog, so that no worker waits for it.
     private func fail(_ index: Int) {
         let waiting = state.withLock { state in
             state.lines[index].hasFailed = true
@@ -300,8 +296,8 @@ final class Outbox: Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    /// Sinks that are new here get a place to go back to, all at once and before the first item of any: a
-    /// start after a crash then knows which outputs were begun.
+    /// Stores the initial positions of new sinks, in one commit and before any item is delivered. A start
+    /// after a crash then knows which outputs were begun.
     @inline(never)
     private func begin(_ onFailure: @Sendable (EngineError) -> Void) async -> Bool {
         let (known, sequence) = state.withLock { ($0.position.sinks, $0.position.sequence) }
@@ -419,7 +415,7 @@ final class Outbox: Sendable {
         }
     }
 
-    /// Whether what was written may gather company before its commit.
+    /// Whether the sink's commit may be deferred for more items.
     private func mayWait(since committedAt: LoopInstant) -> Bool {
         committedAt.milliseconds(to: .now()) < Self.commitMs && !Task.isCancelled
             && !state.withLock { $0.isClosed }
@@ -432,7 +428,7 @@ final class Outbox: Sendable {
         return entry.items.identified(from: source)
     }
 
-    /// A commit waits for the disk, so those of a busy run are for many pages.
+    /// Pauses after a commit. Each one waits for the disk, so a busy run should cover many pages with it.
     private func gather(_ index: Int) async {
         let pause = state.withLock { state -> Task<Void, Never>? in
             guard !state.isClosed, !Task.isCancelled, !state.lines[index].hasGatheredEnough else {
@@ -457,7 +453,7 @@ final class Outbox: Sendable {
         return entries
     }
 
-    /// False when none will come.
+    /// Waits for entries. Returns false once the outbox is closed and the sink has taken them all.
     private func waitForEntries(_ index: Int) async -> Bool {
         await withCheckedContinuation { continuation in
             let goesOn = state.withLock { state in
@@ -470,7 +466,7 @@ final class Outbox: Sendable {
         return state.withLock { !$0.lines[index].entries.isEmpty || !$0.isClosed }
     }
 
-    /// Makes the sink's items durable, then writes down that it has them.
+    /// Makes the sink's items durable, then stores its position.
     private func commit(_ sequence: UInt64, _ index: Int, hasItems: Bool) async throws(EngineError) {
         var end = state.withLock { $0.position.sinks[names[index]]?.position }
         if hasItems {
@@ -491,7 +487,7 @@ final class Outbox: Sendable {
     private func write(_ places: [String: Position.Place]) async throws(EngineError) {
         do throws(StoreError) {
             try await writer.commit { [self] batch throws(StoreError) in
-                // In the writer's order, so that no row goes back behind another sink's.
+                // Computed on the writer's thread, so that an older position never overwrites a newer one.
                 let (position, old, new) = state.withLock { state in
                     let before = state.position.sequence
                     state.position.sinks.merge(places) { $1 }
@@ -507,7 +503,7 @@ final class Outbox: Sendable {
                 if old.all < new.all {
                     batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))
                 }
-                // What came since is for those that are there.
+                // Rows that this process added are not kept for absent sinks.
                 let first = max(openedAt + 1, old.own, new.all)
                 if first < new.own {
                     batch.deleteRange(.outbox, from: LogRow.key(first), below: LogRow.key(new.own))
@@ -522,7 +518,7 @@ final class Outbox: Sendable {
     }
 }
 
-/// Has every item at once.
+/// Discards all items.
 private struct NoSink: Sink {
     func write(_ items: ItemBatch) async throws(SinkError) {}
     func close() async throws(SinkError) {}

@@ -1,5 +1,3 @@
-// Items that wait for the sinks, as the store keeps them.
-
 import MocraFastPath
 
 /// A row of table `outbox`: the items of one page.

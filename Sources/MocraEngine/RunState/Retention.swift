@@ -1,24 +1,22 @@
-// Drops what a kept run has had for long enough, beside the crawl. Must not know what a row says.
-
 import Synchronization
 
-/// `store.retention` at work: some rows, then whoever else waits for the store, then some more.
+/// Applies `store.retention` during a crawl. It deletes in small batches, so that commits can interleave.
 enum Retention {
-    /// Letters that are dropped in one go.
+    /// The most dead letters deleted in one batch.
     private static let lettersMax = 256
-    /// A clock may be that far off; rows that are later than that must be wrong. Units: milliseconds.
+    /// The tolerated clock error. A row dated further in the future is wrong. Units: milliseconds.
     private static let clockErrorMs = 86_400_000
 
-    /// Rows are kept for weeks, so it does not matter when exactly they go.
+    /// Rows are kept for weeks, so a coarse interval is enough.
     private static let intervalMs = 60_000
 
-    /// An answer from the writer's thread.
+    /// Carries a result out of the writer's thread.
     private final class Answer: Sendable {
         let hasMore = Atomic<Bool>(false)
     }
 
-    /// Cuts at once and then now and again, until the task is cancelled, whose end is to be waited for. Nil
-    /// where everything is kept.
+    /// Starts a task that deletes expired rows now and then periodically. The caller must cancel and await
+    /// it. Returns nil if nothing expires.
     static func begin(
         _ writer: StoreWriter, _ frontier: FrontierStore, _ configuration: StoreConfiguration
     ) -> Task<Void, Never>? {
@@ -42,8 +40,8 @@ enum Retention {
                     try await Task.sleep(for: .milliseconds(intervalMs))
                 }
             } catch {
-                // Cancelled, or the store has failed: whoever needs it says so. A row that cannot be read
-                // stays, with all after it; `mocra verify` names it.
+                // The task was cancelled, or the store has failed, which its other users report. An
+                // unreadable row stays, with all later ones; `mocra verify` reports it.
             }
         }
     }

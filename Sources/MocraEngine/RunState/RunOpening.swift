@@ -1,13 +1,10 @@
-// A state directory becomes a run: a new one, or one that goes on where its process ended.
-// Must not know lanes; what is to be done first is handed to whoever asks.
-
 import MocraFastPath
 
-/// The state of a run as it was found.
+/// The state of a new or resumed run, as read from its store at startup.
 package struct RunOpening {
     let store: any Store
     package let run: RunIdentifier
-    /// Nothing was there before.
+    /// Whether the store had no run.
     package let isNew: Bool
     /// Version 0.1.0 began the run. It keeps that version's scope and URL normalisation.
     let hasLegacyDefaults: Bool
@@ -23,11 +20,11 @@ package struct RunOpening {
     let merge: StoreBatch?
     package let absent: AbsentShards
     let modules: ModuleNumbers
-    /// How far the sinks are.
+    /// The sinks' delivery positions.
     let outbox: Outbox.Position
-    /// Registered modules that the store has never seen: they begin at their first node.
+    /// Registered modules that are new to the store, and therefore need their start input.
     private let newModules: [Int]
-    /// The process whose marks were counted last.
+    /// The epoch of the last process whose crash marks were counted.
     let countedEpoch: UInt64
     private let batch: StoreBatch
 
@@ -35,14 +32,14 @@ package struct RunOpening {
     private static let defaultsKey = Array("defaults".utf8)
     private static let layoutKey = Array("sharded".utf8)
     private static let epochKey = Array("epoch".utf8)
-    /// Processes that work may take down with it.
+    /// A page or input is dead-lettered after this many crashes.
     static let deathsMax = 3
 
-    /// Reads what the store has, and prepares what it lacks.
+    /// Reads the run's state, and stages the missing rows for `prepare`.
     ///
-    /// - Parameter names: What sinks are called from now on; nil for looking.
+    /// - Parameter names: Converts stored sink names to their current form. Nil leaves them as they are.
     /// - Parameter separatesWork, storesHostLogs: The rules for a new run.
-    /// - Errors: `corrupt` for rows that cannot be read, or whose number is not the ledger's.
+    /// - Errors: `corrupt` for unreadable rows.
     package init(
         _ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil,
         separatesWork: Bool = true, storesHostLogs: Bool = true
@@ -92,7 +89,7 @@ package struct RunOpening {
             try Self.row(store, Outbox.key, "outbox") { bytes throws(RowError) in
                 try Outbox.Position(bytes)
             } ?? Outbox.Position()
-        // Earlier versions wrote whole paths.
+        // Earlier versions stored full paths as sink names.
         if let names {
             outbox.sinks = Dictionary(outbox.sinks.map { (names.name($0.key), $0.value) }) { first, _ in first
             }
@@ -149,8 +146,8 @@ package struct RunOpening {
         return started
     }
 
-    /// Counts a death for all work that a module had when the process before ended, and gives up what has had
-    /// its share. Before anything else but `prepare`.
+    /// Counts a crash against all work that was in module code when the previous process ended, and
+    /// dead-letters what reaches `deathsMax`. Call it directly after `prepare`.
     func countDeaths(
         _ remains: LeaseBoard.Remains, _ writer: StoreWriter, _ frontier: FrontierStore
     ) async throws(StoreError) {
@@ -166,7 +163,7 @@ package struct RunOpening {
         }
     }
 
-    /// The inputs that wait for their requests.
+    /// The queued step inputs.
     func tasks() throws(StoreError) -> [(place: StoredTask.Place, task: StoredTask)] {
         var tasks: [(StoredTask.Place, StoredTask)] = []
         try scan(.tasks) { key, value throws(RowError) -> (UInt64, StoredTask) in
@@ -178,7 +175,7 @@ package struct RunOpening {
         return tasks
     }
 
-    /// The items that the sinks do not have, in order.
+    /// Visits the undelivered items in order.
     func forEachItem(_ visit: (UInt64, ItemBatch) -> Void) throws(StoreError) {
         try scan(.outbox) { key, value throws(RowError) -> (UInt64, ItemBatch) in
             try OutboxRow.read(key: key, value: value, of: run)

@@ -1,9 +1,6 @@
-// What became of a discovered URL: the value of a row of table `seen`, under its fingerprint.
-// Must not know the URL itself: the log and the frontier have it.
-
 import MocraFastPath
 
-/// The fate of a URL.
+/// The state of a discovered URL in the seen set.
 ///
 /// ```
 /// value: state (1 byte) | depth | parent's log row | last log row |
@@ -12,7 +9,7 @@ import MocraFastPath
 /// ```
 struct SeenRow: Sendable, Equatable {
     enum Fate: Sendable, Equatable {
-        /// In the frontier, under the key that these make with its host.
+        /// In the frontier. With the host key, these values form its `FrontierKey`.
         case queued(order: UInt32, keyDepth: UInt32, sequence: UInt64)
         case done
         case filtered(SkipReason)
@@ -36,9 +33,9 @@ struct SeenRow: Sendable, Equatable {
 
     var fate: Fate
     var depth: Int
-    /// The log row of the page that led here first; 0: a start.
+    /// The log row of the page that linked here; 0 for a seed.
     var parentLog: UInt64
-    /// The log row of its last fetch; 0: none.
+    /// The log row of its last fetch; 0 if there was none.
     var lastLog: UInt64 = 0
 
     /// The row of a later member of the same `FrontierSegment`.

@@ -1,21 +1,19 @@
-// The cookie jars of a run, which all of its lanes use: hosts of one site may be on different lanes.
-// Must not know lanes or requests.
-
 import MocraFastPath
 import Synchronization
 
-/// One jar a session, scoped to module and run.
+/// The cookie jars of a run, one per module and session. All lanes share them, because one site's hosts may
+/// be on different lanes.
 ///
-/// A jar is kept in parts, each with the sites whose names fall to it, so that lanes seldom wait for each
-/// other. In a run that is kept, what an answer changed is committed together with its page.
+/// Each jar is striped by site, so that lanes rarely contend for a lock. In a persistent run, a response's
+/// changes are committed with its page.
 ///
 /// Isolation: any thread.
 final class SessionCookies: Sendable {
-    /// Whose cookies.
+    /// Identifies a jar.
     struct Session: Sendable, Hashable {
-        /// The position of the module among those registered.
+        /// The index of the module among the registered ones.
         var module: Int
-        /// Empty for the session of all requests that name none.
+        /// Empty for the default session.
         var name = ""
     }
 
@@ -49,22 +47,21 @@ final class SessionCookies: Sendable {
         parts = (0..<Self.partCount).map { _ in Part() }
     }
 
-    // MARK: Requests and answers
+    // MARK: Requests and responses
 
     /// Whether a module stores and sends cookies for a URL.
     func applies(to url: WebURL, module: Int) -> Bool {
         isUsed[module] || gates[module]?.contains(url) == true
     }
 
-    /// The Cookie field of a request; nil when the session has none for it.
+    /// The Cookie header for a request; nil if no cookie matches.
     func field(for url: WebURL, of session: Session, at now: WallClockInstant) -> String? {
         let site = CookieJar.site(of: url)
         return part(of: site).jars.withLock { $0[session]?.field(for: url, site: site, at: now) }
     }
 
-    /// Takes the Set-Cookie fields of an answer; nil when they changed nothing.
-    ///
-    /// What a browser would not keep is passed over.
+    /// Stores a response's Set-Cookie headers, except those that a browser would reject. Returns nil if
+    /// nothing changed.
     func take(
         _ fields: [String], from url: WebURL, of session: Session, at now: WallClockInstant
     ) -> CookieChanges? {
@@ -72,7 +69,7 @@ final class SessionCookies: Sendable {
         let changes = part(of: site).jars.withLock { jars in
             var changes: [Cookie.Identity] = []
             for field in fields {
-                // A broken cookie is its server's business.
+                // An invalid cookie is ignored.
                 try? jars[session, default: CookieJar(limits: limits)]
                     .set(field, from: url, site: site, at: now, &changes)
             }
@@ -113,7 +110,7 @@ final class SessionCookies: Sendable {
         parts[KeyLayout.lane(ofHost: site[...], count: parts.count)]
     }
 
-    /// Adds a cookie without a fault.
+    /// Stores a cookie that has passed validation.
     func put(
         _ cookie: Cookie, in session: Session, at now: WallClockInstant, _ changes: inout [Cookie.Identity]
     ) {
@@ -123,7 +120,7 @@ final class SessionCookies: Sendable {
         }
     }
 
-    /// A session that has no cookies yet gets these.
+    /// Gives a session its initial cookies, unless it already has some.
     func begin(_ session: Session, with cookies: [Cookie], at now: WallClockInstant) {
         guard !cookies.isEmpty, self.cookies(of: session, at: now).isEmpty else { return }
         var changes: [Cookie.Identity] = []
@@ -140,7 +137,7 @@ final class SessionCookies: Sendable {
         return CookieChanges(cookies: self, session: session, changed: cookies.map(\.identity))
     }
 
-    /// Takes a cookie of the store.
+    /// Restores a stored cookie.
     func restore(_ row: CookieRow, module: Int) {
         gates[module]?.insert(site: row.site)
         part(of: row.site).jars.withLock {
@@ -149,7 +146,7 @@ final class SessionCookies: Sendable {
         }
     }
 
-    /// Takes a cookie's second row, after its first.
+    /// Restores a cookie's SameSite row. Call it after `restore`.
     func restoreSameSite(_ row: CookieRow, module: Int) {
         guard let sameSite = Cookie.SameSite(rawValue: row.entry.cookie.value) else { return }
         part(of: row.site).jars.withLock {
@@ -158,8 +155,8 @@ final class SessionCookies: Sendable {
         }
     }
 
-    /// Writes down how these cookies are now, which may be later than when they changed: whoever changed them
-    /// since writes after this.
+    /// Writes the current values of these cookies, which may be newer than the caller's change. The author of
+    /// a newer change writes after this, so the store ends up current.
     func write(_ changed: [Cookie.Identity], of session: Session, _ batch: inout StoreBatch) {
         for identity in changed {
             guard let site = try? CookieJar.site(of: Cookie("", "", domain: identity.domain)) else {
@@ -184,7 +181,7 @@ final class SessionCookies: Sendable {
     }
 }
 
-/// Which cookies an answer changed, on its way to the commit of its page.
+/// The cookies that a response changed, to be written in its page's commit.
 final class CookieChanges: Sendable, Equatable {
     private let cookies: SessionCookies
     private let session: SessionCookies.Session

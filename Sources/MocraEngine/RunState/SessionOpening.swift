@@ -1,5 +1,4 @@
-// A run's sessions at its start: what the store has of them, and what the modules bring.
-// Must not know lanes or requests.
+// Creates a run's cookie jars from the stored cookies and the modules' initial ones.
 
 import MocraFastPath
 
@@ -8,7 +7,7 @@ extension SessionCookies {
 
     /// Empty jars for the modules that want sessions or may meet a cookie gate; nil without any.
     ///
-    /// - Parameter isDefault: Whether a module that does not say has them.
+    /// - Parameter isDefault: Whether modules that do not set `session` get one.
     private convenience init?(_ modules: [CompiledModule], isDefault: Bool) {
         let isUsed = modules.map { $0.usesSession ?? isDefault }
         var gates: [Int: CookieGates] = [:]
@@ -19,7 +18,7 @@ extension SessionCookies {
         self.init(moduleNames: modules.map(\.name), isUsed: isUsed, gates: gates)
     }
 
-    /// The sessions of a run that keeps nothing; nil when no module has any.
+    /// The jars of an in-memory run; nil if no module needs any.
     static func begun(_ modules: [CompiledModule], isDefault: Bool) -> SessionCookies? {
         guard let sessions = SessionCookies(modules, isDefault: isDefault) else { return nil }
         var given: Set<UInt64> = []
@@ -29,10 +28,10 @@ extension SessionCookies {
         return sessions
     }
 
-    /// The sessions of a run that is kept, as its last process left them; nil when no module has any.
+    /// The jars of a persistent run, as its last process left them; nil if no module needs any.
     ///
-    /// Of what a module brings a run that goes on takes only what it was not given before: servers may have
-    /// changed the rest.
+    /// A resumed run adds only the initial cookies that it was not given before, since servers may have
+    /// changed the others.
     static func restored(
         _ modules: [CompiledModule], isDefault: Bool, from store: any Store, _ writer: StoreWriter
     ) async throws(StoreError) -> SessionCookies? {
@@ -57,8 +56,8 @@ extension SessionCookies {
         return sessions
     }
 
-    /// Takes the store's cookies, and says the keys of those that have expired. Rows of modules that are not
-    /// registered stay as they are.
+    /// Loads the stored cookies, and returns the keys of the expired ones. Rows of unregistered modules are
+    /// left alone.
     private func restore(from store: any Store, at now: WallClockInstant) throws(StoreError) -> [[UInt8]] {
         var over: [[UInt8]] = []
         var sameSiteRows: [(row: CookieRow, module: Int)] = []
@@ -84,7 +83,7 @@ extension SessionCookies {
         return over
     }
 
-    /// Adds what a module brings and `given` does not have, and says what that changed.
+    /// Adds the initial cookies that are not in `given`. Returns the cookies that changed.
     private func give(
         _ cookies: [Cookie], module: Int, at now: WallClockInstant, _ given: inout Set<UInt64>
     ) -> [Cookie.Identity] {
@@ -95,7 +94,7 @@ extension SessionCookies {
         return changes
     }
 
-    /// Tells apart what was given, without its secret.
+    /// A hash that identifies an initial cookie without revealing its value.
     private func mark(_ cookie: Cookie, _ module: Int) -> UInt64 {
         let entry = CookieJar.Entry(cookie: cookie, order: 0)
         let row = CookieRow.key(moduleNames[module], "", "", cookie.identity) + CookieRow.value(entry)

@@ -1,8 +1,7 @@
-// The numbers of a durable run: they move in the same batch as what they count.
-
 import MocraFastPath
 
-/// Ledger, skips and counters of a run since its first start, and the numbers that rows get.
+/// The ledger, counters and row sequence numbers of a persistent run, since its first start. They are written
+/// in the same batch as what they count.
 ///
 /// ```
 /// meta row "counts": format (1 byte, 1) | last frontier sequence | last log row | last outbox row |
@@ -19,13 +18,13 @@ struct StoredCounts: Sendable, Equatable {
     var frontierSequence: UInt64 = 0
     var logSequence: UInt64 = 0
     var outboxSequence: UInt64 = 0
-    /// `queued` counts what is leased too: a lease ends with its process.
+    /// `queued` includes leased URLs, because leases do not survive the process.
     var ledger = LedgerCounts()
     var skips: [SkipReason: Int] = [:]
     var counters = RunCounters()
-    /// URLs that ended, done or dead, with a fetch.
+    /// URLs that were fetched and ended as done or dead.
     var fetched = 0
-    /// On the wire, with pages and with what was tried again or given up.
+    /// Bytes on the wire, including those of retried and dead-lettered fetches.
     var receivedBytes = 0
     /// Stored in rows of its own, like the warnings in `counters`.
     var outOfScope = OutOfScopeHosts()
@@ -37,7 +36,7 @@ struct StoredCounts: Sendable, Equatable {
         skips[reason, default: 0] += 1
     }
 
-    /// What was given up, or came from elsewhere, is queued again.
+    /// Counts a URL that is requeued, or imported from another run's dead letters.
     ///
     /// - Parameter earlier: What was counted before this share began.
     mutating func reopen(wasDead: Bool, wasFetched: Bool, after earlier: StoredCounts) {
@@ -119,7 +118,7 @@ struct StoredCounts: Sendable, Equatable {
             counters.errors[kind] = try reader.count()
         }
         counters.skips = try Self.skips(&reader)
-        // Runs of earlier versions have no such numbers.
+        // Rows of earlier versions end here.
         fetched = reader.isAtEnd ? ledger.done + ledger.dead : try reader.share()
         receivedBytes = reader.isAtEnd ? counters.wireBytes : try reader.count()
         counters.rendered = reader.isAtEnd ? 0 : try reader.count()

@@ -1,8 +1,7 @@
-// The numbers by which rows of a store name modules and nodes, whatever order they are registered in.
-
 import MocraFastPath
 
-/// Pairs of module and node; a pair's place is its number, which never changes in a store.
+/// Numbers the steps of a store's modules, so that rows do not depend on the order of registration. A step's
+/// number is its index in `pairs`, and never changes.
 ///
 /// ```
 /// meta row "modules": count | per pair: module (text) | node (text)
@@ -39,7 +38,7 @@ struct StoredModules: Sendable, Equatable {
         return writer.bytes
     }
 
-    /// The pair's number, a new one if it has none. Says nothing of whether it was there: compare the count.
+    /// Returns the pair's number, and appends the pair if it is new.
     mutating func insert(_ pair: Pair) -> Int {
         if let known = numbers[pair] { return known }
         pairs.append(pair)
@@ -48,19 +47,19 @@ struct StoredModules: Sendable, Equatable {
     }
 }
 
-/// Between the numbers of a store and the positions of the modules that are registered now.
+/// Maps between a store's step numbers and the indices of the currently registered modules and steps.
 struct ModuleNumbers: Sendable {
-    /// By module, by node.
+    /// By module index, then step index.
     private let numbers: [[Int]]
-    /// By number; nil for what is not registered any more.
+    /// By number; nil for a step that is no longer registered.
     private let positions: [(module: Int, node: Int)?]
     private let pairs: [StoredModules.Pair]
     /// Equal for stores that number their steps alike.
     let digest: UInt64
-    /// Of the modules that are registered.
+    /// The versions of the registered modules, by name.
     private let versions: [String: UInt32]
 
-    /// Gives each registered node a number, those that `stored` knows the same as before.
+    /// Numbers the registered steps, and adds new ones to `stored`.
     init(_ modules: [CompiledModule], _ stored: inout StoredModules) {
         var numbers: [[Int]] = []
         for module in modules {
@@ -82,12 +81,12 @@ struct ModuleNumbers: Sendable {
         versions = Dictionary(modules.map { ($0.name, UInt32(clamping: $0.version)) }) { first, _ in first }
     }
 
-    /// 0: it is not registered.
+    /// 0 for an unregistered module.
     func version(of module: String) -> UInt32 { versions[module] ?? 0 }
 
     func number(module: Int, node: Int) -> Int { numbers[module][node] }
 
-    /// The number of a node by its names; nil for one that the store has never seen.
+    /// A step's number; nil if the store has never seen it.
     func number(module: String, node: String) -> Int? {
         pairs.firstIndex(of: StoredModules.Pair(module: module, node: node))
     }
@@ -101,10 +100,10 @@ struct ModuleNumbers: Sendable {
 
     func steps(of module: String) -> [String] { pairs.filter { $0.module == module }.map(\.node) }
 
-    /// The names behind a number; nil for one that no store gave out.
+    /// The module and step names for a number; nil if it is unknown.
     func names(_ number: Int) -> StoredModules.Pair? { pairs.indices.contains(number) ? pairs[number] : nil }
 
-    /// Nodes of registered modules that are registered no more.
+    /// The numbers of steps that a registered module no longer has.
     var lost: [Int] {
         let modules = Set(numbers.compactMap { $0.first.map { pairs[$0].module } })
         return pairs.indices.filter { positions[$0] == nil && modules.contains(pairs[$0].module) }
@@ -114,9 +113,9 @@ struct ModuleNumbers: Sendable {
         positions.indices.contains(number) && positions[number] != nil
     }
 
-    /// Where a number's node is registered.
+    /// The module and step indices for a number.
     ///
-    /// Errors: `RowError` for a number that no store gave out, or a node that is not registered.
+    /// Errors: `RowError` for an unknown number or an unregistered step.
     func position(_ number: Int) throws(RowError) -> (module: Int, node: Int) {
         guard positions.indices.contains(number) else {
             throw RowError(reason: "an unnamed step", offset: 0)

@@ -1,11 +1,9 @@
-// A kept run as commands see it that are no crawl: looked at beside a live one, changed while none has it.
-// Must not know arguments or terminals.
-
 internal import Glibc
 package import MocraFastPath
 internal import Synchronization
 
-/// The run in a state directory.
+/// A persistent run, opened without an engine. It can be read during a crawl, and changed only between
+/// crawls.
 ///
 /// Errors: `StoreError`; `foreign` where the directory holds no run.
 package final class StoredRun: Sendable {
@@ -27,9 +25,9 @@ package final class StoredRun: Sendable {
 
     /// Opens the run in `directory` to change it.
     ///
-    /// Errors: `locked` while another process has it.
+    /// Errors: `locked` while another process has it open for writing.
     package convenience init(changing directory: String, in shared: SharedStore? = nil) throws(StoreError) {
-        // A directory that is none must not become one.
+        // Opening for writing would create a store, so check first that there is one.
         try RunDirectory(directory).openForReading(in: shared).close()
         try self.init(RunDirectory(directory).openForWriting(in: shared), directory, changes: true)
     }
@@ -54,8 +52,8 @@ package final class StoredRun: Sendable {
         writer = changes ? StoreWriter(store, syncMode: .fsync) : nil
     }
 
-    /// Whether the run in `directory` has begun to give items to a sink. True also where that cannot be read:
-    /// opening the run says why.
+    /// Whether the run in `directory` has started to deliver items. Also true if the store is unreadable:
+    /// opening the run then reports the error.
     package static func hasBegunOutput(_ directory: String, in shared: SharedStore? = nil) -> Bool {
         // The shared store may have the run even if its link could not be written.
         guard unsafe access(directory + "/store", F_OK) == 0 || shared != nil else { return false }
@@ -64,13 +62,13 @@ package final class StoredRun: Sendable {
             defer { store.close() }
             return try store.value(.meta, Outbox.key) != nil
         } catch {
-            // What a start that died left of a store is empty.
+            // A process that died during its first start leaves an empty store.
             if case .foreign = error { return false }
             return true
         }
     }
 
-    /// Refuses the run in `directory` if another version wrote it. Whatever else is wrong, opening it says.
+    /// Checks that the store has a supported format. Other errors are left for opening the run to report.
     ///
     /// Errors: `format`.
     package static func checkFormat(_ directory: String) throws(StoreError) {
@@ -91,9 +89,9 @@ package final class StoredRun: Sendable {
     /// Its ledger when it was opened.
     package var ledger: LedgerCounts { opening.counts.ledger }
 
-    // MARK: Looking
+    // MARK: Reading
 
-    /// What each module of the run knows of a URL; empty where none has found it.
+    /// The URL's history in each module and step that has found it.
     package func history(of url: WebURL) throws(StoreError) -> [URLHistory] {
         let url = url.withoutCredentials.canonicalized()
         try opening.absent.requirePresent(hostKey: opening.layout.hostKey(of: url), in: store.path)
@@ -154,12 +152,12 @@ package final class StoredRun: Sendable {
         return history
     }
 
-    /// Visits the rows of the crawl log, the oldest first, until `visit` says false.
+    /// Visits the crawl log, oldest row first, until `visit` returns false.
     ///
     /// - Parameters:
-    ///   - last: Only so many, the newest of those that match.
-    ///   - host: Only those of its URLs.
-    ///   - failedOnly: Only those with an error, of the fetch or by its status.
+    ///   - last: Visits only the newest N matching rows.
+    ///   - host: Visits only this host's rows.
+    ///   - failedOnly: Visits only failed fetches and error statuses.
     package func forEachFetch(
         last: Int? = nil, host: String? = nil, failedOnly: Bool = false, _ visit: (LogRow) -> Bool
     ) throws(StoreError) {
@@ -219,13 +217,13 @@ package final class StoredRun: Sendable {
         return count + (try await requeue(try letters.transientIDs())).done.count
     }
 
-    /// Removes dead letters; what failed stays given up.
+    /// Deletes dead letters. Their URLs still count as dead.
     package func remove(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange {
         guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
         return try await letters.remove(ids, by: writer)
     }
 
-    /// Adds the letters of a stream; `read` gives its next piece, nil at its end.
+    /// Imports dead letters from a stream. `read` returns its next chunk, or nil at the end.
     package func importLetters(
         _ policy: DeadLetterImportPolicy, read: () async throws -> [UInt8]?
     ) async throws -> DeadLetterImport {
@@ -235,8 +233,7 @@ package final class StoredRun: Sendable {
         return try await letters.importLetters(policy, by: writer, read: read)
     }
 
-    /// For how many inputs of a module's nodes a page was asked once more, by node; `resets`: it may be so
-    /// again.
+    /// By step of a module, the number of pages that were refetched for it. `resets` allows them again.
     package func fallbackGates(
         of module: String, resets: Bool
     ) async throws(StoreError) -> [String: Int] {
@@ -252,9 +249,9 @@ package final class StoredRun: Sendable {
         return used.value ?? [:]
     }
 
-    // MARK: What waits for a person
+    // MARK: Approvals
 
-    /// The oldest first.
+    /// The inputs that wait for approval, oldest first.
     package func suspensions() throws(StoreError) -> [Suspension] {
         let held = try frontier.held().get()
         return held.keys.sorted().compactMap { number in
@@ -265,7 +262,7 @@ package final class StoredRun: Sendable {
         }
     }
 
-    /// Decides on inputs that wait; says which of these did. What is approved starts when the run goes on.
+    /// Decides on inputs, and returns those that were waiting. Approved ones start when the run resumes.
     package func decide(
         _ numbers: [Suspension.ID], _ decision: Decision
     ) async throws(StoreError) -> [Suspension.ID] {
@@ -284,8 +281,8 @@ package final class StoredRun: Sendable {
 
     // MARK: Verifying
 
-    /// Looks at every byte of the store in a state directory, whether each row can be read, and whether the
-    /// ledger counts as many queued URLs as there are.
+    /// Reads the whole store in a state directory. Checks that each row decodes, and that the ledger's count
+    /// of queued URLs matches the frontier.
     ///
     /// - Parameter shared: The node's store, for a caller that checks several of its runs.
     package static func verify(
@@ -356,7 +353,7 @@ package final class StoredRun: Sendable {
     }
 }
 
-/// The ledger as it was come across.
+/// Sums the ledger's queued URLs during verification.
 private final class LedgerRow: Sendable {
     private let number = Mutex<Int?>(nil)
     /// Queued URLs in table `frontier`.

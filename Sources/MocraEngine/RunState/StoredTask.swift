@@ -1,39 +1,36 @@
-// An input of a node, whose requests are still to be generated, as the store keeps it.
-// Must not know the input's type: its node does.
-
 import MocraFastPath
 
-/// The value of a row of table `tasks`.
+/// A step's input whose requests have not been generated yet: a row of the table `tasks`.
 ///
 /// ```
-/// key:   sequence (8 bytes, the highest first), from the frontier's sequence
+/// key:   sequence (8 bytes, big-endian), from the frontier's sequence
 /// value: format (1 byte, 1) | node | depth | deaths | parent's log row | parent's URL (text, or empty) |
 ///        input (MessagePack) | laps | the page that it came from, as a row of table `frontier`, or empty |
 ///        lineage (8 bytes), if any
 /// ```
 struct StoredTask: Sendable, Equatable {
-    /// Which row it is, and where it came from.
+    /// The row's key, and the log row of the page that produced the input.
     struct Place: Sendable, Equatable {
         var sequence: UInt64
         var parentLog: UInt64
     }
 
-    /// A number of the store's `StoredModules`.
+    /// The step's number in `StoredModules`.
     var node: Int
     var depth: Int
-    /// Processes that ended while its node generated.
+    /// Crashes while its step's `generate` had it.
     var deaths = 0
     var parentLog: UInt64 = 0
     var parent: WebURL?
     var input: [UInt8]
-    /// How often the work that led here came back to a node.
+    /// How often the work that led here has returned to an earlier step, or to the same one.
     var laps = 0
-    /// The page that it came from, as a row of table `frontier`; empty: none that could be asked again.
+    /// The page that produced it, encoded as a `FrontierRow`. Empty if no page can be refetched.
     var origin: [UInt8] = []
     /// Nil for a step that starts once, and in rows of earlier versions.
     var lineage: Lineage?
 
-    /// The input of a workflow's first node: an empty map.
+    /// `NoInput` in MessagePack: an empty map.
     static let noInput: [UInt8] = [0x80]
 
     static func key(_ sequence: UInt64) -> [UInt8] { LogRow.key(sequence) }
@@ -76,7 +73,7 @@ struct StoredTask: Sendable, Equatable {
             }
         }
         input = try reader.blob()
-        // Runs of earlier versions have neither.
+        // Rows of earlier versions end here.
         if !reader.isAtEnd {
             laps = try reader.count()
             origin = try reader.blob()

@@ -1,13 +1,11 @@
-// How much of a run waits for a person, for those who only need the numbers.
-
 import Synchronization
 
-/// Counts inputs that wait, and knows when the next has waited long enough.
+/// Counts a run's inputs that wait for approval, and tracks their earliest timeout.
 final class SuspensionMeter: Sendable {
     private struct State {
         var waiting = 0
         var next: WallClockInstant?
-        /// Of a run that keeps nothing: a kept one has them in its counts.
+        /// Counted only for an in-memory run. A persistent one has it in `StoredCounts`.
         var rejected = 0
     }
 
@@ -23,11 +21,11 @@ final class SuspensionMeter: Sendable {
         }
     }
 
-    /// In the order of what was done to the rows.
+    /// Call it in the order in which the rows were changed.
     func ended(_ release: HeldRelease, of choice: HeldChoice, countsRejected: Bool = false) {
         state.withLock { state in
             state.waiting -= release.ended
-            // The look at all of them knows best; after one alone a moment that is over finds nothing.
+            // Only `.due` examines all inputs. After `.one`, a stale `next` costs just one empty check.
             if case .due = choice { state.next = release.next }
             if countsRejected { state.rejected += release.rejected }
         }

@@ -1,12 +1,10 @@
-// The answer to "why": what a kept run knows of one URL, as a person and a program read it.
-
 package import MocraFastPath
 
-/// What became of a URL in a run, and how it came there.
+/// What became of a URL in a run, and how it was found. `mocra why` prints it.
 package struct URLHistory: Sendable {
-    /// Where the URL is.
+    /// The URL's current state.
     package enum Fate: Sendable, Equatable {
-        /// In the frontier; nil: it goes in its turn.
+        /// In the frontier. `notBefore` is nil unless it is delayed.
         case queued(notBefore: WallClockInstant?, tries: Int)
         case done
         case filtered(SkipReason)
@@ -18,16 +16,16 @@ package struct URLHistory: Sendable {
     package var fate: Fate
     package var depth: Int
     package var referrers: ReferrerChain
-    /// Its fetches, the first one first.
+    /// Its fetches, oldest first.
     package var fetches: [LogRow] = []
-    /// Set where the log no longer has all of them: how many rows it has lost to their age.
+    /// Set if some of its fetches are missing from the log: the total number of rows that retention deleted.
     package var rowsDropped: Int?
     /// Set if the URL is known to a step other than the module's first.
     var step: String?
     /// Set if the run tracks changes.
     var revisits: RevisitStatus?
 
-    /// For a person: several lines, the last one without a line feed.
+    /// A readable report of several lines, without a final line feed.
     package func text() -> String {
         var lines = ["\(HumanText.printable(url.href)): \(fateText)"]
         lines.append("  module \(module), \(step.map { "step \($0), " } ?? "")depth \(depth)")
@@ -103,7 +101,7 @@ extension URLHistory: JSONRepresentable {
 }
 
 extension LogRow {
-    /// One line: when, what came, what it led to.
+    /// One line with the time, the response and the outcome.
     package func text() -> String {
         var words = ["\(at)"]
         if attempt > 0 { words.append("try \(attempt):") }
@@ -118,7 +116,7 @@ extension LogRow {
 }
 
 extension LogRow {
-    /// The same with its URL, for a list.
+    /// `text()` followed by the URL.
     package func line() -> String { "\(text()) \(HumanText.printable(url))" }
 }
 

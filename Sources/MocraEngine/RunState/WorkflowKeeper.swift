@@ -1,18 +1,15 @@
-// Gates and joins of a run that keeps nothing, and what starts when a run has nothing else to do.
-// Must not know lanes.
-
 import MocraFastPath
 import Synchronization
 
-/// What starts of what was handed to a workflow's rows.
+/// The result of adding join parts and followers to a `WorkflowTable`: the step inputs that start now.
 struct WorkflowStart: Sendable {
     var tasks: [StoredTask] = []
-    /// Parts for joins that had started.
+    /// Parts that arrived after their join had started.
     var late = 0
 }
 
 extension WorkflowTable {
-    /// Takes parts of joins, and nodes that start once.
+    /// Adds join parts, and starts the followers (steps without input) that have not started in this run.
     mutating func take(
         _ parts: [JoinPart], _ followers: [StoredTask]
     ) throws(StoreError) -> WorkflowStart {
@@ -28,11 +25,11 @@ extension WorkflowTable {
         return result
     }
 
-    /// What starts since nothing else is left to do: of each module the first node that waits for parts or
-    /// that nobody has started. What it sends may be for those behind it, so they start later.
+    /// The inputs to start when the run has no other work: for each module, those of the first step that has
+    /// open joins or has never started. Later steps must wait, since this one may send them parts.
     mutating func takeRest(_ joins: [OpenJoin.Place], _ rest: WorkflowRest) throws(StoreError) -> [StoredTask]
     {
-        // A node that is not registered any more leaves its parts where they are.
+        // The parts of a step that is no longer registered stay in the table.
         let places = Dictionary(grouping: joins, by: \.node)
         var tasks: [StoredTask] = []
         for module in rest.modules {
@@ -53,16 +50,16 @@ extension WorkflowTable {
     }
 }
 
-/// What the workflows of a run have that may start at its end.
+/// The steps that may start when a run has no other work: joins, and steps without input.
 struct WorkflowRest: Sendable {
     struct Node: Sendable {
-        /// By which rows know it.
+        /// The step's number in the table's rows.
         var number: Int
-        /// Nil for one that takes no input and starts once.
+        /// Nil for a step without input, which starts once.
         var join: JoinRule?
     }
 
-    /// By module, each behind those that lead to it.
+    /// By module, in topological order.
     var modules: [[Node]] = []
 
     init(_ modules: [CompiledModule], number: (Int, Int) -> Int) {
@@ -78,11 +75,11 @@ struct WorkflowRest: Sendable {
         }
     }
 
-    /// Most workflows have neither.
+    /// True for most workflows.
     var isEmpty: Bool { modules.allSatisfy(\.isEmpty) }
     var hasJoins: Bool { modules.contains { $0.contains { $0.join != nil } } }
 
-    /// Without modules that were put aside.
+    /// A copy without the steps of these modules.
     func without(_ held: Set<Int>) -> WorkflowRest {
         var rest = self
         for module in held { rest.modules[module] = [] }
@@ -90,7 +87,7 @@ struct WorkflowRest: Sendable {
     }
 }
 
-/// The rows of a run that keeps nothing, for all its lanes.
+/// The joins, gates and approvals of an in-memory run, shared by its lanes.
 final class WorkflowKeeper: Sendable {
     let suspensions = SuspensionMeter()
     private let rows = Mutex(WorkflowMemory())
@@ -132,7 +129,7 @@ final class WorkflowKeeper: Sendable {
         }
     }
 
-    /// Complexity: as above.
+    /// Complexity: O(rows).
     func held() -> [Int: HeldInput] {
         change { rows throws(StoreError) in
             var held: [Int: HeldInput] = [:]

@@ -1,15 +1,12 @@
-// What workflows remember during a run: gates that were passed, and parts that wait for others.
-// Pure: must not know the store, lanes or node types. Rows are read and changed through a table.
-
 import MocraFastPath
 
-/// The part of a node's output that goes to a join.
+/// A value that one step sends to a join.
 struct JoinPart: Sendable {
-    /// The joining node, and the one that sends, by their numbers in the store's `StoredModules`.
+    /// The joining step and the sending step, by their numbers in `StoredModules`.
     var node: Int
     var from: Int
     var rule: JoinRule
-    /// With `.all`: who has to send one.
+    /// For the rule `.all`, the steps that must each send a part.
     var senders: [Int] = []
     var key: String
     /// MessagePack.
@@ -20,54 +17,54 @@ struct JoinPart: Sendable {
     var lineage = Lineage.root
 }
 
-/// What became of a part.
+/// The result of adding a part.
 enum JoinStep: Sendable, Equatable {
-    /// It waits for others.
+    /// The join needs more parts.
     case waits
-    /// The join starts with this.
+    /// The join starts with this input.
     case opens(StoredTask)
     /// The join had started already.
     case late
 }
 
-/// What becomes of an input that its node could do nothing with.
+/// What happens to an input that its step has failed on.
 enum FallbackStep: Sendable, Equatable {
-    /// Its page is to be asked again.
+    /// The page that produced it is refetched.
     case asksAgain
-    /// It was, for another input of that page; this one comes again with it.
+    /// The page was already requeued for another input, and will produce this one again.
     case comesAgain
-    /// It is given up.
+    /// The page's one refetch is used up.
     case isOver
 }
 
-/// Rows by key, wherever they are. Changes are seen at once by whoever reads next.
+/// The key-value rows that hold a run's workflow state. A read sees all earlier changes.
 ///
 /// ```
-/// gate/     | node (4 bytes)                  a node without input has started: no value
-/// fallback/ | node | page (16 bytes)          a page was asked again for a node's sake: when (8 bytes)
+/// gate/     | node (4 bytes)                  a step without input has started: no value
+/// fallback/ | node | page (16 bytes)          a page was refetched for a step: when (8 bytes)
 /// opened/   | node | key (text)               a join has started: no value
 /// join/     | node | key                      an open join: depth | laps | parts | count of those that
 ///                                             sent one, each | parent's URL (text, or empty) |
 ///                                             sum of the parts' lineages, if not 0
 /// part/     | node | place (4 bytes) | key    a part: MessagePack
 /// ```
-/// Numbers in keys have their highest byte first; those in values are RowCoding's.
+/// Numbers are big-endian in keys, and encoded by `RowWriter` in values.
 protocol WorkflowTable {
-    /// Where the rows are, for messages.
+    /// The table's location, for error messages.
     var path: String { get }
     func row(_ key: [UInt8]) throws(StoreError) -> [UInt8]?
-    /// Nil takes the row away.
+    /// Nil deletes the row.
     mutating func set(_ key: [UInt8], _ value: [UInt8]?)
 }
 
 /// A join that has not started yet.
 struct OpenJoin: Sendable, Equatable {
-    /// Which one it is.
+    /// Identifies a join by its step and key.
     struct Place: Sendable, Hashable {
         var node: Int
         var key: String
 
-        /// Nil for the key of another row.
+        /// Nil unless the bytes are the key of a `join/` row.
         init?(_ bytes: [UInt8]) {
             guard let node = WorkflowKey.join.number(in: bytes) else { return nil }
             self.node = node
@@ -83,7 +80,7 @@ struct OpenJoin: Sendable, Equatable {
     /// The sum of the parts' lineages, under the rule `end`, which can open a key several times.
     var lineages: UInt64 = 0
 
-    /// More parts are more than an input may have.
+    /// A join starts when it has this many parts, whatever its rule.
     static let partsMax = 10_000
 
     init() {}
@@ -111,7 +108,7 @@ struct OpenJoin: Sendable, Equatable {
         return writer.bytes
     }
 
-    /// Whether it starts now, as far as its rule says.
+    /// Whether the rule is met. `expected` are the senders that `.all` needs.
     func isComplete(_ rule: JoinRule, _ expected: [Int]) -> Bool {
         switch rule {
         case .all: expected.allSatisfy(senders.contains)
@@ -123,7 +120,7 @@ struct OpenJoin: Sendable, Equatable {
 }
 
 extension WorkflowTable {
-    /// Whether a node that takes no input starts: once in a run.
+    /// Marks a step without input as started. Returns false if it has already started in this run.
     mutating func start(_ node: Int) throws(StoreError) -> Bool {
         let key = WorkflowKey.bytes(.gate, node)
         guard try row(key) == nil else { return false }
@@ -131,12 +128,11 @@ extension WorkflowTable {
         return true
     }
 
-    /// What becomes of an input that its node could do nothing with. Its page is asked again for the node's
-    /// sake once in a run.
+    /// Decides the fallback for a failed input. A page is refetched at most once per step and run.
     ///
     /// - Parameters:
-    ///   - order: When the input came, by numbers that grow.
-    ///   - now: The number that the next one would get.
+    ///   - order: When the input was created, on any increasing scale.
+    ///   - now: The present on the same scale.
     mutating func fallBack(
         _ node: Int, _ page: URLFingerprint, from order: UInt64, now: UInt64
     ) throws(StoreError) -> FallbackStep {
@@ -154,7 +150,7 @@ extension WorkflowTable {
         return order < askedAt ? .comesAgain : .isOver
     }
 
-    /// Takes a part in.
+    /// Adds a part, and starts its join if that completes it.
     mutating func add(_ part: JoinPart) throws(StoreError) -> JoinStep {
         guard try row(WorkflowKey.bytes(.opened, part.node, part.key)) == nil else { return .late }
         var join = try openJoin(part.node, part.key) ?? OpenJoin()
@@ -170,12 +166,12 @@ extension WorkflowTable {
             set(WorkflowKey.bytes(.join, part.node, part.key), join.bytes)
             return .waits
         }
-        // What has no end of its own goes on with the next parts, one input after the other.
+        // Under `.end` the key stays open, so further parts form another input.
         if part.rule != .end { set(WorkflowKey.bytes(.opened, part.node, part.key), []) }
         return .opens(try open(join, part.node, part.key, isComplete: isComplete))
     }
 
-    /// Starts a join with what it has, since nothing else is left to do. Nil: it is not open.
+    /// Starts a join with the parts that it has, because no other work is left. Nil if it is not open.
     mutating func openRest(_ place: OpenJoin.Place, _ rule: JoinRule) throws(StoreError) -> StoredTask? {
         guard let join = try openJoin(place.node, place.key) else { return nil }
         if rule != .end { set(WorkflowKey.bytes(.opened, place.node, place.key), []) }
@@ -213,7 +209,7 @@ extension WorkflowTable {
         return task
     }
 
-    /// A `Joined` as its node decodes it, made of parts that are encoded already.
+    /// Encodes a `Joined` as MessagePack, from parts that are already encoded.
     private static func joined(_ parts: [[UInt8]], key: String, isComplete: Bool) -> [UInt8] {
         let room = parts.reduce(key.utf8.count + 64) { $0 + $1.count }
         var bytes = [UInt8](repeating: 0, count: room)
@@ -246,7 +242,7 @@ enum WorkflowKey: String {
 
     var prefix: [UInt8] { Array("\(rawValue)/".utf8) }
 
-    /// The node, or whatever stands in its place; nil for a key of another kind.
+    /// The number after the key's prefix; nil for a key of another kind.
     func number(in key: [UInt8]) -> Int? {
         let prefix = prefix
         guard key.starts(with: prefix), key.count >= prefix.count + 4 else { return nil }
@@ -254,7 +250,7 @@ enum WorkflowKey: String {
     }
 }
 
-/// The rows of a run that keeps nothing.
+/// The workflow rows of an in-memory run.
 struct WorkflowMemory: WorkflowTable {
     let path = "(memory)"
     private var rows: [[UInt8]: [UInt8]] = [:]
@@ -266,11 +262,11 @@ struct WorkflowMemory: WorkflowTable {
     /// Complexity: O(rows).
     var openJoins: [OpenJoin.Place] { rows.keys.compactMap { OpenJoin.Place($0) } }
 
-    /// The inputs that wait for a person, the oldest first. Complexity: as above.
+    /// The numbers of the inputs that wait for approval, oldest first. Complexity: O(rows).
     var heldNumbers: [Int] { rows.keys.compactMap(WorkflowKey.held.number).sorted() }
 }
 
-/// The rows of a run that is kept: what a batch changes lies over what the store has.
+/// The workflow rows of a persistent run. Changes in the unwritten batch overlay the store's rows.
 struct StoredWorkflow {
     /// The rows during one change.
     struct View: WorkflowTable {
@@ -291,11 +287,11 @@ struct StoredWorkflow {
         }
     }
 
-    /// Apart from the other rows of table `meta`.
+    /// Separates these rows from the others in the table `meta`.
     static let prefix = Array("workflow/".utf8)
 
     private let store: any Store
-    /// Rows that may be in a batch still, where no reader finds them.
+    /// Changes that may not be written yet, which a read of the store would miss.
     private var unwritten: [[UInt8]: [UInt8]?] = [:]
     /// The generation of the batch that has them.
     private var unwrittenGeneration: UInt64 = 0
@@ -322,15 +318,16 @@ struct StoredWorkflow {
         return result
     }
 
-    /// The joins that have not started. Only while nothing is being changed. Complexity: O(open joins).
+    /// The joins that have not started. It ignores unwritten changes, so call it only when there are none.
+    /// Complexity: O(open joins).
     func openJoins() throws(StoreError) -> [OpenJoin.Place] {
         try written(.join).compactMap { OpenJoin.Place($0) }
     }
 
-    /// The keys of pages that were asked again for a node's sake.
+    /// The keys of the `fallback/` rows.
     func fallbacks() throws(StoreError) -> [[UInt8]] { try written(.fallback) }
 
-    /// The inputs that wait for a person, the oldest first. Complexity: O(those).
+    /// The numbers of the inputs that wait for approval, oldest first. Complexity: O(waiting inputs).
     func heldNumbers() throws(StoreError) -> [Int] {
         var numbers = Set(try written(.held).compactMap(WorkflowKey.held.number))
         for (key, value) in unwritten {
@@ -340,16 +337,16 @@ struct StoredWorkflow {
         return numbers.sorted()
     }
 
-    /// An input that waits; nil: it does not any more.
+    /// A waiting input; nil if it no longer waits.
     func held(_ number: Int) throws(StoreError) -> HeldInput? {
         try View(store: store, unwritten: unwritten).held(number)
     }
 
-    /// The keys that the store has.
+    /// The stored keys of one kind.
     private func written(_ kind: WorkflowKey) throws(StoreError) -> [[UInt8]] {
         var keys: [[UInt8]] = []
         let lower = Self.prefix + kind.prefix
-        // `0` comes behind the slash that a prefix ends with.
+        // `0` is the byte after the prefix's final slash.
         let upper = lower.dropLast() + [UInt8(ascii: "0")]
         try store.scan(.meta, from: lower, below: Array(upper), reversed: false) { key, _ in
             let bytes = unsafe key.withUnsafeBytes { unsafe Array($0) }
