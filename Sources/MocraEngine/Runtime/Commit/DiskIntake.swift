@@ -1,15 +1,12 @@
-// Holds the intake of a run that is kept while its disk is nearly full, and lets it go on when there is room.
-// Must not know lanes: who is to hear that there is room again hands in a closure.
-
 import Glibc
 import MocraFastPath
 import Synchronization
 
-/// The disk guard of one run.
+/// Pauses a persistent run while its disk is nearly full, and resumes it when space is freed.
 ///
 /// Isolation: any thread.
 final class DiskIntake: Sendable {
-    /// What its pauses came to.
+    /// The count and duration of the pauses, and the resume callback.
     private struct Record {
         var pauses = 0
         var since: LoopInstant?
@@ -17,7 +14,7 @@ final class DiskIntake: Sendable {
         var resume: (@Sendable () -> Void)?
     }
 
-    /// Apart from the object, since the guard has to know it first.
+    /// A separate object, because the disk guard's callback captures it before `self` is initialized.
     private final class Records: Sendable {
         let all = Mutex(Record())
     }
@@ -32,7 +29,7 @@ final class DiskIntake: Sendable {
     private static let intervalMs = 900
 
     /// - Parameters:
-    ///   - directory: the run's; it need not be there yet.
+    ///   - directory: The run's directory, which need not exist yet.
     ///   - reserveBytes: `store.disk_reserve`.
     init(_ directory: String, reserveBytes: Int, freeBytes: @escaping FreeBytes) {
         let records = Records()
@@ -58,10 +55,10 @@ final class DiskIntake: Sendable {
         }
     }
 
-    /// Whether nothing new is to be begun. From any thread, at no cost.
+    /// Whether lanes must start no new work. It is cheap to read from any thread.
     var isPaused: Bool { diskGuard.isPaused }
 
-    /// Before a run begins: somebody is there to read it, and nothing has been asked of any site.
+    /// Refuses to start a run on a nearly full disk, before any site has had a request.
     ///
     /// Errors: `nearlyFull` with less free than the reserve.
     func check() throws(StoreError) {
@@ -76,7 +73,7 @@ final class DiskIntake: Sendable {
     /// Call it once a second: a paused run writes nothing, so nothing else would end its pause.
     func tick(at now: LoopInstant) { diskGuard.look(at: now.nanoseconds) }
 
-    /// Why nothing new is begun right now; nil while the run goes on.
+    /// Why the run is paused; nil if it is not.
     var pause: IntakePause? {
         guard isPaused else { return nil }
         return IntakePause(
@@ -84,7 +81,7 @@ final class DiskIntake: Sendable {
             neededBytes: Int(clamping: DiskGuardMachine(reserveBytes: UInt64(reserveBytes)).resumeBytes))
     }
 
-    /// Adds to a report what a person should know of the pauses.
+    /// Adds the current pause, and a notice about all pauses so far, to a progress report.
     func tell(_ progress: inout RunProgress) {
         let (pauses, pausedMs) = records.all.withLock { record in
             (record.pauses, record.pausedMs + (record.since?.milliseconds(to: .now()) ?? 0))
@@ -101,7 +98,7 @@ final class DiskIntake: Sendable {
             at: 0)
     }
 
-    /// The path, or the nearest directory above it that is there: what will be made is on its disk.
+    /// The path, or its nearest existing ancestor, whose disk the path will be created on.
     private static func existing(_ path: String) -> String {
         var path = path[...]
         while unsafe access(String(path), F_OK) != 0 {

@@ -1,19 +1,16 @@
-// A run that is kept: what lanes ask of its store, each request one change that happens whole or not at all.
-// Must not know sockets or modules; what a change consists of is FrontierStore's.
-
 import MocraFastPath
 import Synchronization
 
-/// The store of a run as its lanes see it.
+/// The lanes' interface to the store of a persistent run. Each change to a partition is atomic.
 ///
 /// Isolation: every function may be called from any thread; the changes of one host run on its partition's
 /// store thread, in the order of the calls.
 final class DurableRun: Sendable {
     typealias Candidate = FrontierStore.Candidate
 
-    /// What a lane is told of the queue rows of its hosts, in the order in which its partition did it.
+    /// A message to a lane about its hosts' queue rows. Messages arrive in the order of the store thread.
     enum Delivery: Sendable {
-        /// Committed as new, or under a smaller depth from now on.
+        /// URLs that were committed as new, or with a smaller depth.
         case queued([QueuedURL])
         /// What another partition made of a page's transfer. It counts as one piece of outstanding work.
         indirect case transferred(FrontierStore.Admission)
@@ -25,7 +22,7 @@ final class DurableRun: Sendable {
     private static let transitMax: Int = 16_384
 
     let outbox: Outbox
-    /// Nil for a store that is on no disk.
+    /// Nil for a store that is not on disk.
     let intake: DiskIntake?
     let suspensions = SuspensionMeter()
     private let partitions: StorePartitions
@@ -54,8 +51,8 @@ final class DurableRun: Sendable {
 
     // MARK: Lanes
 
-    /// Says where what is queued goes. Before the first change; with none at the end, since lanes know the
-    /// run.
+    /// Sets the lanes' mailboxes, before the first change. Pass an empty array at the end, to break the
+    /// reference cycle with the lanes.
     func connect(_ lanes: [@Sendable (Delivery) -> Void]) {
         self.lanes.withLock { $0 = lanes }
         // A run that is cancelled at its start has not opened them.
@@ -81,8 +78,8 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// On the thread of the partition that admitted them, so that a lane hears of commits and readings in
-    /// their order. New URLs are outstanding before the page that led to them is not.
+    /// Sends admitted URLs to their lane. It runs on their partition's thread, so that the lane sees commits
+    /// and reads in order. New URLs become outstanding before their parent page stops being so.
     private func deliver(_ admission: FrontierStore.Admission) {
         if !admission.held.isEmpty { suspensions.began(admission.held) }
         guard let first = admission.queued.first else { return }
@@ -200,8 +197,8 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Commits requests of a node's input, and with the last ones that the input is dealt with. Returns the
-    /// starts that were refused.
+    /// Commits a batch of a step input's requests. With `isLast`, it also deletes the input. Returns the
+    /// seeds that were refused.
     func complete(
         _ task: StoredTask.Place, isLast: Bool, found: [FrontierStore.Found], known: Int, origins: [String],
         module: Int, delta: RunCounters, on executor: (any TaskExecutor)?
@@ -229,9 +226,9 @@ final class DurableRun: Sendable {
         return rows.value ?? [:]
     }
 
-    /// Takes URLs in that no page led to. `isAgain`: also those that were dealt with.
+    /// Admits URLs that no page linked to. With `isAgain`, settled URLs are queued again.
     ///
-    /// Errors: `StoreError`, after which the run can only end.
+    /// Errors: `StoreError`, which must end the run.
     func add(
         _ found: [FrontierStore.Found], known: Int, isAgain: Bool
     ) async throws(StoreError) -> FrontierStore.Admission {
@@ -295,8 +292,8 @@ final class DurableRun: Sendable {
         return used.value ?? [:]
     }
 
-    /// Starts what waits of the workflows, since nothing else is left to do; `begin` gets it once it is
-    /// committed. What waits for a person comes first: more may come of it.
+    /// Starts the open joins and unstarted steps when the run has no other work. `begin` gets their inputs
+    /// after the commit. Approvals are resolved first, because they may lead to more parts.
     func takeRest(
         _ rest: WorkflowRest, _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
     ) {
@@ -310,7 +307,7 @@ final class DurableRun: Sendable {
         }
         let started = Box<[(StoredTask, StoredTask.Place)]>()
         submit { frontier, batch throws(StoreError) in
-            // Nobody else changes anything now, so the store has all rows.
+            // No other change is in progress, so the store has all the rows.
             let joins = !rest.hasJoins ? [] : try frontier.workflow.openJoins()
             let tasks = try frontier.workflow.change(&batch) { rows throws(StoreError) in
                 try rows.takeRest(joins, rest)
@@ -322,8 +319,8 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Lets inputs go on that waited for a person; `then` gets what starts once that is committed, or nil
-    /// when the store failed, which ends the run.
+    /// Decides on inputs that wait for approval. `then` gets the result and the approved inputs after the
+    /// commit, or nil if the store failed, which ends the run.
     func release(
         _ choice: HeldChoice,
         _ then: @escaping @Sendable (HeldRelease?, [(StoredTask, StoredTask.Place)]) -> Void
@@ -339,7 +336,7 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// The inputs that wait for a person, by their numbers.
+    /// The inputs that wait for approval, by number.
     func held() async throws(StoreError) -> [Int: HeldInput] {
         let result = await withCheckedContinuation { continuation in
             let isRunning = writer.perform { [frontier] in continuation.resume(returning: frontier.held()) }
@@ -348,11 +345,11 @@ final class DurableRun: Sendable {
         return try result.get()
     }
 
-    /// Queues what dead letters hold again, each exactly once, and hands it to the lanes; `begin` gets
-    /// inputs, on the writer's thread.
+    /// Requeues dead letters, each exactly once. URLs go to their lanes, and `begin` gets the step inputs on
+    /// the store thread.
     ///
-    /// Errors: for a letter that cannot be read, or whose node the run does not have; those before it are
-    /// done.
+    /// Errors: for a dead letter that is unreadable, or whose step the run lacks. The earlier ones stay
+    /// requeued.
     func requeue(
         _ ids: [UUIDv7], _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
     ) async throws(StoreError) -> DeadLetterChange {
@@ -381,7 +378,7 @@ final class DurableRun: Sendable {
     ) async throws(StoreError) -> [Result<DeadLetterWriter.Requeued?, StoreError>] {
         let taken = Box<[Result<DeadLetterWriter.Requeued?, StoreError>]>()
         _ = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
-            // A letter that is damaged is no fault of the run.
+            // A corrupt dead letter must not fail the run.
             taken.value = ids.map { DeadLetterWriter(frontier).take($0, &batch) }
             return FrontierStore.Admission()
         } afterFirst: { [self] in
@@ -432,10 +429,10 @@ final class DurableRun: Sendable {
         return partitions.owner(ofHost: work.request.url.host)
     }
 
-    /// Letters that one commit takes out.
+    /// The most dead letters that one commit requeues.
     private static let requeuedMax = 256
 
-    /// On the writer's thread.
+    /// Sends a requeued URL to its lane. Call it on the store thread.
     private func deliver(_ row: FrontierRow, _ key: FrontierKey) {
         do throws(RowError) {
             let queued = QueuedURL(candidate: try frontier.candidate(row, key))
@@ -445,7 +442,7 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Settles a page that led to nothing. Does not wait; the page counts as outstanding until it is durable.
+    /// Commits a page that has no output, without waiting. It stays outstanding until it is durable.
     func settle(_ page: PageCommit) {
         submit(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
             try page.applyEnd(to: frontier, &batch)
@@ -455,8 +452,8 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Gives up an input that its node made no requests of, or asks the page again that it came from; waits
-    /// as little as `settle`. `isOver` is called, on a store thread, when it was given up.
+    /// Handles a failed step input without waiting: refetches the page that produced it, or else dead-letters
+    /// it. In that case `isOver` is called on a store thread.
     func bury(
         _ task: StoredTask.Place, _ kind: ErrorKind, _ text: String, delta: RunCounters,
         isOver: @escaping @Sendable () -> Void = {}
@@ -486,7 +483,7 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Notes that a page is tried again, not before so long.
+    /// Records a failed attempt, and the earliest time for the page's retry.
     func retry(_ page: PageCommit, notBefore: WallClockInstant) {
         submit(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
             var candidate = page.candidate
@@ -501,17 +498,17 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Remembers what is known of a host.
+    /// Stores a host's row.
     func note(_ name: String, _ host: StoredHost) {
         submit(host: name[...]) { _, batch in batch.put(.hosts, Array(name.utf8), host.encoded) }
     }
 
-    /// Writes down what an answer beside the pages did to cookies.
+    /// Stores cookie changes that belong to no page's commit.
     func note(_ changes: CookieChanges) {
         submit { _, batch throws(StoreError) in changes.write(&batch) }
     }
 
-    /// The numbers of the run as last committed.
+    /// The run's counters as last committed.
     func counts() async -> StoredCounts { await partitions.counts() }
 
     /// Commits a change without waiting for it, in order with the other changes of `host`. Nil: it touches no

@@ -1,14 +1,12 @@
-// The frontier of a store by itself, without lanes and sockets: what a benchmark of it holds in its hands.
-// Must not do anything that a run does not do: it calls the same functions in the same order.
-
 package import MocraFastPath
 
-/// A durable frontier whose parts can be timed one by one.
+/// A persistent frontier without lanes or sockets, for benchmarks. It must call the same functions in the
+/// same order as a run.
 ///
-/// Guard of `@unchecked Sendable`: `take` may be called from any thread, since what it changes is changed on
-/// the writer's thread. `decide` and `load` are for one thread, while nothing is on its way to the writer.
+/// Guard of `@unchecked Sendable`: `take` may be called from any thread, because its changes run on the
+/// writer's thread. `decide` and `load` need a single thread, and no commit in flight.
 package final class FrontierMeter: @unchecked Sendable {
-    /// URLs on their way into the frontier.
+    /// Candidates that are ready for admission.
     package struct Found: Sendable {
         fileprivate var candidates: [(candidate: FrontierStore.Candidate, refusal: SkipReason?)]
     }
@@ -20,7 +18,7 @@ package final class FrontierMeter: @unchecked Sendable {
     private let machine = FrontierMachine<PendingRequest>(FrontierLimits(), seenElsewhere: true)
     private var decisions = StoreBatch()
 
-    /// Begins a run in the store, or goes on with the one that it has.
+    /// Starts a run in the store, or resumes the one that it has.
     package init(_ store: any Store, syncMode: StoreSyncMode = .fsync) async throws(EngineError) {
         do {
             modules = [try CompiledModule(SiteModule(starts: []))]
@@ -38,18 +36,17 @@ package final class FrontierMeter: @unchecked Sendable {
         }
     }
 
-    /// Writes what is queued and ends the writer. The store stays open.
+    /// Flushes and stops the writer. The store stays open.
     package func stop() async { await writer.stop() }
 
-    /// What the writer did so far.
     package var statistics: StoreWriterStatistics { writer.statistics }
 
-    /// How many URLs wait in the frontier.
+    /// The number of queued URLs.
     package var queued: Int { frontier.counts.ledger.queued }
 
-    /// What a lane does with the links of a page: parse, canonicalise, fingerprint, check.
+    /// Prepares a page's links as a lane does: parses, canonicalizes, fingerprints and checks them.
     ///
-    /// Errors: `URLError` for a text that is no URL.
+    /// Errors: `URLError` for an invalid URL.
     package func found(_ texts: [[UInt8]], on page: WebURL?) throws(URLError) -> Found {
         var found = Found(candidates: [])
         found.candidates.reserveCapacity(texts.count)
@@ -65,7 +62,7 @@ package final class FrontierMeter: @unchecked Sendable {
         return found
     }
 
-    /// Decides on URLs as the writer's thread does; says how many were new. Nothing is written.
+    /// Deduplicates URLs as the store thread does, but writes nothing. Returns how many were new.
     package func decide(_ found: Found) throws(StoreError) -> Int {
         let admission = try frontier.admit(found.candidates, parentLog: 1, &decisions)
         decisions.removeAll()
@@ -101,7 +98,7 @@ package final class FrontierMeter: @unchecked Sendable {
     }
 }
 
-/// Guard of `@unchecked Sendable`: written before the commit is answered, read after.
+/// Guard of `@unchecked Sendable`: written before the commit completes, and read only afterwards.
 private final class NewCount: @unchecked Sendable {
     var value = 0
 }

@@ -47,7 +47,8 @@ final class StorePartitions: Sendable {
 
     let all: [StorePartition]
     private let coordinator: RunCoordinator
-    /// What a change met half way. Its counts are not taken back, so nothing may be written after it.
+    /// The error of a change that failed partway. Its counts are not rolled back, so no later write is
+    /// allowed.
     private let fault = Mutex<StoreError?>(nil)
     /// Calls that came before `open`; nil afterwards.
     private let waiting = Mutex<[@Sendable () -> Void]?>([])
@@ -169,7 +170,7 @@ final class StorePartitions: Sendable {
             try change(frontier, &batch)
             let ledger = frontier.counts.ledger
             guard ledger.isBalanced else {
-                // Nothing of it is written: what the disk has stays right.
+                // None of the change is written, so the state on disk stays consistent.
                 coordinator.end(.failed(.ledger(ledger)))
                 throw .closed(path: frontier.store.path)
             }

@@ -19,7 +19,7 @@ extension CrawlLane {
             && frontier.skips.values.reduce(0, +) == ledger.filtered
     }
 
-    /// The hosts that a query asks for. Complexity: O(hosts), or O(1) for a name.
+    /// The hosts that match a query. Complexity: O(hosts), or O(1) for a name.
     func hosts(_ query: HostQuery) -> [HostLook] {
         if let name = query.name {
             return frontier.hosts.indicesByName[name[...]].map { [look(at: $0)] } ?? []
@@ -27,7 +27,7 @@ extension CrawlLane {
         var looks: [HostLook] = []
         for index in frontier.hosts.indicesByName.values {
             looks.append(look(at: index))
-            // Cut now and then, so that the list stays short whatever the number of hosts.
+            // Trimming as it goes bounds the memory, however many hosts there are.
             if looks.count > query.limit * 4 + 64 { looks = query.rank.first(query.limit, of: looks) }
         }
         return query.rank.first(query.limit, of: looks)
@@ -45,7 +45,7 @@ extension CrawlLane {
         return look
     }
 
-    /// Heeds orders for hosts, whether or not any URL of theirs was found yet.
+    /// Applies the operator's overrides for this lane's hosts, including hosts that have no URL yet.
     func heed(_ orders: [String: HostOrder]) {
         let (now, moment) = (LoopInstant.now(), WallClockInstant.now())
         for (name, order) in orders

@@ -116,7 +116,7 @@ import MocraFastPath
         }
     }
 
-    /// Begins nothing more. From any thread.
+    /// Tells the lane to start no more jobs. From any thread.
     nonisolated func requestStop() { post { $0.stop() } }
 
     /// Looks for work again after a pause of the whole run. From any thread.
@@ -197,7 +197,7 @@ import MocraFastPath
         while true {
             preconditionIsolated()
             if let job = nextJob() {
-                // More than one thing may have become ready at once.
+                // Several jobs may have become ready at once, so wake another worker.
                 pump()
                 await perform(job)
                 if let module = workers.takeAbandoned(number) {
@@ -262,7 +262,7 @@ import MocraFastPath
             context.coordinator.began()
             reachability.jobStarted()
         }
-        // Not before the last page counts as active, or the run would seem drained.
+        // This must follow `began`, or the run would seem drained before its last page.
         if isBudgetUsed { stopRun(.maxPages) }
         return job
     }

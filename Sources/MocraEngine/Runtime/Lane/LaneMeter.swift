@@ -1,11 +1,8 @@
-// What a lane counts for metrics alone. None of it is kept: it begins anew with each engine.
-// Must not know how metrics are named.
-
 import MocraFastPath
 
-/// Something that is counted, with what metrics tell it apart by.
+/// A metrics counter with its labels.
 package enum Tally: Sendable, Hashable {
-    /// Where a try failed.
+    /// The stage in which an attempt failed.
     package enum Stage: String, Sendable {
         case fetch, parse, generate
     }
@@ -14,31 +11,31 @@ package enum Tally: Sendable, Hashable {
         case settled, unsettled, failed
     }
 
-    /// A page was answered for good. The class is 1 to 5, or 0 for any other status.
+    /// A page's final response. The class is 1 to 5, or 0 for any other status.
     case answer(module: String, statusClass: Int, isHTTP2: Bool)
     case retry(module: String, Stage, ErrorKind?)
     case deadLetter(module: String, ErrorKind)
-    /// A node's own code failed, whether or not it is tried again.
+    /// A step's own code failed, whether or not it is retried.
     case moduleError(NodePlace, ErrorKind)
-    /// A URL passed robots.txt: by its rules, or since they do not count.
+    /// A URL passed robots.txt, either by its rules or because they are ignored.
     case robotsPassed(isObeyed: Bool)
-    /// A name could not be resolved, for a page or a robots.txt.
+    /// A DNS lookup failed, for a page or a robots.txt.
     case lookupFailure
     /// An attempt to render a page has ended.
     case render(RenderOutcome)
 }
 
-/// The tallies and times of one lane. What every page adds to is counted by index, the rest by name.
+/// One lane's metrics, which are not persisted. Per-page counters are arrays, and rarer ones a dictionary.
 struct LaneMeter {
     private struct Module {
         /// By status class, for HTTP/1 and then for HTTP/2.
         var answers: [12 of Int] = .init(repeating: 0)
         var begun = 0
-        /// By node.
+        /// By step.
         var parses: [DurationHistogram]
     }
 
-    /// False: pages cost nothing; failures are still counted, since a node's health goes by them.
+    /// If false, pages are not measured. Failures are still counted, because a node's health uses them.
     private let isOn: Bool
     private var modules: [Module]
     private var phases = PhaseTimes()
@@ -49,7 +46,7 @@ struct LaneMeter {
         modules = context.modules.map { Module(parses: $0.nodes.map { _ in DurationHistogram() }) }
     }
 
-    /// The first fetch of a URL begins.
+    /// Counts a URL's first fetch.
     mutating func began(module: Int) {
         if isOn { modules[module].begun += 1 }
     }
@@ -63,7 +60,7 @@ struct LaneMeter {
         modules[module].answers[StatusClasses.index(of: response.status) + (response.isHTTP2 ? 6 : 0)] += 1
     }
 
-    /// What `parsed` counts from.
+    /// The start time to pass to `parsed`; nil if metrics are off.
     func parseStart() -> LoopInstant? { isOn ? .now() : nil }
 
     mutating func parsed(module: Int, node: Int, since start: LoopInstant?) {

@@ -1,13 +1,11 @@
-// Notices that a module has taken a lane's thread for good. Must not know lanes or modules.
-
 import MocraFastPath
 import Synchronization
 
-/// When a lane's thread has to show itself next.
+/// A watchdog deadline, which a lane's thread must renew or clear.
 final class LanePulse: Sendable {
     private let nanoseconds = Atomic<UInt64>(0)
 
-    /// Nil: it is free to rest. On the lane's thread.
+    /// Sets the deadline; nil clears it. Call it on the lane's thread.
     func expect(at instant: LoopInstant?) {
         nanoseconds.store(instant?.nanoseconds ?? 0, ordering: .relaxed)
     }
@@ -18,11 +16,11 @@ final class LanePulse: Sendable {
     }
 }
 
-/// Whether the threads of a run's lanes still turn.
+/// Detects a lane whose thread is blocked by module code.
 ///
-/// A module that waits without end is written off at an alarm of its lane. One that computes without end lets
-/// no alarm come, and nothing in the process can take the thread back from it. Then whoever waits for the run
-/// must hear of that instead of waiting too.
+/// A lane's alarm abandons a module call that is suspended for too long. A call that computes forever keeps
+/// the alarm from firing, and the thread cannot be reclaimed. Callers that wait for the run must then be
+/// released.
 ///
 /// Isolation: any thread.
 final class LaneWatch: Sendable {
@@ -33,9 +31,9 @@ final class LaneWatch: Sendable {
         var waitingMade = 0
     }
 
-    /// How late an alarm may be on a machine that has other things to do.
+    /// How late an alarm may fire on a busy machine.
     private static let graceMsMin = 10_000
-    /// A process that was stopped for a while finds all alarms late: its lanes get to them between two looks.
+    /// After the process was suspended, all alarms look late. Repeated checks let the lanes catch up.
     private static let missesMax = 3
 
     private let state = Mutex(State())
@@ -60,7 +58,7 @@ final class LaneWatch: Sendable {
         for tell in waiting { tell() }
     }
 
-    /// What `work` gives, which visits lanes; nil once one is stuck, for which it may wait for ever.
+    /// Returns the result of `work`, which visits lanes, or nil as soon as a lane is stuck.
     func unlessStuck<Result: Sendable>(
         _ work: @escaping @Sendable () async -> Result
     ) async -> Result? {

@@ -1,12 +1,9 @@
-// What modules are busy with right now, so that one that never ends is noticed.
-// Pure: must not know a clock, a task or a page.
-
 import MocraFastPath
 
-/// The calls of modules that a lane's workers wait for, each with the moment from which it counts as lost.
+/// The module calls in progress on a lane, at most one per worker, each with its deadline.
 ///
-/// A worker has one call at a time. What it was about is given back to whoever writes it off, since the
-/// worker may never return; should it do so after all, `ended` tells it that it has nothing left to do.
+/// When a call expires, `writeOff` returns its work to the lane, since the worker may never return. If the
+/// worker does return, `ended` gives it nil.
 struct ModuleTurns<Work: Sendable>: Sendable {
     private struct Turn: Sendable {
         var work: Work
@@ -25,20 +22,20 @@ struct ModuleTurns<Work: Sendable>: Sendable {
         turns[worker] = Turn(work: work, lostAt: lostAt)
     }
 
-    /// The call returned. Nil: there is none, or it was written off, and what it brought is not wanted.
+    /// Ends a worker's call. Nil if it had none, or the call has expired and its result must be dropped.
     mutating func ended(worker: Int) -> Work? {
-        // Workers that never called one are not in the list.
+        // A worker that has never called a module has no entry.
         turns.indices.contains(worker) ? turns[worker].take()?.work : nil
     }
 
-    /// The run ends: every call is lost at `instant`, if not before.
+    /// Moves all later deadlines up to `instant`, because the run is ending.
     mutating func hurry(until instant: LoopInstant) {
         for worker in turns.indices {
             if let turn = turns[worker] { turns[worker]?.lostAt = min(turn.lostAt, instant) }
         }
     }
 
-    /// Takes out the calls that are lost at `now`. Complexity: O(workers).
+    /// Removes the calls that have expired at `now`. Complexity: O(workers).
     mutating func writeOff(at now: LoopInstant) -> [(worker: Int, work: Work)] {
         var lost: [(worker: Int, work: Work)] = []
         for worker in turns.indices {
@@ -51,11 +48,11 @@ struct ModuleTurns<Work: Sendable>: Sendable {
 
     // MARK: Queries
 
-    /// When the first call will be lost; nil while there is none. Complexity: O(workers).
+    /// The earliest deadline; nil without a call. Complexity: O(workers).
     var firstLostAt: LoopInstant? { turns.lazy.compactMap { $0?.lostAt }.min() }
 }
 
-/// Which worker of its lane a task is.
+/// The current task's worker number within its lane.
 enum LaneWorker {
     @TaskLocal static var number = 0
 }

@@ -1,29 +1,25 @@
-// Threads for pages that are too large to be parsed on a loop.
-// Must not know what parsing is.
-
 import MocraFastPath
 import Synchronization
 
-/// Which thread took up a page that waited for one, and when.
+/// Records which parser thread started on a page, and when.
 final class ParserTurn: Sendable {
     private let begun = Mutex<(at: LoopInstant, thread: NamedThread)?>(nil)
 
-    /// Nil: the page still waits.
+    /// Nil while the page waits for a thread.
     var begunAt: LoopInstant? { begun.withLock { $0?.at } }
 
     fileprivate func begin(on thread: NamedThread) {
         begun.withLock { $0 = (.now(), thread) }
     }
 
-    /// The page's module has not returned: what waits for its thread gets another one.
+    /// Abandons the thread of a hung module. The pages queued behind it move to a new thread.
     func leaveThread() { begun.withLock { $0?.thread }?.leaveThread() }
 }
 
-/// Parses large pages away from the loops, one page a thread at a time.
+/// Parses large pages off the event loops, one page per thread at a time.
 final class ParserPool: Sendable {
-    /// A page with a longer body is parsed here: at some 2 ns a byte, and with what a module does beside, it
-    /// would hold up a loop for half a millisecond or more, beside which the two hops (43 µs each on a
-    /// sleeping thread) are little.
+    /// Larger bodies are parsed here. At about 2 ns per byte plus the module's own work, they would block a
+    /// loop for 0.5 ms or more. The two thread hops cost much less: 43 µs each to a sleeping thread.
     static let bodyBytesMin = 256 << 10
 
     private let threads: [ParserThread]
@@ -42,7 +38,7 @@ final class ParserPool: Sendable {
         return try await threads[Int(UInt(bitPattern: index) % UInt(threads.count))].run(response, turn, call)
     }
 
-    /// Ends the threads. Nothing may be running.
+    /// Stops the threads. No call may be in progress.
     func stop() {
         for thread in threads { thread.stop() }
     }

@@ -1,17 +1,15 @@
-// A module's pool of sessions, for all lanes of a run. Which session is next is SessionPoolMachine's matter.
-
 import Synchronization
 
-/// Names the sessions of a pool.
+/// Assigns the sessions of a module's pool to pages, for all lanes; the driver of `SessionPoolMachine`.
 ///
 /// Isolation: any thread.
 final class SessionPoolKeeper: Sendable {
     private let machine: Mutex<SessionPoolMachine>
     private let refusals: Set<Int>
-    /// What no author names a session by chance.
+    /// Marks pool sessions. An author is unlikely to start a session's name with it.
     private static let prefix = "#"
 
-    /// - Parameter names: Sessions of the module that an earlier process left.
+    /// - Parameter names: The module's sessions from an earlier process.
     init(_ options: SessionPool, knows names: Set<String> = []) {
         machine = Mutex(SessionPoolMachine(options, known: names.compactMap(Self.number(of:))))
         refusals = options.refusals
@@ -24,19 +22,20 @@ final class SessionPoolKeeper: Sendable {
         }
     }
 
-    /// The session for a page that was to have `name`; nil: one of the author's own, which stays.
+    /// A pool session for a page, preferably `name`. Nil if `name` is an author's own session, which the page
+    /// keeps.
     func take(for name: String?) -> String? {
         let wanted = name.flatMap(Self.number(of:))
         if name != nil, wanted == nil { return nil }
         return Self.prefix + "\(machine.withLock { $0.take(wants: wanted) })"
     }
 
-    /// The fetch that `name` was taken for is over, without an answer where `status` is nil. Nil for a
-    /// session of the author's own.
+    /// Returns a session after its fetch; `status` is nil without a response. The result says whether the
+    /// site refused the session, and whether it is retired. It is nil for an author's own session.
     func ended(_ name: String, status: Int?) -> (isRefused: Bool, isOver: Bool)? {
         guard let number = Self.number(of: name) else { return nil }
         let isRefused = status.map(refusals.contains) ?? false
-        // A redirect is on the way to a page, which expects the cookies that it has set.
+        // A redirect does not count as a page, because its target needs the cookies that it has set.
         let isPage = status.map { !(300..<400).contains($0) } ?? false
         let isOver = machine.withLock { $0.ended(number, isPage: isPage, isRefused: isRefused) }
         return (isRefused, isOver)

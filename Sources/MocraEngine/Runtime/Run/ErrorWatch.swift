@@ -1,21 +1,18 @@
-// Counts over all lanes what modules and this node got wrong, and says when the run has to stop.
-// Must not know how a run is stopped.
-
 import MocraFastPath
 import Synchronization
 
-/// The thresholds of one run.
+/// Counts errors across a run's lanes, and says when a module or the run has reached its error limit.
 ///
-/// Isolation: any thread. While nothing fails a page costs one look at a flag.
+/// Isolation: any thread. Without failures, a page costs one atomic load.
 final class ErrorWatch: Sendable {
     private let machine: Mutex<ErrorThresholdMachine>
-    /// Whether there are failures that a success takes back. Written under the lock.
+    /// Whether a success would reset any count. Written under the lock.
     private let hasFailures = Atomic<Bool>(false)
-    /// Modules that were put aside while others go on, and how often each has kept a thread.
+    /// Why each suspended module was stopped, and how many parser threads each module is blocking.
     private let aside = Mutex<(stops: [Int: ErrorThresholdMachine.Stop], threads: [Int: Int])>(([:], [:]))
     /// Whether there are `stops`. Written under the lock.
     private let hasHeld = Atomic<Bool>(false)
-    /// Threads that a module may keep. Each may take a core for as long as the process lives.
+    /// The number of blocked threads that stops a module. Each may use a core until the process ends.
     static let threadsMax = 8
 
     init(_ configuration: CrawlerConfiguration, _ modules: [CompiledModule]) {
@@ -25,7 +22,7 @@ final class ErrorWatch: Sendable {
                 moduleMaxErrors: modules.map { $0.maxErrors ?? configuration.moduleMaxErrors }))
     }
 
-    /// A module dealt with a page.
+    /// Records that a module handled a page successfully.
     func succeeded(module: Int) {
         guard hasFailures.load(ordering: .relaxed) else { return }
         machine.withLock { machine in
@@ -34,9 +31,9 @@ final class ErrorWatch: Sendable {
         }
     }
 
-    // MARK: Modules that are put aside
+    // MARK: Suspended modules
 
-    /// Nothing of the module is begun any more; what is queued of it stays there. False: so it was before.
+    /// Suspends a module: its work stays queued, and none is started. False if it already was suspended.
     func hold(_ stop: ErrorThresholdMachine.Stop) -> Bool {
         guard let module = stop.module else { preconditionFailure("a module that nobody named") }
         return aside.withLock { aside in
@@ -47,19 +44,19 @@ final class ErrorWatch: Sendable {
         }
     }
 
-    /// Costs a look at a flag.
+    /// Whether any module is suspended. It costs one atomic load.
     var holdsAny: Bool { hasHeld.load(ordering: .relaxed) }
 
     func isHeld(_ module: Int) -> Bool { holdsAny && aside.withLock { $0.stops[module] != nil } }
 
     var heldModules: Set<Int> { holdsAny ? aside.withLock { Set($0.stops.keys) } : [] }
 
-    /// Why, in the order of the modules.
+    /// The reasons for the suspensions, in module order.
     var heldStops: [ErrorThresholdMachine.Stop] {
         aside.withLock { aside in aside.stops.sorted { $0.key < $1.key }.map(\.value) }
     }
 
-    /// A module does not return from a page, whose thread is written off.
+    /// Counts a parser thread that was abandoned to a hung module. Returns a stop at `threadsMax`.
     func keepsThread(module: Int) -> ErrorThresholdMachine.Stop? {
         let count = aside.withLock { aside in
             aside.threads[module, default: 0] += 1
@@ -68,10 +65,10 @@ final class ErrorWatch: Sendable {
         return count >= Self.threadsMax ? .threads(module, count: count) : nil
     }
 
-    /// It returned after all.
+    /// The hung call has returned after all.
     func gaveThreadBack(module: Int) { aside.withLock { $0.threads[module, default: 1] -= 1 } }
 
-    /// Something ended with a failure, after its retries.
+    /// Counts a final failure. Returns a stop if that reaches an error limit.
     func failed(_ kind: ErrorKind, module: Int) -> ErrorThresholdMachine.Stop? {
         machine.withLock { machine in
             defer { hasFailures.store(machine.hasFailures, ordering: .relaxed) }

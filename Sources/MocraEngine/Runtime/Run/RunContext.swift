@@ -71,7 +71,8 @@ final class RunContext: Sendable {
         run = state?.opening.run ?? options.run ?? RunIdentifier(using: &system)
         account = options.history.account
         steps = StepNumbering(modules, stored: state?.opening.modules)
-        // A page counts once it has ended, so those that the last process had only begun are free.
+        // A page counts only once it has ended, so those that the last process left in flight are not
+        // charged.
         let budget = frontier.maxPages.map { lifeCycle.pageBudget(limit: $0, used: state?.fetched ?? 0) }
         let coordinator = RunCoordinator(
             laneCount: laneCount, moduleCount: modules.count, pagesMax: budget?.own,
@@ -180,19 +181,19 @@ final class RunContext: Sendable {
     /// A worker holds a page from its request to its commit. This many serve 6,000 pages/s at 250 ms each;
     /// more would only lengthen the queues of a saturated lane.
     static let workersLimit = 1_536
-    /// What a queued URL takes in memory, with its place in the queue. Units: bytes.
+    /// The estimated memory of one queued URL, including its queue entry. Units: bytes.
     static let heldBytes = 1_024
-    /// Retries of a lane beside its pages. Far more than a crawl needs that goes well: hosts are spared by
-    /// their delays and breakers, and this is for the moment when everything fails at once.
+    /// Limits a lane's retries relative to its pages. It is generous, because delays and breakers already
+    /// protect hosts; it matters only when everything fails at once.
     static let retryBudget = RetryBudget.Configuration(ratio: 0.5, perSecondMin: 10)
 
-    /// The part of a user agent that robots.txt groups name: `mocra` of `mocra/0.1.0 (+https://example.org)`.
+    /// The name that robots.txt groups match: `mocra` in `mocra/0.1.0 (+https://example.org)`.
     static func productToken(of userAgent: String) -> String {
         let token = userAgent.prefix { $0 != "/" && $0 != " " && $0 != "(" }
         return token.isEmpty ? DownloadConfiguration.productToken : String(token)
     }
 
-    /// The lane of a host: the same in every run, so that a host has one owner.
+    /// The lane that owns a URL's host. It depends only on the host's name and the number of lanes.
     static func lane(of url: WebURL, count: Int) -> Int { KeyLayout.lane(ofHost: url.host, count: count) }
 }
 

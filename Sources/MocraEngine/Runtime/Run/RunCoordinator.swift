@@ -1,16 +1,13 @@
-// What the lanes of a run share: how much is outstanding, and how the run ends.
-// Must not know of hosts or pages; a lane tells it numbers.
-
 import MocraFastPath
 import Synchronization
 
-/// The few numbers that all lanes of a run touch, and the gate that its end opens.
+/// Counts a run's work and budgets across its lanes, and decides when the run ends.
 ///
-/// A run ends by itself when nothing is outstanding: every URL, and every generation of requests, counts as
-/// one from before it is put anywhere until it is dealt with. A stopped run ends when every lane has stopped
-/// starting things and nothing is active: running work, or messages between lanes.
+/// A run completes when nothing is *outstanding*. Each URL and step input counts from before it is queued
+/// until it is settled. A stopped run ends when all lanes have stopped and nothing is *active*: no job is
+/// running, and no message between lanes is in flight.
 final class RunCoordinator: Sendable {
-    /// What opened the gate.
+    /// How the run ended.
     enum End: Sendable {
         case completed
         case drained
@@ -30,11 +27,11 @@ final class RunCoordinator: Sendable {
     enum StopCause: Sendable, Equatable {
         case asked
         case maxTime
-        /// Of a durable run: what is left waits for another one.
+        /// Only for a persistent run, whose remaining URLs stay queued.
         case maxPages
         case maxBytes
         case errors(ErrorThresholdMachine.Stop)
-        /// It has lasted for longer than the run waits.
+        /// An outage has lasted longer than the run waits.
         case outage(Outage)
     }
 
@@ -50,12 +47,12 @@ final class RunCoordinator: Sendable {
         /// How often work has come from outside.
         var arrivals: Int = 0
         var lastLook: (@Sendable () -> Bool)?
-        /// Nodes that wait until less is outstanding.
+        /// Producers of requests that wait for the outstanding work to shrink.
         var waitsForRoom: [(outstandingMax: Int, continuation: CheckedContinuation<Void, Never>)] = []
-        /// Nobody waits any more.
+        /// Once set, `waitForRoom` no longer waits.
         var isClosing = false
 
-        /// The first end counts; whoever is returned is to be told of it.
+        /// Records the first end, and ignores later ones. Returns the waiter for the caller to resume.
         mutating func end(_ end: End) -> CheckedContinuation<End, Never>? {
             guard self.end == nil else { return nil }
             self.end = end
@@ -67,14 +64,15 @@ final class RunCoordinator: Sendable {
     private let outstanding = Atomic<Int>(0)
     private let active = Atomic<Int>(0)
     private let lanesStopped = Atomic<Int>(0)
-    /// Pages that may still be begun.
+    /// What is left of the page budget.
     private let pagesLeft: Atomic<Int>
-    /// Bytes that may still be received.
+    /// What is left of the byte budget.
     private let bytesLeft: Atomic<Int>
     private let gate: Mutex<Gate>
-    /// The least of what `waitsForRoom` waits for; 0: nothing does. Written under the lock.
+    /// One more than the highest threshold in `waitsForRoom`, or 0 without waiters. Written under the lock.
     private let roomMark = Atomic<Int>(0)
-    /// Inputs whose nodes send their requests one by one: what waits for room must not wait for them.
+    /// The outstanding inputs of streaming steps. `waitForRoom` excludes them, or they would wait for
+    /// themselves.
     private let streams = Atomic<Int>(0)
     /// The streamed seeds, by module. Their origins are not in `Gate.startOrigins`.
     private let seedIndexes: [SeedIndex?]
@@ -93,12 +91,12 @@ final class RunCoordinator: Sendable {
 
     // MARK: Outstanding work
 
-    /// So many URLs or generations more. Before anyone else can deal with them.
+    /// Counts new URLs or step inputs. Call it before any other thread can settle them.
     func addOutstanding(_ count: Int) {
         outstanding.wrappingAdd(count, ordering: .relaxed)
     }
 
-    /// So many were dealt with.
+    /// Counts settled work. At zero the run completes, unless the `beforeCompletion` hook adds more.
     func removeOutstanding(_ count: Int) {
         guard count > 0 else { return }
         let left = outstanding.wrappingSubtract(count, ordering: .acquiringAndReleasing).newValue
@@ -110,7 +108,7 @@ final class RunCoordinator: Sendable {
         endIfNothingIsLeft()
     }
 
-    /// So many inputs more, or fewer, are outstanding that wait for room themselves.
+    /// Adjusts the number of outstanding inputs of streaming steps.
     func addStreams(_ count: Int) {
         streams.wrappingAdd(count, ordering: .relaxed)
         if count > 0, roomMark.load(ordering: .relaxed) > 0 { resumeForRoom() }
@@ -118,7 +116,7 @@ final class RunCoordinator: Sendable {
 
     private var waitedFor: Int { outstanding.load(ordering: .relaxed) - streams.load(ordering: .relaxed) }
 
-    /// Returns once no more than so much is outstanding, or when the run ends.
+    /// Waits until at most `outstandingMax` units are outstanding, not counting streams, or the run stops.
     func waitForRoom(outstandingMax: Int) async {
         await withCheckedContinuation { continuation in
             let goesOn = gate.withLock { gate in
@@ -127,12 +125,12 @@ final class RunCoordinator: Sendable {
                 markRoom(gate)
                 return false
             }
-            // What was dealt with in between has looked for nobody.
+            // Work that was settled before `roomMark` was set woke no waiter, so check again.
             if goesOn { continuation.resume() } else { resumeForRoom() }
         }
     }
 
-    /// Nobody is to wait for room any more: nothing new is wanted.
+    /// Releases all current and future callers of `waitForRoom`, because the run wants no new work.
     func closeRoom() {
         gate.withLock { $0.isClosing = true }
         resumeForRoom()
@@ -153,8 +151,8 @@ final class RunCoordinator: Sendable {
         roomMark.store(gate.waitsForRoom.map { $0.outstandingMax + 1 }.max() ?? 0, ordering: .relaxed)
     }
 
-    /// One more, from outside of the run: of someone whom it does not wait for. False: it has ended, and what
-    /// was begun now would be nobody's.
+    /// Adds one unit of outstanding work for a caller that holds none, such as an operator. Returns false if
+    /// the run has already ended.
     func addOutstandingFromOutside() -> Bool {
         gate.withLock { gate in
             guard gate.end == nil else { return false }
@@ -173,20 +171,20 @@ final class RunCoordinator: Sendable {
     }
 
     private func endIfNothingIsLeft() {
-        // Under the lock, since someone outside may just have begun something.
+        // Checked again under the lock, because `addOutstandingFromOutside` may just have added work.
         let waiter = gate.withLock { gate in
             outstanding.load(ordering: .relaxed) == 0 ? gate.end(.completed) : nil
         }
         waiter?.resume(returning: .completed)
     }
 
-    /// Before the run completes, `look` may find more to do: it then says so, having counted that as
-    /// outstanding. Nil at the end, since it may know the lanes.
+    /// Sets a hook that runs when nothing is outstanding. It returns true if it has added outstanding work.
+    /// Set it to nil at the end, since it may retain the lanes.
     func beforeCompletion(_ look: (@Sendable () -> Bool)?) {
         gate.withLock { $0.lastLook = look }
     }
 
-    /// A worker begins something, or a message leaves for another lane.
+    /// Counts a job or a message as active, until `ended`.
     func began() {
         active.wrappingAdd(1, ordering: .relaxed)
     }
@@ -199,14 +197,14 @@ final class RunCoordinator: Sendable {
     /// Whether a worker has work, or a message is on its way.
     var isActive: Bool { active.load(ordering: .acquiring) > 0 }
 
-    /// A lane will begin nothing more. Once a lane.
+    /// Records that a lane starts no more jobs. Call it once per lane.
     func laneStopped() {
         lanesStopped.wrappingAdd(1, ordering: .acquiringAndReleasing)
         endIfDrained()
     }
 
     private func endIfDrained() {
-        // In this order: once all lanes have stopped, only what is active can make more of it.
+        // The order matters: once all lanes have stopped, only active work can create more active work.
         guard lanesStopped.load(ordering: .acquiring) == laneCount, active.load(ordering: .acquiring) == 0
         else {
             return
@@ -214,12 +212,12 @@ final class RunCoordinator: Sendable {
         end(.drained)
     }
 
-    // MARK: The budgets
+    // MARK: Budgets
 
-    /// What became of the wish to begin a page.
+    /// The result of charging a page to the page budget.
     enum PageGrant: Sendable, Equatable {
         case granted
-        /// The last one.
+        /// Granted, and the budget is now used up.
         case grantedLast
         case refused
     }
@@ -228,14 +226,14 @@ final class RunCoordinator: Sendable {
         let left = pagesLeft.wrappingSubtract(1, ordering: .relaxed).newValue
         if left > 0 { return .granted }
         if left == 0 { return .grantedLast }
-        // Back to nought, so that it never wraps; a moment below nought refuses others rightly.
+        // Undo the decrement, so that it never wraps. Callers that see it negative are rightly refused.
         pagesLeft.wrappingAdd(1, ordering: .relaxed)
         return .refused
     }
 
     var isPageBudgetUsed: Bool { pagesLeft.load(ordering: .relaxed) <= 0 }
 
-    /// So much was received with a page. False: nothing more is to be begun.
+    /// Charges received bytes to the budget. Returns false once it is used up.
     func takeBytes(_ count: Int) -> Bool {
         bytesLeft.wrappingSubtract(count, ordering: .relaxed).newValue > 0
     }
@@ -247,7 +245,7 @@ final class RunCoordinator: Sendable {
 
     // MARK: The end
 
-    /// The first cause of a stop counts. False when there was one already.
+    /// Records why the run is stopping. Returns false, and keeps the first cause, if it already has one.
     func noteStop(_ cause: StopCause) -> Bool {
         gate.withLock { gate in
             guard gate.stopCause == nil else { return false }
@@ -259,13 +257,13 @@ final class RunCoordinator: Sendable {
     var stopCause: StopCause? { gate.withLock { $0.stopCause } }
     var hasEnded: Bool { gate.withLock { $0.end != nil } }
 
-    /// Opens the gate; the first end counts.
+    /// Ends the run. Only the first end counts.
     func end(_ end: End) {
         closeRoom()
         gate.withLock { $0.end(end) }?.resume(returning: end)
     }
 
-    /// Waits for the end. Once.
+    /// Waits for the run to end. Only one task may wait at a time.
     func waitForEnd() async -> End {
         await withCheckedContinuation { continuation in
             let known = gate.withLock { gate -> End? in
@@ -276,7 +274,7 @@ final class RunCoordinator: Sendable {
         }
     }
 
-    // MARK: Origins that a module's credentials are for
+    // MARK: Seed origins, which may get a module's credentials
 
     func addStartOrigins(_ origins: Set<String>, module: Int) {
         let hosts = origins.compactMap { origin in (try? WebURL(origin)).map { KeyLayout.hash($0.host) } }

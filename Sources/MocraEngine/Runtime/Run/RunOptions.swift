@@ -1,5 +1,3 @@
-// What one run is told beside the configuration.
-
 package import MocraFastPath
 
 /// Options of one run.
@@ -13,21 +11,21 @@ public struct RunOptions: Sendable, Equatable {
     /// Whether the run waits until `Engine.decide` or a timeout has settled every approval. Otherwise it ends
     /// as `suspended` when nothing else is left, and a persistent run can resume later.
     public var waitsForDecisions = false
-    /// Set where other runs of the process may crawl the same hosts.
+    /// Set it if other runs in the process may crawl the same hosts.
     public var sharedHosts: SharedHosts?
     /// The delay between this run's requests and other runs', in place of a longer `politeness.delay_ms`.
     package var sharedDelayMs: Int?
-    /// Of a run that begins; nil: a new one.
+    /// The identifier for a new run; nil generates one.
     package var run: RunIdentifier?
-    /// The span that the run is part of; dead letters carry it.
+    /// The run's parent span, which dead letters carry.
     package var trace: TraceContext?
     /// Nil if the run is not traced.
     package var tracer: (any StageTracer)?
     /// The versions of the node's settings for the run, which dead letters carry. 0 for none.
     package var settingsVersions: (profile: UInt32, configuration: UInt32) = (0, 0)
-    /// What operators want of hosts.
+    /// The operator's host overrides.
     package var hostOrders: HostOrders?
-    /// What is moved and backed up as a whole, with this run in it.
+    /// The directory that contains this run, and is moved and backed up as a whole.
     package var dataRoot: String?
     /// Once it expires, the run sends nothing more and cancels itself.
     package var lease: LeaseDeadline?
