@@ -1,16 +1,13 @@
-// A failure for good, as the engine handles it: who, what, why, and everything it takes to do it again.
-// Must not know where it is kept.
-
 package import MocraFastPath
 
-/// One dead letter.
+/// A request or step input that has failed permanently, with its error and all that is needed to retry it.
 package struct DeadLetter: Sendable, Hashable {
-    /// To whom it belongs: its `id` is the letter's, its payload stays empty here.
+    /// The outer envelope, with the dead letter's id, run, module and step. Its payload is empty here.
     package var carrier: Envelope
-    /// What happened, with the envelope that failed inside.
+    /// The details of the failure, which contain the envelope of the failed work.
     package var message: DeadLetterMessage
 
-    /// - Precondition: the carrier is one of a dead letter.
+    /// - Precondition: `carrier.kind` is `.deadLetter`.
     package init(carrier: Envelope, message: DeadLetterMessage) {
         precondition(carrier.kind == .deadLetter, "the envelope's kind must be deadLetter")
         self.carrier = carrier
@@ -18,34 +15,33 @@ package struct DeadLetter: Sendable, Hashable {
         self.message = message
     }
 
-    /// Its identity, and the time it was made at.
+    /// Its id, which includes its creation time.
     package var id: UUIDv7 { carrier.id }
-    /// The last error's name in the list of error kinds. A text, since letters of newer versions may be
-    /// imported.
+    /// The name of the last error's `ErrorKind`. A string, because an import may bring a newer version's.
     package var kind: String { message.error }
 
-    /// The host of what failed; "" where nothing was fetched.
+    /// The host of the failed request; empty for a step input.
     package var host: String {
         guard !message.url.isEmpty else { return "" }
-        // A letter that came in by an import may name anything; it then has no host.
+        // An imported dead letter may have an invalid URL.
         return (try? WebURL(message.url)).map { String($0.host) } ?? ""
     }
 }
 
 extension DeadLetter {
-    /// Which letters are meant. What is nil means all.
+    /// Selects dead letters. A nil property matches all.
     package struct Filter: Sendable, Equatable {
         package var kind: String?
         package var module: String?
         package var host: String?
         package var run: UUIDv7?
-        /// Made at this time or later. Units: milliseconds since 1970.
+        /// Created at or after this time. Units: milliseconds since 1970.
         package var sinceMs: UInt64?
-        /// Made before this time. Units: milliseconds since 1970.
+        /// Created before this time. Units: milliseconds since 1970.
         package var untilMs: UInt64?
-        /// Older than this one.
+        /// Older than the dead letter with this id.
         package var before: UUIDv7?
-        /// At most so many, the newest.
+        /// Only the newest N matches.
         package var limit: Int?
 
         package init() {}

@@ -1,9 +1,6 @@
-// How a dead letter stands in the store's table `dead`.
-// Must not know the store; blobs are written where one is given.
-
 package import MocraFastPath
 
-/// Key and value of one dead letter.
+/// A row of the table `dead`: one dead letter.
 ///
 /// ```
 /// key    0               16
@@ -16,18 +13,18 @@ package import MocraFastPath
 ///        | 0x01 |  k  | kind |  h  | host | envelope, MessagePack, kind dead_letter |
 ///        +------+-----+------+-----+------+-----------------------------------------+
 /// ```
-/// Kind and host (cut to 255 bytes each) stand in front so that a filter need not unpack the message, which
-/// lies in the blob store where it is large.
+/// Kind and host, each truncated to 255 bytes, come first so that a filter need not decode the message. A
+/// large message is in the blob store.
 package struct DeadLetterRow: Sendable, Equatable {
     static let form: UInt8 = 1
 
     package var key: [UInt8]
     package var value: [UInt8]
 
-    /// The row of a letter. A message of more than `limits.blobThresholdBytes` is put into `blobs` first and
-    /// synced, so that no row points to what is not there.
+    /// Encodes a dead letter. A message larger than `limits.blobThresholdBytes` is first written to `blobs`
+    /// and synced, so that no row refers to a missing blob.
     ///
-    /// Isolation: hashing, packing and syncing happen in the call.
+    /// Isolation: hashing, compression and the sync run on the caller's thread.
     package init(
         _ letter: DeadLetter, limits: EnvelopeLimits = EnvelopeLimits(), blobs: (any BlobStore)? = nil
     ) throws(EnvelopeError) {
@@ -49,17 +46,17 @@ package struct DeadLetterRow: Sendable, Equatable {
         }
     }
 
-    /// The first key of a millisecond and of all later ones.
+    /// The lowest possible key of a dead letter created in this millisecond.
     static func key(milliseconds: UInt64) -> [UInt8] {
         key(UUIDv7(high: min(milliseconds, 1 << 48 - 1) << 16, low: 0))
     }
 }
 
-/// A row as it was read, its message not yet unpacked.
+/// A decoded row whose message is still encoded.
 struct DeadLetterRowView {
     var kind: String
     var host: String
-    /// With the payload as it is stored.
+    /// The envelope with its stored payload, which is inline or a blob reference.
     var carrier: Envelope
 
     init(key: borrowing RawSpan, value: borrowing RawSpan) throws(EnvelopeError) {
@@ -77,7 +74,7 @@ struct DeadLetterRowView {
         guard Self.isKey(DeadLetterRow.key(carrier.id), key) else { throw .invalid("id") }
     }
 
-    /// The whole letter. Reads the blob store where the message is there.
+    /// Decodes the message, which may have to be read from the blob store.
     func letter(limits: EnvelopeLimits, blobs: (any BlobStore)?) throws(EnvelopeError) -> DeadLetter {
         DeadLetter(
             carrier: carrier, message: try carrier.message(limits: limits, blobs: blobs))

@@ -1,18 +1,15 @@
-// Dead letters out to a stream and in from one.
-// Must not know files and sockets: bytes come and go in pieces.
-
 package import MocraFastPath
 import Synchronization
 
-/// What to do about a record that cannot be read.
+/// What an import does with an invalid record.
 package enum DeadLetterImportPolicy: Sendable, Equatable {
-    /// Stop there. What stood before it is imported; importing it again changes nothing.
+    /// Stop. The earlier records stay imported, and importing them again changes nothing.
     case refuse
-    /// Go on with the next one.
+    /// Continue with the next record.
     case skip
 }
 
-/// What an import did.
+/// The result of an import.
 package struct DeadLetterImport: Sendable, Equatable {
     /// A record that was not imported.
     package struct Fault: Sendable, Equatable, CustomStringConvertible {
@@ -24,16 +21,16 @@ package struct DeadLetterImport: Sendable, Equatable {
     }
 
     package var added = 0
-    /// There already, or twice in the stream: left as they were.
+    /// Records that were skipped because their id was already stored, or repeated in the stream.
     package var present = 0
     package var faults: [Fault] = []
-    /// Whether it ended at a fault.
+    /// Whether the import stopped at an invalid record.
     package var isRefused = false
 
     package init() {}
 }
 
-/// What an export did.
+/// The result of an export.
 package struct DeadLetterExport: Sendable, Equatable {
     package var written = 0
     /// Rows that could not be read: key and reason.
@@ -43,12 +40,12 @@ package struct DeadLetterExport: Sendable, Equatable {
 }
 
 extension DeadLetterStore {
-    /// Bytes that are gathered before they are committed.
+    /// An import commits whenever it has this many bytes.
     private static let importBytes = 1 << 20
 
-    /// Hands what matches to `write`, the oldest first, a record at a time; of a `filter.limit` the newest.
+    /// Passes each matching record to `write`, oldest first. `filter.limit` selects the newest N.
     ///
-    /// A damaged row does not end it: it is named in the result.
+    /// Corrupt rows are skipped, and listed in the result.
     package func export(
         _ filter: DeadLetter.Filter, _ codec: EnvelopeCodec, write: ([UInt8]) throws -> Void
     ) throws -> DeadLetterExport {
@@ -76,10 +73,10 @@ extension DeadLetterStore {
         return result
     }
 
-    /// Adds the letters of a stream; what is there already stays as it is.
+    /// Imports the dead letters of a stream. Existing ones are not overwritten.
     ///
-    /// - Parameter read: The next piece of the stream; nil at its end.
-    /// - Errors: what `read` and the store throw. What is wrong with a record is in the result.
+    /// - Parameter read: Returns the stream's next chunk, or nil at its end.
+    /// - Errors: those of `read` and the store. Invalid records are listed in the result.
     package func importLetters(
         _ policy: DeadLetterImportPolicy, by writer: StoreWriter, stream: DeadLetterStream = .init(),
         read: () async throws -> [UInt8]?

@@ -1,34 +1,31 @@
-// Dead letters changed through the store's writer: requeue, remove, purge, import.
-// Must not know what a letter's work is.
-
 package import MocraFastPath
 import Synchronization
 
-/// What became of letters that were to be taken out.
+/// The result of requeuing or removing dead letters.
 package struct DeadLetterChange: Sendable, Equatable {
     package var done: [UUIDv7] = []
-    /// Not there, or taken by somebody else.
+    /// Those that did not exist, or that another caller took first.
     package var gone: [UUIDv7] = []
-    /// Why a message's file in the blob store could not be deleted, though its letter is gone.
+    /// Errors in deleting the blobs of dead letters whose rows were deleted.
     package var blobFaults: [String] = []
 
     package init() {}
 }
 
 extension DeadLetterStore {
-    /// Rows that one batch changes at most.
+    /// The most rows that one batch changes.
     private static let batchMax = 256
 
-    /// Adds a letter, and returns when it is on the disk.
+    /// Adds a dead letter, and returns once it is committed.
     package func add(_ letter: DeadLetter, by writer: StoreWriter) async throws(StoreError) {
         let row = try row(letter)
         try await writer.commit { batch throws(StoreError) in Self.add(row, to: &batch) }
     }
 
-    /// Takes letters out and adds their work, each letter in one batch with what `adding` puts there: a
-    /// letter's work is added exactly once, however many ask for it at the same time.
+    /// Deletes each dead letter in the batch to which `adding` adds its work. The work is thus requeued
+    /// exactly once, even with concurrent callers.
     ///
-    /// - Errors: what `adding` or the store throws; no letter of `ids` whose batch failed is taken out.
+    /// - Errors: those of `adding` and the store. The dead letters of a failed batch stay.
     package func requeue(
         _ ids: [UUIDv7], by writer: StoreWriter,
         adding: @escaping @Sendable (DeadLetter, inout StoreBatch) throws(StoreError) -> Void
@@ -38,7 +35,7 @@ extension DeadLetterStore {
         }
     }
 
-    /// Removes letters without doing their work.
+    /// Deletes dead letters without requeuing them.
     package func remove(_ ids: [UUIDv7], by writer: StoreWriter) async throws(StoreError) -> DeadLetterChange
     {
         try await change(ids, by: writer) { store, id, batch throws(StoreError) in
@@ -46,8 +43,8 @@ extension DeadLetterStore {
         }
     }
 
-    /// Removes what matches, and gives how many. A damaged row is removed too where the filter asks for
-    /// nothing but a time, since nothing else can be told of it.
+    /// Deletes the matching dead letters. Corrupt rows are deleted too if the filter is only on time, which
+    /// their keys still tell.
     package func purge(
         _ filter: DeadLetter.Filter, by writer: StoreWriter
     ) async throws(StoreError) -> DeadLetterChange {
@@ -95,7 +92,7 @@ extension DeadLetterStore {
         return change
     }
 
-    /// A message's bytes carry its request's identity, so no other letter has the same file.
+    /// Deletes blobs. None is shared, because each message contains its request's unique id.
     private func delete(_ hashes: [ContentHash]) -> [String] {
         guard let blobs else { return [] }
         return hashes.compactMap { hash in

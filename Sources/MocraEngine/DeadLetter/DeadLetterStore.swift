@@ -1,25 +1,22 @@
-// The dead letters of a node: added, listed, shown, counted, and taken out exactly once.
-// Must not know what a letter's work is, nor who writes the batches.
-
 package import MocraFastPath
 import Synchronization
 
-/// The table `dead`.
+/// Reads and changes the table `dead`.
 ///
-/// - Isolation: reads from any thread. What takes a `StoreBatch` belongs to the writer's thread.
-/// - Errors: `StoreError`; a row that cannot be read is `corrupt`, names itself and hides no other.
+/// - Isolation: reads from any thread. Methods that take a `StoreBatch` run on a store thread.
+/// - Errors: `StoreError`. An unreadable row is reported with its key, and does not hide the others.
 package final class DeadLetterStore: Sendable {
-    /// What a scan finds.
+    /// A row that a scan has found.
     package enum Entry: Sendable, Equatable {
         case letter(DeadLetter)
-        /// A row that cannot be read, by its key in hexadecimal digits.
+        /// An unreadable row, with its key in hexadecimal.
         case damaged(key: String, reason: String)
     }
 
     let store: any Store
     let blobs: FileBlobStore?
     let limits: EnvelopeLimits
-    /// Letters taken out by batches that are not written yet: a read still finds their rows.
+    /// Dead letters that an unwritten batch deletes. A read still finds their rows.
     private let taken = Mutex<Set<UUIDv7>>([])
 
     package init(_ store: any Store, blobs: FileBlobStore? = nil, limits: EnvelopeLimits = EnvelopeLimits()) {
@@ -28,7 +25,7 @@ package final class DeadLetterStore: Sendable {
         self.limits = limits
     }
 
-    /// The row of a letter, made ready on the caller's thread: a large message goes to the blob store here.
+    /// Encodes a dead letter on the caller's thread, and writes a large message to the blob store.
     package func row(_ letter: DeadLetter) throws(StoreError) -> DeadLetterRow {
         do throws(EnvelopeError) {
             return try DeadLetterRow(letter, limits: limits, blobs: blobs)
@@ -37,17 +34,16 @@ package final class DeadLetterStore: Sendable {
         }
     }
 
-    /// Adds the letter to whatever else happens in the batch.
+    /// Adds a dead letter's row to a batch.
     package static func add(_ row: DeadLetterRow, to batch: inout StoreBatch) {
         batch.put(.dead, row.key, row.value)
     }
 
     // MARK: Reading
 
-    /// Visits what matches, until `visit` says false; `filter.limit` does not count here.
+    /// Visits the matching rows until `visit` returns false. It ignores `filter.limit`.
     ///
-    /// Complexity: O(rows in the range of time), each at the cost of its row; a message that lies in the blob
-    /// store is read only where the row matches.
+    /// Complexity: O(rows in the time range). Blobs are read only for matching rows.
     package func forEach(
         _ filter: DeadLetter.Filter, newestFirst: Bool = false, _ visit: (Entry) throws(StoreError) -> Bool
     ) throws(StoreError) {
@@ -62,7 +58,7 @@ package final class DeadLetterStore: Sendable {
         }
     }
 
-    /// What matches, the newest first, at most `filter.limit`.
+    /// The newest `filter.limit` matching rows, newest first.
     package func list(_ filter: DeadLetter.Filter) throws(StoreError) -> [Entry] {
         var entries: [Entry] = []
         guard filter.limit ?? .max > 0 else { return [] }
@@ -73,7 +69,7 @@ package final class DeadLetterStore: Sendable {
         return entries
     }
 
-    /// The letter of this identity; nil when there is none.
+    /// The dead letter with this id, if it exists.
     package func letter(_ id: UUIDv7) throws(StoreError) -> DeadLetter? {
         let key = DeadLetterRow.key(id)
         guard let value = try store.value(.dead, key) else { return nil }
@@ -85,8 +81,8 @@ package final class DeadLetterStore: Sendable {
         }
     }
 
-    /// How many letters of each kind match; what cannot be read counts as "damaged". `filter.limit` does not
-    /// count here. Complexity: as `forEach`, without blobs.
+    /// Counts the matching dead letters by kind, and unreadable rows as "damaged". It ignores `filter.limit`.
+    /// Complexity: as `forEach`, but it reads no blobs.
     package func counts(_ filter: DeadLetter.Filter = .init()) throws(StoreError) -> [String: Int] {
         var counts: [String: Int] = [:]
         try scan(filter, newestFirst: false) { _, view in
@@ -99,15 +95,15 @@ package final class DeadLetterStore: Sendable {
         return counts
     }
 
-    // MARK: Taking out, on the writer's thread
+    // MARK: Deleting, on a store thread
 
-    /// Takes a letter out and adds what its work needs, in one batch: who takes it later, in this batch or
-    /// after it, is told that it is gone.
+    /// Deletes a dead letter in the batch to which `adding` adds its work. Later callers find it gone, even
+    /// before the batch is written.
     ///
-    /// Once the batch is written, or given up, the caller says so with `settled`.
+    /// The caller must call `settled` once the batch is written or has failed.
     ///
-    /// - Returns: False when there is no such letter (any more).
-    /// - Errors: what `adding` throws, or a damaged row; the batch is then as before, and the letter stays.
+    /// - Returns: False if the dead letter does not exist, or was already taken.
+    /// - Errors: those of `adding`, or `corrupt`. The batch is then unchanged, and the dead letter stays.
     package func take(
         _ id: UUIDv7, in batch: inout StoreBatch,
         adding: (DeadLetter, inout StoreBatch) throws(StoreError) -> Void
@@ -129,7 +125,7 @@ package final class DeadLetterStore: Sendable {
         return true
     }
 
-    /// Removes a letter, be it readable or not, unless it was taken. Says whether it was there.
+    /// Deletes a dead letter, even an unreadable one. Returns false if it is missing or was already taken.
     package func remove(_ id: UUIDv7, in batch: inout StoreBatch) throws(StoreError) -> Bool {
         let key = DeadLetterRow.key(id)
         guard taken.withLock({ $0.insert(id).inserted }) else { return false }
@@ -140,12 +136,12 @@ package final class DeadLetterStore: Sendable {
         return isTaken
     }
 
-    /// The batch in which these were taken is on the disk, or was given up.
+    /// Releases the claims on these dead letters, once their batch is written or has failed.
     package func settled(_ ids: some Sequence<UUIDv7>) {
         taken.withLock { $0.subtract(ids) }
     }
 
-    /// The blob in which the message of a letter lies; nil where it lies in its row.
+    /// The blob that holds a dead letter's message; nil if the message is inline.
     func blob(_ id: UUIDv7) throws(StoreError) -> ContentHash? {
         let key = DeadLetterRow.key(id)
         guard let value = try store.value(.dead, key) else { return nil }

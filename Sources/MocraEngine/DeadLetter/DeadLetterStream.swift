@@ -1,44 +1,41 @@
-// Dead letters as a stream of bytes: JSON Lines for people, MessagePack for programs, and the way back.
-// Must not know files and sockets: bytes come and go in pieces.
-
 package import MocraFastPath
 
-/// Cuts a stream into its records, whichever way it is cut into pieces.
+/// Splits an exported stream of dead letters into records, whatever its chunk boundaries.
 ///
-/// A stream that begins with a MessagePack map is one of those, one behind the other; any other is taken for
-/// lines of JSON. Empty lines are passed over, but counted.
+/// A stream that starts with a MessagePack map is a sequence of such maps. Any other is read as JSON Lines.
+/// Blank lines are skipped, but count towards line numbers.
 package struct DeadLetterStream: Sendable {
     package enum Piece: Sendable, Equatable {
         /// The record's bytes.
         case record([UInt8])
-        /// What stands there is none; for a person.
+        /// An invalid record, with a message for the user.
         case fault(String)
     }
 
-    /// A record, or what stands in its place.
+    /// A record or an error, with its position.
     package struct Numbered: Sendable, Equatable {
         /// The line, or the number of the record, from 1.
         package var number: Int
         package var piece: Piece
     }
 
-    /// Units: bytes of one record.
+    /// The largest record. Units: bytes.
     package let recordBytesMax: Int
     private var buffer: [UInt8] = []
     private var number = 0
     private var codec: EnvelopeCodec?
-    /// In a line that is too long, up to its end.
+    /// Whether an oversized line is being skipped.
     private var isPassingOver = false
-    /// MessagePack has no ends of lines to begin again at: behind damage nothing can be read.
+    /// Set after invalid MessagePack, which has no delimiter to resynchronize on.
     private var isLost = false
-    /// A MessagePack record is not looked for again before so many bytes are there.
+    /// For MessagePack, the buffer size at which to retry parsing. For JSON, the bytes already scanned.
     private var bytesWanted = 0
 
     package init(recordBytesMax: Int = 64 << 20) {
         self.recordBytesMax = recordBytesMax
     }
 
-    /// The records that are complete with these bytes.
+    /// Adds a chunk, and returns the records that it completes.
     package mutating func feed(_ bytes: [UInt8]) -> [Numbered] {
         guard !isLost else { return [] }
         buffer += bytes
@@ -52,7 +49,7 @@ package struct DeadLetterStream: Sendable {
         }
     }
 
-    /// The last record, where nothing ends it.
+    /// Ends the stream, and returns the records that are still buffered.
     package mutating func finish() -> [Numbered] {
         guard !isLost, !buffer.isEmpty else { return [] }
         if codec == .messagePack { return maps(atEnd: true) }
@@ -63,7 +60,7 @@ package struct DeadLetterStream: Sendable {
     private mutating func lines() -> [Numbered] {
         var found: [Numbered] = []
         var start = 0
-        // What was looked at before has no end of a line.
+        // The bytes before this have no line feed.
         var index = bytesWanted
         while index < buffer.count {
             defer { index += 1 }
@@ -91,7 +88,7 @@ package struct DeadLetterStream: Sendable {
         var found: [Numbered] = []
         var start = 0
         while start < buffer.count, !isLost {
-            // Not again for each piece of a long record: only when it has doubled.
+            // Reparsing a long record only when the buffer has doubled avoids quadratic time.
             guard atEnd || buffer.count - start >= bytesWanted else { break }
             var reader = MessagePackReader(buffer.span.extracting(start..<buffer.count))
             do throws(MessagePackError) {
@@ -123,7 +120,7 @@ package struct DeadLetterStream: Sendable {
 }
 
 extension DeadLetter {
-    /// The letter as one record of a stream, its message whole whatever its size; a line ends with its end.
+    /// Encodes the dead letter as a stream record, with its message inline. JSON ends with a line feed.
     package func record(_ codec: EnvelopeCodec) -> [UInt8] {
         var carrier = carrier
         carrier.payload = .inline(message.encoded(codec))
@@ -132,9 +129,9 @@ extension DeadLetter {
         return bytes
     }
 
-    /// The letter that fills `record`.
+    /// Decodes a stream record.
     ///
-    /// Errors: `EnvelopeError`, for anything that is no dead letter.
+    /// Errors: `EnvelopeError` unless it is a valid dead letter.
     package init(record: [UInt8], limits: EnvelopeLimits = EnvelopeLimits()) throws(EnvelopeError) {
         let carrier = try Envelope(record.span)
         let message = try carrier.message(as: DeadLetterMessage.self, limits: limits)

@@ -1,19 +1,16 @@
-// From a node's input that led to no requests to its dead letter and back.
-// Must not know where letters are kept, nor the input's type: its node does.
-
 package import MocraFastPath
 
-/// An input with everything that it takes to give it to its node again.
+/// A failed step input, with all that is needed to requeue it.
 package struct FailedInput: Sendable, Equatable {
-    /// As its node encodes it.
+    /// The input as its step encodes it.
     package var input: [UInt8]
     package var module: String
-    /// The key of the node that it is for.
+    /// The key of its step.
     package var node: String
     package var run: RunIdentifier
-    /// Steps from a start.
+    /// The depth from a seed.
     package var depth = 0
-    /// The page that it came from; nil for a start.
+    /// The page that produced it; nil for a start input.
     package var parent: WebURL?
 
     package init(_ input: [UInt8], module: String, node: String, run: RunIdentifier) {
@@ -25,7 +22,7 @@ package struct FailedInput: Sendable, Equatable {
 }
 
 extension DeadLetter {
-    /// The letter of `work`; the parameters are those of a request's letter.
+    /// The dead letter of a failed input. `taskID` identifies the envelope that holds the input.
     package init(
         _ work: FailedInput, _ failure: FailureRecord, id: UUIDv7, taskID: UUIDv7, nowMs: UInt64
     ) {
@@ -39,10 +36,9 @@ extension DeadLetter {
         self.init(failed, failure, url: nil, parent: work.parent, id: id, nowMs: nowMs)
     }
 
-    /// The input that failed; nil where it was a request.
+    /// The failed input; nil if this dead letter holds a request.
     ///
-    /// Errors: what reading the envelope within throws; `missing` without a run, `invalid` for a parent that
-    /// is no URL.
+    /// Errors: those of decoding the inner envelope; `missing` without a run; `invalid` for a bad parent URL.
     package func input() throws(EnvelopeError) -> FailedInput? {
         let failed = try Envelope(message.envelope.span)
         guard failed.kind == .task else { return nil }

@@ -1,22 +1,19 @@
-// From a request that failed to its dead letter and back, with nothing lost on the way.
-// Must not know where letters are kept.
-
 package import MocraFastPath
 
-/// A request with everything that it takes to do it again, wherever it runs the next time.
+/// A failed request, with all that is needed to requeue it in any process.
 package struct FailedWork: Sendable {
     package var request: Request
     package var module: String
-    /// The key of the node that parses the answer.
+    /// The key of the step that parses the response.
     package var node: String
     package var run: RunIdentifier
-    /// Steps from a start.
+    /// The depth from a seed.
     package var depth = 0
-    /// The page that led to it; nil for a start.
+    /// The page that linked to it; nil for a seed.
     package var parent: WebURL?
-    /// The URLs that redirected to it, the first one first.
+    /// The URLs that redirected to it, oldest first.
     package var redirectChain: [WebURL] = []
-    /// Of whoever asked for the run.
+    /// The trace context of the run's caller.
     package var trace: TraceContext?
 
     package init(_ request: Request, module: String, node: String, run: RunIdentifier) {
@@ -27,16 +24,16 @@ package struct FailedWork: Sendable {
     }
 }
 
-/// What went wrong with it, for good.
+/// The details of a permanent failure.
 package struct FailureRecord: Sendable, Equatable {
     package var kind: ErrorKind
-    /// Why it is not tried again: `attempts`, `policy`, `poison` and so on.
+    /// Why it is not retried: `attempts`, `policy`, `poison` and so on.
     package var reason: String
-    /// One line for a person.
+    /// A one-line message for the user.
     package var text: String
-    /// The attempts, the first one first.
+    /// The attempts, oldest first.
     package var history: [FailedAttempt] = []
-    /// What caused the last error, the outermost first.
+    /// The causes of the last error, outermost first.
     package var causes: [String] = []
     /// The machine on which it failed.
     package var nodeID = ""
@@ -49,16 +46,16 @@ package struct FailureRecord: Sendable, Equatable {
 }
 
 extension DeadLetter {
-    /// Attempts that a letter keeps; of more the last ones.
+    /// A dead letter keeps only its last N attempts.
     static let historyMax = 64
-    /// Whatever a module asked for has to fit into its letter.
+    /// Large enough for any request or input that a module creates.
     static let limits = EnvelopeLimits(payloadBytesMax: 256 << 20)
 
-    /// The letter of `work`.
+    /// The dead letter of a failed request.
     ///
     /// - Parameters:
-    ///   - id: The letter's own.
-    ///   - requestID: That of the request within.
+    ///   - id: The dead letter's id.
+    ///   - requestID: The id of the inner envelope, which holds the request.
     ///   - nowMs: Milliseconds since 1970.
     package init(
         _ work: FailedWork, _ failure: FailureRecord, id: UUIDv7, requestID: UUIDv7, nowMs: UInt64
@@ -68,7 +65,7 @@ extension DeadLetter {
             id: id, nowMs: nowMs)
     }
 
-    /// The letter of what `failed` holds.
+    /// Wraps the envelope of a failed request or input.
     init(
         _ failed: Envelope, _ failure: FailureRecord, url: WebURL?, parent: WebURL?, id: UUIDv7, nowMs: UInt64
     ) {
@@ -94,10 +91,10 @@ extension DeadLetter {
         self.init(carrier: carrier, message: message)
     }
 
-    /// The request that failed, to be done again.
+    /// The failed request.
     ///
-    /// Errors: what reading the envelope within throws; `otherKind` where it is no request; `invalid` for a
-    /// URL that is none, and where the run is missing.
+    /// Errors: those of decoding the inner envelope; `otherKind` if it holds no request; `invalid` for a bad
+    /// URL; `missing` without a run.
     package func work() throws(EnvelopeError) -> FailedWork {
         let failed = try Envelope(message.envelope.span)
         let sent: RequestMessage = try failed.message(limits: Self.limits)
@@ -170,7 +167,7 @@ extension FailedWork {
         return envelope
     }
 
-    /// A map in the order of its keys, so that equal notes are equal bytes.
+    /// A MessagePack map with sorted keys, so that equal `meta` gives equal bytes.
     private static func encoded(_ meta: [String: String]) -> [UInt8] {
         guard !meta.isEmpty else { return [] }
         let texts = meta.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
