@@ -1,11 +1,8 @@
-// How a field of a declared module is found on a page, and what type it gets.
-// Must not know files or nodes.
-
 import MocraFastPath
 
-/// A field of an item.
+/// An item's field in a declared module: how it is extracted, and the type that it is converted to.
 struct DeclaredField: Sendable {
-    /// What a value is made into.
+    /// The type of a field's value.
     enum Kind: String, Sendable, CaseIterable {
         case string, int, float, bool, url, time, list, file
     }
@@ -18,15 +15,15 @@ struct DeclaredField: Sendable {
 
     var name: String
     var source: Source
-    /// Nil: as it is found, a number of JSON as a number.
+    /// Nil keeps the value as it is extracted, so a JSON number stays a number.
     var kind: Kind?
-    /// Of a list's elements.
+    /// The type of a list's elements.
     var elementKind: Kind?
     var isRequired = false
     var fallback: DeclaredValue?
-    /// Whether white space around a text is dropped.
+    /// Whether leading and trailing whitespace is removed.
     var isTrimmed = true
-    /// What of the text counts: the first group of this, or all that it matches.
+    /// Narrows the text to this pattern's first group, or else to its whole match.
     var match: TextPattern?
     /// Decides between the readings of an ambiguous number or date.
     var locale: ValueLocale?
@@ -51,9 +48,9 @@ struct DeclaredField: Sendable {
     private var valueKind: Kind? { isFile ? .url : kind == .list ? elementKind : kind }
     private var isNumeric: Bool { valueKind == .int || valueKind == .float }
 
-    /// The value that is found; nil where there is none that fits.
+    /// Extracts and converts the field's value. Nil if nothing matches or converts.
     ///
-    /// Errors: `DeclaredError` for a template whose input lacks something.
+    /// Errors: `DeclaredError` if a template needs a field that the input lacks.
     func value(
         in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
         _ problems: inout FieldProblems, _ pageValues: inout PageValues
@@ -156,7 +153,7 @@ struct DeclaredField: Sendable {
                 value: .text(first.value), match: isNumeric && !splitsNumbers ? first : nil,
                 split: found.split)
         }
-        // An element without a text says nothing.
+        // An empty value counts as missing.
         return found.value.isBlank ? nil : found
     }
 
@@ -168,7 +165,7 @@ struct DeclaredField: Sendable {
         case .int: return number(found).flatMap { Self.integer($0).map(DeclaredValue.integer) }
         case .float: return number(found).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
         case .bool: return Conversion(Self.boolean(value.text))
-        // An address of another scheme is no page's.
+        // Only http and https URLs resolve.
         case .url, .file: return Conversion(resolve(value.text, page).map { .text($0.href) })
         case .time:
             let time =

@@ -1,17 +1,14 @@
-// Where a page of a declared module leads to: links, and items that start other nodes.
-// Must not know how pages are fetched.
-
 import MocraFastPath
 
-/// Links of a page that are followed.
+/// A `follow` rule, which selects the links to request from a page.
 struct DeclaredFollow: Sendable {
     var expression: PageExpression
-    /// Whose pages they are.
+    /// The step that parses the linked pages.
     var to: NodeKey
-    /// Empty: every URL counts.
+    /// Empty allows every URL.
     var include: URLPatterns
     var exclude: URLPatterns
-    /// Of one page.
+    /// The most links to follow per page.
     var max: Int?
 
     func urls(of page: borrowing Response) -> [WebURL] {
@@ -23,25 +20,25 @@ struct DeclaredFollow: Sendable {
     }
 }
 
-/// From the items of one node to another one.
+/// An edge, which passes one step's items to another as inputs.
 struct DeclaredEdge: Sendable {
-    /// Which items go this way.
+    /// Which items take the edge.
     enum Choice: Sendable {
         case all
         case those(DeclaredCondition)
-        /// Those that no condition of the same node holds for.
+        /// Those that match no condition on the step's other edges.
         case others
     }
 
     var to: NodeKey
     var choice: Choice
-    /// A field whose values each start the node once.
+    /// A list field. Each of its values becomes a separate input.
     var over: String?
-    /// Of a node that waits for parts: what they are joined by.
+    /// The join key, if the target step is a join.
     var joinKey: DeclaredTemplate?
 }
 
-/// Whether an item has a property.
+/// A test on an item's field.
 struct DeclaredCondition: Sendable {
     enum Operation: String, Sendable, CaseIterable {
         case equals, greater, less, contains, matches, exists
@@ -50,7 +47,7 @@ struct DeclaredCondition: Sendable {
     var field: String
     var operation: Operation
     var value: DeclaredValue
-    /// Of `matches`.
+    /// The pattern for `matches`.
     var pattern: TextPattern?
     /// An unquoted YAML value as typed, for comparing with text.
     var spelling: String?

@@ -1,5 +1,3 @@
-// A module from a file, as the engine takes it. Must not know the file's language.
-
 package import MocraFastPath
 
 /// A crawler that a file declares instead of a Swift type.
@@ -23,7 +21,7 @@ public struct DeclaredModule: Sendable {
     public let isEnabled: Bool
     /// Its schedule, as a cron expression; nil if it runs only on request.
     public let cron: String?
-    /// Another one whenever the file says something else of it; not for other comments, or another place.
+    /// A hash of the module's definition. Comments and its position in the file do not affect it.
     package let digest: String
     let parts: ModuleParts
     let nodes: [DeclaredNode]
@@ -38,7 +36,7 @@ public struct DeclaredModule: Sendable {
         self.nodes = nodes
     }
 
-    /// The modules of a file: YAML by its suffix (`.yaml`, `.yml`), else TOML.
+    /// Reads a file's modules. The file is YAML if its suffix is `.yaml` or `.yml`, and TOML otherwise.
     ///
     /// Errors: `FileFaults`, with the line and key of every error.
     public static func read(path: String) throws(FileFaults) -> [DeclaredModule] {
@@ -130,9 +128,9 @@ public struct DeclaredModule: Sendable {
         (nodes.first { $0.key.name == node } ?? nodes[0]).stepRendering
     }
 
-    /// The request that leads to a page of a node, or of the first one.
+    /// The request that a step, by default the first, would make for a URL.
     ///
-    /// Errors: for a node whose requests need an item.
+    /// Errors: if the step's requests need an input.
     package func request(to url: WebURL, node: String?) throws -> Request {
         let known = nodes.first { $0.key.name == node } ?? nodes[0]
         return try known.request.request(to: url, DeclaredInput())

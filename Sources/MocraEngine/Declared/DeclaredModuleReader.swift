@@ -1,9 +1,7 @@
-// From the values of a file to modules, with everything that is wrong. Must not know how nodes work.
-
 import FoundationEssentials
 import MocraFastPath
 
-/// Reads `[[modules]]`.
+/// Reads `[[modules]]`, and collects all errors in `faults`.
 struct DeclaredModuleReader {
     let faults: FaultList
     private let file: ConfigurationFile
@@ -22,7 +20,7 @@ struct DeclaredModuleReader {
         guard var root = TableReader(file.root, "", faults) else { return [] }
         let list = root.list("modules")
         if list.isEmpty { root.fault("", "found no module, accepted: [[modules]]") }
-        // The rest is for the node; whoever reads that, checks it.
+        // The other keys are node settings. Only their names are checked here.
         for entry in root.all() {
             if case .unknown(let reason) = ConfigurationNames.meaning(of: entry.key) {
                 faults.add(entry.key, at: entry.value.place, reason)
@@ -144,7 +142,7 @@ struct DeclaredModuleReader {
         return url.map { DeclaredLogin(url: $0, form: form, expired: expired) }
     }
 
-    /// Ways on which every item, or every page, would fail.
+    /// Reports edges, links and forms on which every item or page would fail.
     private static func checkWays(_ nodes: [DeclaredNode], _ graph: WorkflowGraph, _ table: TableReader) {
         let places = Dictionary(nodes.enumerated().map { ($1.key, $0) }) { first, _ in first }
         let needsInput = nodes.map { $0.request.needsInput || $0.keepsInput }
@@ -258,7 +256,7 @@ struct DeclaredModuleReader {
         return (options, hosts)
     }
 
-    // MARK: Starts
+    // MARK: Seeds
 
     private func starts(_ table: inout TableReader, isList: Bool) -> DeclaredStarts {
         var starts = DeclaredStarts(inputs: isList ? [] : nil)
@@ -312,7 +310,7 @@ struct DeclaredModuleReader {
 }
 
 extension TableReader {
-    /// A text that is an http or https URL.
+    /// Reads an http or https URL.
     mutating func url(_ key: String, _ given: FileValue? = nil) -> WebURL? {
         guard let value = given ?? value(key) else { return nil }
         guard let text = value.string else {
@@ -350,7 +348,7 @@ extension TableReader {
             fault(key, value, "found \(value.found), accepted: a string")
             return nil
         }
-        // It may have been written with other digits.
+        // The number's original spelling is lost, so its text may differ from what was typed.
         if case .number = value.kind, value.spelling == nil {
             fault(key, value, "found \(value.found), accepted: a quoted string")
         }
@@ -376,7 +374,8 @@ extension TableReader {
         }
     }
 
-    /// The expression that one of the languages' keys has; nil, and a fault if it `isNeeded`, where none has.
+    /// Reads the expression under `css`, `xpath` or another language key. Without one it returns nil, and
+    /// reports an error if `isNeeded`.
     mutating func expression(_ namespaces: [String: String], isNeeded: Bool = true) -> PageExpression? {
         let given = PageExpression.languages.compactMap { language in
             value(language).map { (language, $0) }

@@ -1,15 +1,13 @@
-// A node of a declared module at work: starts and inputs to requests, pages to items, links and inputs.
-// Must not know files; what is declared was checked before.
-
 import MocraFastPath
 
-/// A node as it was declared.
+/// A validated step of a declared module. It turns seeds and inputs into requests, and pages into items,
+/// links and inputs.
 struct DeclaredNode: Sendable {
     var key: NodeKey
-    /// Where the module begins, if not at `request.url`; nil for every node but the first.
+    /// The module's seeds; if it has none, `request.url` is the seed. Nil for all steps but the first.
     var starts: DeclaredStarts?
     var request = DeclaredRequest()
-    /// Nil where one page is one item.
+    /// Selects one element per item. If nil, the page is one item.
     var each: PageExpression?
     var fields: [DeclaredField] = []
     var follows: [DeclaredFollow] = []
@@ -23,13 +21,13 @@ struct DeclaredNode: Sendable {
     var sinks: [String]?
     /// The fields that identify its items.
     var itemKey: [String]?
-    /// When a node that waits for parts starts; nil for any other.
+    /// The join rule; nil unless the step is a join.
     var join: JoinRule?
-    /// How often work may come back to it.
+    /// How often work may loop back to it.
     var lapsMax = 0
-    /// What a person is asked before an item starts it; nil: it starts by itself.
+    /// The approval that each of its inputs needs, if any.
     var wait: DeclaredWait?
-    /// Whether pages need the item that they were asked for.
+    /// Whether its requests carry their input in `meta`.
     var keepsInput = false
     /// Set if it emits items with `file` fields.
     var files: DeclaredFiles?
@@ -98,7 +96,7 @@ struct DeclaredNode: Sendable {
             }
     }
 
-    /// What a request was made for; nothing where it does not matter.
+    /// The input that a page's request carries; empty if the step does not keep inputs.
     private func input(of page: borrowing Response) throws -> DeclaredInput { try input(of: page.request) }
 
     private func input(of page: Request) throws -> DeclaredInput {
@@ -121,7 +119,7 @@ struct DeclaredNode: Sendable {
 
     // MARK: Pages
 
-    /// `nodes` are those of the module, by their keys.
+    /// - Parameter nodes: The module's steps, by key.
     private func parse(
         _ page: borrowing Response, _ nodes: DeclaredNodes, _ context: ParseContext
     ) throws -> NodeOutput {
@@ -232,8 +230,8 @@ struct DeclaredNode: Sendable {
         return .init(all: hashes, items: own, rows: rows.count == own.count ? zip(rows, own).map(^) : own)
     }
 
-    /// The items of a page. Elements without a required field are left out; where all are, so that the page
-    /// has changed, it is an error.
+    /// The items of a page, without those that lack a required field. If all do, the page has probably
+    /// changed, and this throws.
     private func items(
         _ parts: [DeclaredPart], of page: borrowing Response, _ output: inout NodeOutput,
         _ budget: inout DeclaredBudget,
@@ -285,7 +283,7 @@ struct DeclaredNode: Sendable {
         _ part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
         _ problems: inout FieldProblems, _ pageValues: inout DeclaredField.PageValues, matched: inout [Bool]
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
-        // One that asks the page for nothing is there whatever the page says.
+        // An item without any field from the page is never considered empty.
         var item = DeclaredItem()
         item.isEmpty = fields.contains(where: \.readsPage)
         var missing: [String] = []
@@ -332,7 +330,7 @@ struct DeclaredNode: Sendable {
     }
 }
 
-/// An item lacks these, at least one.
+/// The required fields that an item lacks.
 private struct MissingRequiredFields: Error, CustomStringConvertible {
     var names: [String]
     var explanations: [String] = []
@@ -346,10 +344,10 @@ private struct MissingRequiredFields: Error, CustomStringConvertible {
     }
 }
 
-/// An item with its fields in their order.
+/// An item, with its fields in declaration order.
 private struct DeclaredItem: JSONRepresentable {
     var fields: [(name: String, value: DeclaredValue)] = []
-    /// Whether the page had nothing of it.
+    /// Whether none of its fields was found on the page.
     var isEmpty = true
 
     var bytes: Int { fields.reduce(0) { $0 + $1.value.bytes } }
@@ -365,10 +363,10 @@ private struct DeclaredItem: JSONRepresentable {
     }
 }
 
-/// A person is asked about each item that leads to a node.
+/// A step's `wait` key: each of its inputs needs approval.
 struct DeclaredWait: Sendable {
     var reason: DeclaredTemplate
-    /// Fields of the item to show; nil: all.
+    /// The input's fields to show; nil for all.
     var shown: [String]?
     var timeout: Duration?
     var timeoutDecision: Decision
@@ -381,7 +379,7 @@ struct DeclaredWait: Sendable {
     }
 }
 
-/// What may be made of a page: elements within one another have its text again and again.
+/// Limits the bytes extracted from one page. Nested matches could otherwise repeat its text many times.
 private struct DeclaredBudget {
     private var bytesLeft: Int
 
@@ -395,7 +393,7 @@ private struct DeclaredBudget {
     }
 }
 
-/// Where a module begins.
+/// A module's seeds.
 struct DeclaredStarts: Sendable {
     var urls: [WebURL] = []
     var sitemaps: [WebURL] = []
@@ -409,10 +407,10 @@ struct DeclaredStarts: Sendable {
 
 typealias DeclaredNodes = [NodeKey: DeclaredNode]
 
-// MARK: As the engine has it
+// MARK: Type erasure
 
 extension DeclaredNode {
-    /// The node for a workflow; `nodes` are all of its module.
+    /// The step as a workflow runs it. `nodes` are all the steps of its module.
     func erased(_ nodes: DeclaredNodes) -> ErasedNode {
         let readsContent = fields.contains(where: \.readsContent)
         var node = erased(nodes, readsContent: readsContent)
@@ -461,7 +459,7 @@ extension DeclaredNode {
             }, parse: parse)
     }
 
-    /// The fields of all parts; of one that several have, that of the first.
+    /// Merges the fields of a join's parts. The first part that has a field wins.
     private static func merged(_ input: Joined<DeclaredInput>) -> DeclaredInput {
         var fields: [String: DeclaredValue] = ["key": .text(input.key)]
         for part in input.parts { fields.merge(part.fields) { first, _ in first } }
@@ -473,7 +471,7 @@ extension DeclaredNode {
     }
 }
 
-/// Reads sitemaps for the first node of a declared module.
+/// Reads sitemaps for the first step of a declared module.
 struct DeclaredSitemap {
     static func erased(_ first: DeclaredNode) -> ErasedNode {
         ErasedNode(

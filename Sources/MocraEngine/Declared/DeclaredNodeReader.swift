@@ -1,12 +1,10 @@
-// From the values of a file to the nodes of a declared module. Must not know modules.
-
 import MocraFastPath
 
 /// Reads `[[modules.nodes]]` and `[[modules.edges]]`.
 struct DeclaredNodeReader {
     private let faults: FaultList
     private let secrets: DeclaredSecrets
-    /// Of the module.
+    /// The module's key path, for error messages.
     private let path: String
     /// The module's default.
     var locale: ValueLocale?
@@ -90,7 +88,7 @@ struct DeclaredNodeReader {
         return node
     }
 
-    /// `"css:h1"` as `{ css = "h1" }`; nil, and a fault, for a text without a language.
+    /// Expands `"css:h1"` to `{ css = "h1" }`. A string without a language prefix is an error.
     private func expression(_ value: FileValue, _ path: String) -> FileValue? {
         guard case .text(let text) = value.kind else { return value }
         let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
@@ -185,7 +183,7 @@ struct DeclaredNodeReader {
         }
     }
 
-    // MARK: Ways on
+    // MARK: Links, forms and pagination
 
     private func follow(
         _ value: FileValue, _ path: String, _ own: NodeKey, _ keys: [String]
@@ -205,7 +203,7 @@ struct DeclaredNodeReader {
             exclude: URLPatterns(exclude), max: max)
     }
 
-    /// The key of a node that there is.
+    /// Reads the key of an existing step.
     private func node(_ key: String, _ table: inout TableReader, _ keys: [String]) -> String? {
         table.read(key, keys.map(\.debugDescription).joined(separator: ", ")) { kind in
             if case .text(let text) = kind, keys.contains(text) { text } else { nil }
@@ -306,7 +304,7 @@ struct DeclaredNodeReader {
 }
 
 extension DeclaredRequest {
-    /// A table of names with templates.
+    /// Reads a table whose values are templates.
     static func members(
         _ key: String, _ table: inout TableReader, _ secrets: DeclaredSecrets
     ) -> [Member] {
@@ -316,7 +314,7 @@ extension DeclaredRequest {
         }
     }
 
-    /// Notes names that are none, and secrets in fields that go to every site.
+    /// Reports invalid header names, and secrets in headers that would be sent to every site.
     static func checkHeaders(_ headers: [Member], _ table: TableReader) {
         for (name, template) in headers {
             if (try? HeaderField(line: "\(name): x")) == nil {
@@ -331,15 +329,15 @@ extension DeclaredRequest {
     }
 }
 
-/// The arrows of declared nodes.
+/// Builds the workflow of a declared module.
 enum DeclaredGraph {
-    /// A workflow with an arrow for each way that does not lead back.
+    /// A workflow with an edge for each declared edge, link and form, except those that would close a cycle.
     static func workflow(_ nodes: [DeclaredNode]) -> Workflow {
         let places = Dictionary(nodes.enumerated().map { ($1.key, $0) }) { first, _ in first }
         var arrows: [WorkflowArrow] = []
         var reached: [Int] = [0]
         var next = 0
-        // From the first node on, so that a way back is known as one.
+        // A breadth-first walk from the first step decides which edges lead back.
         while next < reached.count {
             let from = reached[next]
             next += 1
@@ -365,7 +363,7 @@ enum DeclaredGraph {
         return Workflow(nodes: erased, arrows: arrows.isEmpty && erased.count == 1 ? nil : arrows)
     }
 
-    /// The node, and all that arrows lead to from it.
+    /// A step and all that are reachable from it.
     private static func behind(_ node: Int, _ arrows: [WorkflowArrow]) -> [Int] {
         var reached = [node]
         var next = 0

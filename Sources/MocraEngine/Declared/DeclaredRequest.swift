@@ -1,8 +1,6 @@
-// What requests to a node of a declared module look like. Must not know who asks for them.
-
 import MocraFastPath
 
-/// The `request` of a node: where it goes, unless a link says so, and what is sent.
+/// A step's `request` key: the template for its requests.
 struct DeclaredRequest: Sendable {
     typealias Member = (name: String, value: DeclaredTemplate)
 
@@ -12,7 +10,7 @@ struct DeclaredRequest: Sendable {
         case json(DeclaredBody)
     }
 
-    /// Nil where links lead to the node.
+    /// Nil if the step's URLs come from links or seeds.
     var url: DeclaredTemplate?
     var method: String?
     var downloader: String?
@@ -21,7 +19,7 @@ struct DeclaredRequest: Sendable {
     var body: Body?
     /// Of `query` and `form`. Nil: that of the page that the item came from, if it is on the same host.
     var encoding: URLQueryEncoding?
-    /// Who may see secrets and credentials.
+    /// The origins that may receive secrets and credentials.
     var trustedOrigins: Set<String> = []
 
     /// The same request without its method and body.
@@ -38,7 +36,7 @@ struct DeclaredRequest: Sendable {
         return members.contains { LoginForm.isPasswordName($0.name) }
     }
 
-    /// Whether it can be made only of an item.
+    /// Whether any of its templates uses an input.
     var needsInput: Bool {
         let templates = headers.map(\.value) + query.map(\.value) + (url.map { [$0] } ?? [])
         return templates.contains { !$0.inputs.isEmpty } || body?.needsInput ?? false
@@ -52,16 +50,16 @@ struct DeclaredRequest: Sendable {
         return body.templates.contains(where: \.hasLocalValue)
     }
 
-    /// - Parameter link: Where to go; nil: where `url` says.
+    /// Builds a request for `link`, or for `url` if that is nil.
     ///
-    /// Errors: `DeclaredError` for a gap without a filling, and for a text that is then no URL.
+    /// Errors: `DeclaredError` if a placeholder has no value, or the result is not a valid request.
     func request(
         to link: WebURL? = nil, _ input: DeclaredInput, page: String? = nil
     ) throws(DeclaredError) -> Request {
         var target: WebURL
         if let link { target = link } else { target = try address(input, page) }
         let encoding = encoding ?? input.encoding(for: target)
-        // What a link, or the next page of a list, says itself counts.
+        // A parameter that the URL already has, as from a link or pagination, wins.
         for (name, value) in query where target.parameter(name) == nil {
             target = try target.setting(name, try value.text(input, page: page), in: encoding)
         }
@@ -78,7 +76,7 @@ struct DeclaredRequest: Sendable {
             request.headers.append(field)
         }
         if let body {
-            // What is sent is the sites' that it is for.
+            // A secret goes only to trusted origins.
             guard isTrusted || !body.hasSecret else {
                 throw DeclaredError(message: "the body has a secret, which is not sent to \(target.origin)")
             }
@@ -133,14 +131,15 @@ extension DeclaredRequest.Body {
     }
 }
 
-/// A body of JSON with gaps in its texts. `"{{input.id}}"` alone becomes the field's value, a number as one.
+/// A JSON body with placeholders in its strings. A string that is only `"{{input.id}}"` keeps that field's
+/// type.
 indirect enum DeclaredBody: Sendable {
     case value(DeclaredValue)
     case template(DeclaredTemplate)
     case array([DeclaredBody])
     case object([(name: String, value: DeclaredBody)])
 
-    /// Levels of a body that a file may have.
+    /// The deepest nesting that a body may have.
     static let depthMax = 32
 
     var templates: [DeclaredTemplate] {
@@ -174,7 +173,7 @@ indirect enum DeclaredBody: Sendable {
 }
 
 extension WebURL {
-    /// The URL with a parameter of its query set to this value, in the place of the first one of that name.
+    /// The URL with a query parameter set. It replaces the first one of that name, or is appended.
     func setting(
         _ name: String, _ value: String, in encoding: URLQueryEncoding = .utf8
     ) throws(DeclaredError) -> WebURL {

@@ -1,29 +1,26 @@
-// Texts with gaps, as declared modules have them: `https://shop.example/{{input.id}}`.
-// Must not know what becomes of the text.
-
 import FoundationEssentials
 import MocraFastPath
 
-/// A text whose gaps are filled when it is used.
+/// A string with placeholders, such as `https://shop.example/{{input.id}}`.
 ///
-/// `{{input.x}}` is a field of the item that a node starts with, `{{page.url}}` the page that is read. What
-/// `{{env.X}}` and `{{secret.x}}` stand for is looked up once, when the module is read.
+/// `{{input.x}}` is a field of the step's input, and `{{page.url}}` is the current page. `{{env.X}}` and
+/// `{{secret.x}}` are resolved once, when the module is read.
 struct DeclaredTemplate: Sendable {
     private enum Part: Sendable {
         case literal(String)
-        /// Of the environment or a secret: as a literal, but escaped in a URL.
+        /// An environment variable or a secret. Unlike a literal, it is escaped in a URL.
         case known(String)
         case input(String)
         case page
     }
 
-    /// Why a text is no template.
+    /// Why a string is not a valid template.
     struct Fault: Error {
         var message: String
     }
 
     private let parts: [Part]
-    /// Whether a secret is in it.
+    /// Whether it has a `{{secret.x}}` placeholder.
     let hasSecret: Bool
 
     /// Errors: `Fault`.
@@ -76,7 +73,7 @@ struct DeclaredTemplate: Sendable {
         parts.compactMap { if case .input(let name) = $0 { name } else { nil } }
     }
 
-    /// What it begins with whatever the input is, and whether that is all.
+    /// The constant start of its text, and whether that is the whole text.
     var prefix: (text: String, isWhole: Bool) {
         var text = ""
         for part in parts {
@@ -89,16 +86,16 @@ struct DeclaredTemplate: Sendable {
         return (text, true)
     }
 
-    /// The value of a template that is one field and nothing else, so that a number stays one.
+    /// The template's value. A single `{{input.x}}` keeps the field's type, so a number stays a number.
     func value(_ input: DeclaredInput, page: String?) throws(DeclaredError) -> DeclaredValue {
         if parts.count == 1, case .input(let name) = parts[0] { return try Self.field(name, input) }
         return .text(try text(input, page: page))
     }
 
-    /// The text with its gaps filled.
+    /// The text with its placeholders filled in.
     ///
-    /// - Parameter isURL: Whatever is filled in behind the beginning loses its meaning for URLs: of
-    ///   `a/b?c` comes `a%2Fb%3Fc`.
+    /// - Parameter isURL: Whether to percent-encode the values, except one at the very start: `a/b?c` becomes
+    ///   `a%2Fb%3Fc`.
     func text(_ input: DeclaredInput, page: String?, isURL: Bool = false) throws(DeclaredError) -> String {
         var text = ""
         for part in parts {
@@ -116,7 +113,7 @@ struct DeclaredTemplate: Sendable {
         return text
     }
 
-    /// The text as a part of a URL: all but letters, digits and `-._~` is escaped (RFC 3986 §2.3).
+    /// Percent-encodes everything but letters, digits and `-._~` (RFC 3986 §2.3).
     static func escaped(_ text: String, in encoding: URLQueryEncoding = .utf8) -> String {
         let digits = Array("0123456789ABCDEF".utf8)
         var escaped: [UInt8] = []
@@ -141,21 +138,21 @@ struct DeclaredTemplate: Sendable {
     }
 }
 
-/// Why a node of a declared module can do nothing with what it got.
+/// Why a declared step cannot process its input or page.
 struct DeclaredError: Error, CustomStringConvertible {
     var message: String
     var description: String { message }
 }
 
-/// Where `{{env.X}}` and `{{secret.x}}` come from.
+/// Resolves `{{env.X}}` and `{{secret.x}}`.
 struct DeclaredSecrets: Sendable {
-    /// Looked through in turn.
+    /// The directories with secrets, in search order.
     let directories: [String]
 
-    /// - Parameter file: Of the module: secrets may lie in a directory `secrets` beside it.
+    /// - Parameter file: The module's file. A directory `secrets` beside it is searched last.
     init(file: String) {
         let beside = URL(fileURLWithPath: file).deletingLastPathComponent().appendingPathComponent("secrets")
-        // Where systemd and containers put theirs.
+        // systemd provides credentials here, and container runtimes in /run/secrets.
         let credentials = ProcessInfo.processInfo.environment["CREDENTIALS_DIRECTORY"]
         directories = [credentials, "/run/secrets", beside.path].compactMap { $0 }
     }
@@ -167,7 +164,7 @@ struct DeclaredSecrets: Sendable {
         return value
     }
 
-    /// The content of a file, without the line's end.
+    /// The contents of a secret's file, without surrounding whitespace.
     func secret(_ name: String) throws(DeclaredTemplate.Fault) -> String {
         guard !name.contains("/"), !name.hasPrefix(".") else {
             throw DeclaredTemplate.Fault(
@@ -175,7 +172,6 @@ struct DeclaredSecrets: Sendable {
         }
         for directory in directories {
             let path = "\(directory)/\(name)"
-            // The next one may have it.
             guard FileManager.default.isReadableFile(atPath: path) else { continue }
             do throws(TextFileError) {
                 return String(try TextFile(path: path).secret()[...].trimmed)

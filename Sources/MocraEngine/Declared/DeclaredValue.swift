@@ -1,19 +1,16 @@
-// A value of a declared module, which no Swift type describes: from a file, from a page, from node to node.
-// Must not know where it goes.
-
 import MocraFastPath
 
-/// A value as JSON has them.
+/// A dynamically typed JSON value, as declared modules extract them and pass them between steps.
 enum DeclaredValue: Sendable, Equatable {
     case null
     case boolean(Bool)
     case integer(Int)
     case number(Double)
     case text(String)
-    /// An array or an object as JSON, without white space: so deep ones cost nothing, and digits stay.
+    /// An array, an object or a number as compact JSON. Nesting then costs nothing, and no digit is lost.
     case json([UInt8])
 
-    /// An array of these.
+    /// An array of values.
     static func list(_ values: [DeclaredValue]) -> DeclaredValue {
         var writer = JSONWriter()
         writer.value(values)
@@ -25,7 +22,7 @@ enum DeclaredValue: Sendable, Equatable {
             switch node.kind {
             case .null: .null
             case .bool: .boolean(node.bool ?? false)
-            // One beyond 64 bits stays a number with all its digits.
+            // A number that is no `Int` is kept as JSON, with all its digits.
             case .number: node.int.map(DeclaredValue.integer) ?? .json(node.json)
             case .string: .text(node.text)
             case .array, .object: .json(node.json)
@@ -36,7 +33,7 @@ enum DeclaredValue: Sendable, Equatable {
         if case .value(let node) = part { self.init(node) } else { self = .text(part.text) }
     }
 
-    /// A value of a file; nil for a table or an array, which are the reader's matter.
+    /// Converts a scalar from a module's file; nil for a table or an array.
     init?(_ kind: FileValue.Kind) {
         switch kind {
         case .null: self = .null
@@ -48,7 +45,7 @@ enum DeclaredValue: Sendable, Equatable {
         }
     }
 
-    /// As a person reads it; empty for nothing.
+    /// The value as text; empty for null.
     var text: String {
         switch self {
         case .null: ""
@@ -60,7 +57,7 @@ enum DeclaredValue: Sendable, Equatable {
         }
     }
 
-    /// About as long as it is when written.
+    /// The approximate size when serialized.
     var bytes: Int {
         switch self {
         case .text(let text): text.utf8.count
@@ -69,7 +66,7 @@ enum DeclaredValue: Sendable, Equatable {
         }
     }
 
-    /// Nil for what is no number, nor a text that says one.
+    /// Nil unless it is a number, or text that parses as one.
     var asNumber: Double? {
         switch self {
         case .integer(let value): Double(value)
@@ -79,7 +76,7 @@ enum DeclaredValue: Sendable, Equatable {
         }
     }
 
-    /// Of an array its values; any other value alone, and none of nothing.
+    /// The elements of an array. Null has none, and any other value is its own single element.
     var elements: [DeclaredValue] {
         guard self != .null else { return [] }
         guard case .json(let bytes) = self, bytes.first == UInt8(ascii: "["), let root = Self.node(bytes)
@@ -95,7 +92,7 @@ enum DeclaredValue: Sendable, Equatable {
     var isBlank: Bool { self == .null || self == .text("") }
 
     private static func node(_ json: [UInt8]) -> JSONNode? {
-        // It was written by us, or read from a document.
+        // The bytes were written by mocra or taken from a parsed document, so they are valid.
         (try? JSONDocument(json.span, faults: ExtractionFaults()))?.root
     }
 }
@@ -113,7 +110,7 @@ extension DeclaredValue: JSONRepresentable {
     }
 }
 
-/// As a text of JSON, whatever the format.
+/// Encodes the value as a JSON string, whatever the encoder's format.
 extension DeclaredValue: Codable {
     init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
@@ -131,10 +128,10 @@ extension DeclaredValue: Codable {
     }
 }
 
-/// What one node of a declared module gives to another: the fields of an item, by name.
+/// The input of a declared step: the fields of the item that the preceding step extracted.
 struct DeclaredInput: Codable, Sendable, Equatable {
     var fields: [String: DeclaredValue] = [:]
-    /// The page that the item is from.
+    /// The URL of the item's page.
     var page: String?
     /// The encoding of that page, unless it is UTF-8.
     var charset: String?
