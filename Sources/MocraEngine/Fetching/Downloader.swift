@@ -1,9 +1,6 @@
-// What the engine asks of whatever fetches: lanes, each a thread with its own connections and timers.
-// Must not know of the frontier: a lane fetches what it is told, when it is told.
-
 public import MocraFastPath
 
-/// Fetches for a run. The built-in one is `RingDownloader`; tests and authors bring their own.
+/// Fetches a run's requests. The built-in one is `RingDownloader`; you can supply your own.
 public protocol Downloader: Sendable {
     associatedtype Lane: DownloadLane
 
@@ -23,7 +20,7 @@ extension Downloader {
 
 /// A thread that fetches, and runs the engine's work for its hosts.
 public protocol DownloadLane: AnyObject, Sendable {
-    /// Names an alarm that was set.
+    /// Identifies an alarm, for `cancelAlarm`.
     associatedtype Alarm: Sendable
 
     /// The executor of this lane's thread.
@@ -51,8 +48,8 @@ public protocol DownloadLane: AnyObject, Sendable {
 
     /// One fetch, without redirects or retries. On the lane's thread only.
     ///
-    /// `requested` is called on the lane's thread when the request has left; a downloader that cannot tell
-    /// does not call it, and the host's next fetch then waits for the end of this one.
+    /// `requested` is called on the lane's thread once the request is sent. A downloader that cannot tell
+    /// does not call it; a host with a delay then starts no other fetch until this one ends.
     ///
     /// Errors: `FetchError`; kind `cancelled` when the task was cancelled.
     func fetch(
@@ -77,7 +74,7 @@ extension DownloadLane {
 
     public func statistics() async -> LoopStatistics? { nil }
 
-    /// Nil: such a downloader has no addresses.
+    /// By default no address is known.
     public func address(of url: WebURL) async -> InternetAddress? { nil }
 }
 

@@ -1,6 +1,3 @@
-// A downloader that is a function: for tests, caches, and fetches by other means than HTTP.
-// Must not know where answers come from.
-
 public import MocraFastPath
 
 /// Gets each response from a function. The rest of the crawl works as usual.
@@ -18,7 +15,7 @@ public final class FunctionDownloader: Downloader {
 
     public let lanes: [FunctionLane]
 
-    /// - Parameter lanes: Threads over which hosts are spread.
+    /// - Parameter lanes: The number of threads that hosts are spread over.
     public init(lanes count: Int = 1, _ answer: @escaping Answer) {
         lanes = (0..<max(1, count)).map { FunctionLane(answer, index: $0) }
     }
@@ -64,8 +61,8 @@ public final class FunctionLane: DownloadLane {
         return try await Self.fetch(request, answer)
     }
 
-    /// One fetch that ends in time, also where the function heeds neither that nor its cancellation: what it
-    /// does then is left to itself. Not on the lane's thread.
+    /// Fetches with a timeout, off the lane's thread. A function that ignores its cancellation is left
+    /// running, and its result is dropped.
     static func fetch(
         _ request: FetchRequest, within limitMs: Int, _ answer: @escaping FunctionDownloader.Answer
     ) async throws(FetchError) -> Download {
@@ -79,7 +76,7 @@ public final class FunctionLane: DownloadLane {
             }
         }
         let clock = Task {
-            // Cancelled once there is an answer.
+            // Cancelled once there is a result.
             guard (try? await Task.sleep(for: .milliseconds(limitMs))) != nil else { return }
             let message = "the downloader did not respond within \(HumanText.duration(ms: limitMs))"
             first.yield(
@@ -98,7 +95,7 @@ public final class FunctionLane: DownloadLane {
         return download(try result.get(), since: begunAt)
     }
 
-    /// One fetch, with the time that it took.
+    /// Fetches, and records the duration unless the function has set it.
     static func fetch(
         _ request: FetchRequest, _ answer: FunctionDownloader.Answer
     ) async throws(FetchError) -> Download {
@@ -109,7 +106,7 @@ public final class FunctionLane: DownloadLane {
     private static func download(_ answer: OwnedAnswer, since begunAt: LoopInstant) -> Download {
         var answer = answer
         if answer.timing.totalUs == 0 {
-            // At least one, since nought stands for a time that nobody took.
+            // At least 1, because 0 means not measured.
             answer.timing.totalUs = max(1, Int((LoopInstant.now().nanoseconds - begunAt.nanoseconds) / 1_000))
         }
         return Download(answer)

@@ -1,6 +1,3 @@
-// The built-in downloader: the ring loops of MocraFastPath.
-// Must not know of the frontier or of modules.
-
 public import MocraFastPath
 
 /// Fetches through io_uring, or through epoll where that is unavailable. Each lane is one I/O loop.
@@ -8,7 +5,7 @@ public final class RingDownloader: Downloader {
     public let lanes: [RingLane]
     private let fetcher: Fetcher
 
-    /// Starts `loops` ring loops.
+    /// Starts `loops` event loops.
     ///
     /// Errors: `FetchError` with kind `config` when the CA file cannot be read.
     public init(_ configuration: FetchConfiguration, loops: Int) throws(FetchError) {
@@ -28,7 +25,7 @@ public final class RingDownloader: Downloader {
     }
 }
 
-/// A ring loop as a lane.
+/// Adapts an event loop to `DownloadLane`.
 public final class RingLane: DownloadLane {
     private let loop: RingLoop
 
@@ -60,7 +57,7 @@ public final class RingLane: DownloadLane {
         do {
             return try await loop.address(of: url)
         } catch {
-            // The fetch will meet the same, and tell.
+            // The fetch will meet the same error, and report it.
             return nil
         }
     }

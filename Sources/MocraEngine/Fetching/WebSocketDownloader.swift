@@ -1,6 +1,3 @@
-// Pages that are said and not fetched: a downloader that listens to a WebSocket for a while.
-// Must not know the engine.
-
 public import MocraFastPath
 
 /// Turns the messages of a WebSocket into a response.
@@ -18,11 +15,14 @@ public final class WebSocketDownloader: Sendable {
     private let listensMs: Int
     private let bytesMax: Int
 
-    /// - Parameters:
-    ///   - messagesMax: So many, and the page is whole.
-    ///   - duration: So long it listens at most; what came until then is the page, and nothing a time-out.
+    /// Creates a downloader with its own event loop.
     ///
-    /// All messages together are at most `maxResponseSizeBytes`.
+    /// - Parameters:
+    ///   - messagesMax: The response is complete after this many messages.
+    ///   - duration: The longest time to listen. The response then has the messages so far; without any, the
+    ///     fetch times out.
+    ///
+    /// The messages together are limited to `maxResponseSizeBytes`.
     ///
     /// Errors: `FetchError` with kind `config`.
     public init(
@@ -35,7 +35,7 @@ public final class WebSocketDownloader: Sendable {
         listensMs = duration.millisecondsRoundedUp
     }
 
-    /// Listens for one request.
+    /// Opens the request's WebSocket, and returns its messages as a response.
     public func answer(_ request: FetchRequest) async throws(FetchError) -> OwnedAnswer {
         var opening = request
         (opening.method, opening.body, opening.timeoutMs) = ("GET", [], listensMs)
@@ -51,7 +51,7 @@ public final class WebSocketDownloader: Sendable {
                 }
             }
         } catch  where (error.kind == .timeoutTotal || error.kind == .tooLarge) && !messages.isEmpty {
-            // That was the time to listen, or all that is taken.
+            // The time or size limit was reached. Return the messages so far.
         }
         socket.close()
         var writer = JSONWriter()

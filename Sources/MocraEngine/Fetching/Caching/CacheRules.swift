@@ -1,14 +1,11 @@
-// What HTTP says of keeping an answer, for a cache that one crawler has for itself.
-// Pure: must not know a clock or a store.
-
 import MocraFastPath
 
-/// The rules of a private cache. Source: RFC 9111; sections are named where they apply.
+/// The rules of a private HTTP cache. Section numbers refer to RFC 9111.
 enum CacheRules {
-    /// The directives of Cache-Control that a private cache heeds.
+    /// The Cache-Control directives that a private cache obeys.
     struct Control: Equatable {
         var isNotToBeStored = false
-        /// It is asked about each time.
+        /// `no-cache`: the response must be revalidated before each use.
         var isAlwaysAskedAbout = false
         /// Units: seconds.
         var maxAge: Int?
@@ -22,7 +19,7 @@ enum CacheRules {
                 case "no-store": isNotToBeStored = true
                 case "no-cache": isAlwaysAskedAbout = true
                 case "max-age" where maxAge == nil && parts.count == 2:
-                    // What is no number makes it stale (§4.2.1).
+                    // An invalid value makes the response stale (§4.2.1).
                     maxAge = CacheRules.seconds(parts[1].trimmed) ?? 0
                 default: break
                 }
@@ -30,12 +27,12 @@ enum CacheRules {
         }
     }
 
-    /// Statuses that may be kept although nothing says for how long (RFC 9110 §15.1), without 206.
+    /// The heuristically cacheable statuses (RFC 9110 §15.1), except 206.
     private static let lasting: Set<Int> = [200, 203, 204, 300, 301, 308, 404, 405, 410, 414]
-    /// A page that has not changed for ten years is believed for a day, no longer (§4.2.2).
+    /// The cap on a heuristic lifetime (§4.2.2).
     private static let guessedMsMax: Int64 = 86_400_000
 
-    /// Whether requests of this kind have answers that are kept at all.
+    /// Whether the response to a request may be cached at all.
     static func isCacheable(_ request: FetchRequest) -> Bool {
         request.method == "GET" && request.body.isEmpty && request.content == nil
             && !request.headers.contains { field in
@@ -44,10 +41,10 @@ enum CacheRules {
             } && !Control(request.headers).isNotToBeStored
     }
 
-    /// Whether an answer is kept (§3).
+    /// Whether a response may be stored (§3).
     static func isStorable(status: Int, _ fields: [HeaderField]) -> Bool {
-        // RFC 6585 §4: 429 never is. Another try, or another session, is to hear for itself what the others
-        // say: a failure that is kept would answer each.
+        // RFC 6585 §4 forbids storing 429. The other statuses may change with a retry or another session,
+        // which a cached failure would prevent.
         guard ![401, 403, 407, 408, 425, 429].contains(status), status < 500 else { return false }
         let control = Control(fields)
         guard !control.isNotToBeStored, !varyNames(fields).contains("*") else { return false }
@@ -55,11 +52,11 @@ enum CacheRules {
         return lasting.contains(status) || saysHowLong && status != 206 && status != 304 && status >= 200
     }
 
-    /// Until when an answer holds without asking (§4.2).
+    /// When a response becomes stale (§4.2).
     ///
     /// - Parameters:
-    ///   - requestedAt: When its request left.
-    ///   - receivedAt: When it was there.
+    ///   - requestedAt: When its request was sent.
+    ///   - receivedAt: When the response arrived.
     static func freshUntil(
         status: Int, _ fields: [HeaderField], requestedAt: WallClockInstant, receivedAt: WallClockInstant
     ) -> WallClockInstant {
@@ -70,7 +67,7 @@ enum CacheRules {
         if let maxAge = control.maxAge {
             lifetimeMs = Int64(maxAge) * 1_000
         } else if fields.contains(where: { $0.name.lowercased() == "expires" }) {
-            // What is no date, above all 0, has passed (§5.3).
+            // An invalid date, especially 0, means already expired (§5.3).
             lifetimeMs = date("expires", fields).map { $0.milliseconds - sentAt.milliseconds } ?? 0
         } else if lasting.contains(status), let changed = date("last-modified", fields) {
             lifetimeMs = min((sentAt.milliseconds - changed.milliseconds) / 10, guessedMsMax)
@@ -83,13 +80,13 @@ enum CacheRules {
         return WallClockInstant(milliseconds: receivedAt.milliseconds + max(0, lifetimeMs - ageMs))
     }
 
-    /// Statuses that a fixed time holds for, whatever their fields say: pages, and that there are none.
+    /// The statuses that a fixed TTL applies to, whatever their headers: pages, redirects and missing pages.
     static let pages: Set<Int> = [200, 203, 204, 300, 301, 302, 303, 307, 308, 404, 410]
 
     /// Marks a cached response that set a new cookie. A session needs its own, so it fetches the page again.
     static let cookieMark: String = "mocra-set-cookie"
 
-    /// The fields as they are kept: what a server gave to one session is not for the next.
+    /// The headers to store. Set-Cookie is dropped, because one session's cookie must not reach another.
     static func kept(_ fields: [HeaderField], for request: FetchRequest) -> [HeaderField] {
         let sent = Set((value("cookie", request.headers) ?? "").split(separator: ";").map(\.trimmed))
         var kept = fields.filter { $0.name.lowercased() != "set-cookie" }
@@ -101,14 +98,14 @@ enum CacheRules {
         return kept
     }
 
-    /// The fields with which a server is asked whether an answer still holds (§4.3.1); none: it cannot be.
+    /// The headers of a revalidation request (§4.3.1); empty if the response has no validator.
     static func conditions(_ fields: [HeaderField]) -> [HeaderField] {
         [("etag", "If-None-Match"), ("last-modified", "If-Modified-Since")].compactMap { name, condition in
             value(name, fields).map { HeaderField(condition, $0) }
         }
     }
 
-    /// The fields of a kept answer once a server has said that it still holds (§3.2).
+    /// The headers of a cached response, updated from a 304 (§3.2).
     static func updated(_ fields: [HeaderField], by fresh: [HeaderField]) -> [HeaderField] {
         let kept: Set = [
             "content-length", "content-encoding", "content-type", "content-range", "transfer-encoding",
@@ -118,7 +115,7 @@ enum CacheRules {
         return fields.filter { !names.contains($0.name.lowercased()) } + new
     }
 
-    /// The request's fields that the answer depends on, in lower case.
+    /// The lowercased header names that Vary lists.
     static func varyNames(_ fields: [HeaderField]) -> [String] {
         fields.filter { $0.name.lowercased() == "vary" }
             .flatMap { $0.value.split(separator: ",").map { $0.trimmed.lowercased() } }
@@ -133,7 +130,7 @@ enum CacheRules {
         value(name, fields).flatMap { HTTPDate.parse($0[...].trimmed) }
     }
 
-    /// Delta-seconds (§1.2.2): what does not fit lasts for 68 years.
+    /// Parses delta-seconds (§1.2.2), capped at 2³¹ − 1.
     private static func seconds(_ text: Substring) -> Int? {
         let digits = text.hasPrefix("\"") && text.hasSuffix("\"") ? text.dropFirst().dropLast() : text
         guard !digits.isEmpty,

@@ -1,5 +1,3 @@
-// A downloader that asks a cache first. Must not know the engine.
-
 public import MocraFastPath
 
 /// Serves requests from a cache, and uses another downloader for misses and revalidation.
@@ -9,11 +7,11 @@ public final class CachingDownloader<Base: Downloader>: Downloader {
     private let cache: ResponseCache
     private let isShared: Bool
 
-    /// `base` is shut down with it, and the cache is closed.
+    /// Wraps a downloader. `shutdown` shuts `base` down and closes the cache.
     ///
     /// - Parameters:
-    ///   - userAgent: What `base` sends where a request has no such field.
-    ///   - isShared: Others use the cache too, so it stays open.
+    ///   - userAgent: The User-Agent that `base` sends for a request without one.
+    ///   - isShared: Whether others use the cache too, so that it stays open.
     public init(_ base: Base, _ cache: ResponseCache, userAgent: String? = nil, isShared: Bool = false) {
         self.base = base
         self.cache = cache
@@ -74,7 +72,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
             }
             return download
         }
-        // What the fetcher adds by itself, answers may vary by as well.
+        // A response may also vary by the User-Agent that the fetcher adds.
         var known = request
         if let userAgent, CacheRules.value("user-agent", request.headers) == nil {
             known.headers.append(HeaderField("User-Agent", userAgent))
@@ -116,7 +114,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         let isStorable = CacheRules.isStorable(status: download.status, headers)
         let isPage = ttl != nil && CacheRules.pages.contains(download.status)
         guard isStorable || isPage, !download.isTruncated, download.savedFile == nil else { return download }
-        // Without a fixed time it is asked about, where its server did not want it kept.
+        // A response that is stored only for the fixed TTL is stale for requests without one.
         let freshUntil =
             isStorable
             ? CacheRules.freshUntil(
@@ -129,14 +127,14 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         return download
     }
 
-    /// The fixed time is for pages: a robots.txt that has changed counts.
+    /// A fixed TTL does not apply to robots.txt, so that its changes are noticed.
     private func ttl(for request: FetchRequest, _ use: CacheUse) -> Duration? {
         if case .fixed(let ttl) = use, request.url.path != "/robots.txt" { ttl } else { nil }
     }
 }
 
 extension Download {
-    /// `confirmedBy`: the server's word that it still holds; nil: nobody was asked.
+    /// A download from the cache. `answer` is the 304 that revalidated it, or nil if no request was sent.
     fileprivate init(
         _ kept: KeptAnswer, _ headers: [HeaderField], confirmedBy answer: consuming Download? = nil
     ) {

@@ -1,28 +1,26 @@
-// An answer as the response cache keeps it. Must not know the store.
-
 package import MocraFastPath
 
-/// The value of a row of table `responses`.
+/// A cached response: a row of the table `responses`.
 ///
 /// ```
-/// key:   the URL's fingerprint and that of the credentials it was asked for with (24 bytes)
+/// key:   the URL's fingerprint and a hash of the request's credentials (24 bytes)
 /// value: format (1 byte, 1) | fresh until | stored at | status | fields it varies by: name, value each |
 ///        header fields: name, value each | body
 /// ```
-/// Moments are milliseconds since 1970.
+/// Times are milliseconds since 1970.
 package struct KeptAnswer: Sendable, Equatable {
     package var freshUntil: WallClockInstant
     package var storedAt: WallClockInstant
     package var status: Int
-    /// Fields of the request, as they were when it was asked.
+    /// The original request's values for the headers that Vary lists.
     var varied: [HeaderField]
     package var headers: [HeaderField]
-    /// Decoded.
+    /// The decompressed body.
     package var body: [UInt8]
 
-    /// Where the answer to a request is kept.
+    /// The cache key of a request.
     ///
-    /// Whoever is signed in sees pages of his own: cookies, keys and tokens of any name are part of it.
+    /// It includes cookies, keys and tokens, because each signed-in user may see different pages.
     static func key(_ request: FetchRequest) -> [UInt8] {
         var writer = RowWriter(capacity: 24)
         let url = request.url.fingerprint
@@ -34,13 +32,13 @@ package struct KeptAnswer: Sendable, Equatable {
         return writer.bytes
     }
 
-    /// Whether it is given out without asking; `ttl`: a fixed time, which goes before what its server said.
+    /// Whether it can be used without revalidation. A fixed `ttl` overrides the server's headers.
     func isFresh(at now: WallClockInstant, ttl: Duration?) -> Bool {
         guard let ttl, CacheRules.pages.contains(status) else { return freshUntil > now }
         return now.milliseconds - storedAt.milliseconds < Int64(clamping: ttl.millisecondsRoundedUp)
     }
 
-    /// Its fields with its age now (RFC 9111 §5.1).
+    /// Its headers, with Age updated to `now` (RFC 9111 §5.1).
     func headers(at now: WallClockInstant) -> [HeaderField] {
         let before = CacheRules.value("age", headers).flatMap { Int($0) } ?? 0
         let age =
@@ -48,7 +46,7 @@ package struct KeptAnswer: Sendable, Equatable {
         return headers.filter { $0.name.lowercased() != "age" } + [HeaderField("Age", "\(age)")]
     }
 
-    /// Whether it answers a request like this one (RFC 9111 §4.1).
+    /// Whether a request matches it in the headers that Vary lists (RFC 9111 §4.1).
     func fits(_ request: FetchRequest) -> Bool {
         varied.allSatisfy { field in (CacheRules.value(field.name, request.headers) ?? "") == field.value }
     }

@@ -1,5 +1,3 @@
-// Answers that are kept from one crawl to the next. What HTTP says of them is CacheRules'.
-
 package import MocraFastPath
 import Synchronization
 
@@ -14,17 +12,17 @@ import Synchronization
 ///
 /// Isolation: any thread. The run closes it, unless several share it.
 public final class ResponseCache: Sendable {
-    /// Its settings.
+    /// The settings of a response cache.
     public struct Options: Sendable, Equatable {
         /// The default policy for requests and modules.
         public var use = CacheUse.asServed
-        /// Entries that were not used for this long are dropped when the cache is opened.
+        /// Entries that were not stored or revalidated for this long are dropped when the cache is opened.
         public var keeps: Duration = .seconds(30 * 86_400)
 
         public init() {}
     }
 
-    /// A change on its way to the store, where no reader finds it yet.
+    /// A change that is not written yet, and that a read of the store would miss.
     private struct Unwritten {
         var answer: KeptAnswer?
         var number: Int
@@ -32,27 +30,27 @@ public final class ResponseCache: Sendable {
 
     private struct State {
         var unwritten: [[UInt8]: Unwritten] = [:]
-        /// Of the bodies in `unwritten`.
+        /// The total size of the bodies in `unwritten`.
         var unwrittenBytes = 0
         var changesMade = 0
         var isClosed = false
-        /// Drops what is too old.
+        /// The latest task that deletes old entries.
         var sweep: Task<Void, Never>?
     }
 
-    /// With more on its way to a slow disk, answers are not kept.
+    /// While this much waits for a slow disk, further responses are not cached.
     private static let unwrittenBytesMax = 64 << 20
 
     let options: Options
     private let state = Mutex(State())
     private let store: any Store
     private let writer: StoreWriter
-    /// Reads may wait for the disk, which a lane must not.
+    /// Reads run here, because they may block on the disk and a lane must not.
     private let reader: NamedThread
     /// Set in an account's view, which passes each key on to `base` with this prefix.
     private let scope: (base: ResponseCache, prefix: [UInt8])?
 
-    /// Opens the cache in a directory, or makes one.
+    /// Opens the cache in a directory, or creates it.
     ///
     /// Errors: `StoreError`; `locked` while another process has it.
     public convenience init(path: String, options: Options = Options()) throws(EngineError) {
@@ -92,13 +90,13 @@ public final class ResponseCache: Sendable {
         }
     }
 
-    /// Drops what nobody has asked for in a long time; where a cache stays open, now and then.
+    /// Deletes entries older than `options.keeps`. An owner that keeps the cache open calls it periodically.
     package func sweep(_ now: WallClockInstant = .now()) {
         state.withLock { state in
             if state.isClosed { return }
             state.sweep = Task { [self, before = state.sweep] in
                 await before?.value
-                // On a thread of its own: it passes by every body.
+                // The scan reads every body, so it gets its own thread.
                 let thread = NamedThread(name: "cache-sweep")
                 await withCheckedContinuation { continuation in
                     thread.post { [self] in
@@ -111,12 +109,12 @@ public final class ResponseCache: Sendable {
         }
     }
 
-    /// Nil: there is none that fits, or it cannot be read, which is no error: the page is fetched.
+    /// The cached response for a request. An unreadable entry counts as a miss.
     func answer(to request: FetchRequest) async -> KeptAnswer? {
         await kept(KeptAnswer.key(request)).flatMap { $0.fits(request) ? $0 : nil }
     }
 
-    /// What is kept of a page as everybody sees it, whichever request it answered; nil: nothing.
+    /// The response that was cached for a URL without credentials, ignoring Vary.
     package func answer(of url: WebURL) async -> KeptAnswer? { await kept(KeptAnswer.key(FetchRequest(url))) }
 
     private func kept(_ key: [UInt8]) async -> KeptAnswer? {
@@ -125,7 +123,7 @@ public final class ResponseCache: Sendable {
             let known = state.withLock { state -> KeptAnswer?? in
                 if state.isClosed { return .some(nil) }
                 if let change = state.unwritten[key] { return change.answer }
-                // Under the lock, so that the thread has not ended.
+                // Posted under the lock, so that `close` cannot have stopped the thread.
                 reader.post { [self] in continuation.resume(returning: read(key)) }
                 return nil
             }
@@ -138,10 +136,10 @@ public final class ResponseCache: Sendable {
         return unsafe try? KeptAnswer(bytes.span.bytes)
     }
 
-    /// Keeps an answer. What cannot be written is not kept.
+    /// Caches a response. Write errors are ignored.
     func keep(_ answer: KeptAnswer, to request: FetchRequest) { change(KeptAnswer.key(request), answer) }
 
-    /// Forgets what a request may have changed (RFC 9111 §4.4).
+    /// Invalidates the entry that an unsafe request may have changed (RFC 9111 §4.4).
     func forget(_ request: FetchRequest) { change(KeptAnswer.key(request), nil) }
 
     private func change(_ key: [UInt8], _ answer: KeptAnswer?) {
@@ -165,11 +163,11 @@ public final class ResponseCache: Sendable {
         }
     }
 
-    /// Complexity: O(answers).
+    /// Complexity: O(entries).
     private func dropOld(_ now: WallClockInstant) {
         let oldest = now.milliseconds - Int64(clamping: options.keeps.millisecondsRoundedUp)
         var keys: [[UInt8]] = []
-        // A cache that cannot be read is one without answers.
+        // A read error only ends the sweep.
         try? store.scan(.responses, from: [], below: nil, reversed: false) { key, value in
             var row = RowReader(value)
             if (try? row.byte()) == 1, (try? row.signed()) != nil, let storedAt = try? row.signed(),
@@ -187,7 +185,7 @@ public final class ResponseCache: Sendable {
         }
     }
 
-    /// Once. Who asks later finds nothing.
+    /// Closes the cache. Later calls do nothing, and later lookups miss.
     package func close() async {
         let (wasClosed, sweep) = state.withLock { state in
             defer { state.isClosed = true }
@@ -195,7 +193,7 @@ public final class ResponseCache: Sendable {
         }
         guard !wasClosed else { return }
         await sweep?.value
-        // What is being read comes first.
+        // Lets the queued reads finish first.
         await withCheckedContinuation { continuation in reader.post { continuation.resume() } }
         reader.stop()
         await writer.stop()
