@@ -1,19 +1,17 @@
-// How a schedule stands, for people and programs that ask.
-
 /// The state of a schedule.
 public struct ScheduleStatus: Sendable, Equatable {
-    /// Its name.
+    /// The schedule's name.
     public let name: String
     /// When it runs.
     public let cron: CronExpression
-    /// Nil while it is paused, or when none comes.
+    /// Its next time; nil while it is paused, or if it has no more.
     public let next: WallClockInstant?
     /// The scheduled times of its active runs.
     public let running: [WallClockInstant]
-    /// Whether its times pass without a run.
+    /// Whether it is paused, so that its times pass without a run.
     public let isPaused: Bool
 
-    /// `the next run is at 2026-01-31T03:00:00+01:00, in 9:12:05`.
+    /// For example `the next run is at 2026-01-31T03:00:00+01:00, in 9:12:05`.
     public func nextText(at now: WallClockInstant) -> String {
         guard let next else {
             return isPaused ? "no run is scheduled: the schedule is paused" : "no further runs are scheduled"

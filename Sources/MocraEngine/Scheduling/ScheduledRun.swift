@@ -1,5 +1,3 @@
-// One run of a schedule, and what its scheduler tells of it.
-
 /// A run that is due.
 public struct ScheduledRun: Sendable, Hashable {
     /// The name of its schedule.
@@ -21,22 +19,22 @@ public struct ScheduledRun: Sendable, Hashable {
     }
 }
 
-/// What happens to schedules, for logs and progress.
+/// An event of a scheduler, for logs and progress.
 public enum SchedulerEvent: Sendable {
-    /// A run begins, on this engine.
+    /// A run starts on this engine.
     case began(ScheduledRun, Engine)
     /// A run has ended.
     case ended(ScheduledRun, RunSummary)
-    /// A run could not begin, or ended with an error. The next one comes at its time.
+    /// A run could not start, or ended with an error. The schedule continues.
     case failed(ScheduledRun, any Error)
-    /// A time passed without a run.
+    /// A scheduled time passed without a run.
     case missed(schedule: String, time: WallClockInstant, Miss)
 
     /// Why a time was missed.
     public enum Miss: Sendable, Equatable {
         /// No process could start it within the tolerance, for example because the machine was asleep.
         case late
-        /// The run before had not ended within the tolerance.
+        /// The previous run did not end within the tolerance.
         case running
         /// Runs of other schedules occupied all slots throughout the tolerance.
         case busy

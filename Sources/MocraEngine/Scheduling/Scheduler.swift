@@ -1,6 +1,3 @@
-// The driver of SchedulerMachine: a clock, a file of what is remembered, and an engine for each run.
-// Which run begins when is the machine's to say; what a run does, its engine's.
-
 import FoundationEssentials
 import Synchronization
 
@@ -31,21 +28,21 @@ public final class Scheduler: Sendable {
         public var misfireToleranceMs = 300_000
         /// Maximum concurrent runs, across all schedules.
         public var concurrency = 100
-        /// How long runs may take to finish what they fetch after `stop`. Units: milliseconds.
+        /// How long runs get to finish their fetches after `stop`. Units: milliseconds.
         public var drainMs = 25_000
         /// How many directories of finished runs each schedule retains, for `mocra why`, `log` and `dlq`.
         public var runsKept = 7
-        /// Whether a time waits for as long as what is remembered cannot be written, instead of ending the
-        /// scheduler.
+        /// Whether due runs wait while the state file cannot be written. Otherwise that ends the scheduler.
         package var waitsForDisk = false
 
         public init() {}
     }
 
-    /// Makes the engine of a run, which has not run yet.
+    /// Creates the engine for a run. The scheduler runs it.
     public typealias MakeEngine = @Sendable (ScheduledRun) async throws -> Engine
 
-    /// Carries a run out by other means. False: it is to go on at the next start.
+    /// Performs a run without an engine. Returns false if it is unfinished and should resume at the next
+    /// start.
     package typealias CarryOut = @Sendable (ScheduledRun) async throws -> Bool
 
     private enum Work: Sendable {
@@ -67,18 +64,18 @@ public final class Scheduler: Sendable {
         var isCancelled = false
         var engines: [ScheduledRun: Engine] = [:]
         var runs: [ScheduledRun: Task<Void, Never>] = [:]
-        /// What the loop has yet to do.
+        /// Actions that the loop has not performed yet.
         var actions: [SchedulerMachine.Action] = []
-        /// The loop, while it rests.
+        /// The loop's continuation, while it sleeps.
         var resting: CheckedContinuation<Void, Never>?
         var isPoked = false
     }
 
-    /// Runs of a schedule that failed or wait for a person; older ones are dropped.
+    /// The most directories of failed or suspended runs that a schedule retains.
     private static let heldMax = 100
-    /// The clock is looked at this often at least, since it may be changed. Units: milliseconds.
+    /// The longest sleep, so that a change of the wall clock is noticed. Units: milliseconds.
     private static let restMsMax: Int64 = 15_000
-    /// How long a disk that takes nothing is left alone. Units: milliseconds.
+    /// The wait before a failed write of the state file is retried. Units: milliseconds.
     private static let diskMs: Int64 = 5_000
 
     public let dataDirectory: String
@@ -89,7 +86,7 @@ public final class Scheduler: Sendable {
 
     /// Creates a scheduler whose state is in a directory. `run` creates the directory.
     ///
-    /// - Parameter onEvent: is told of what happens; on any thread, and must not take long.
+    /// - Parameter onEvent: Called with each event, on any thread. It must return quickly.
     public convenience init(
         dataDirectory: String, options: Options = Options(),
         onEvent: @escaping @Sendable (SchedulerEvent) -> Void = { _ in }
@@ -112,9 +109,9 @@ public final class Scheduler: Sendable {
                         toleranceMs: Int64(options.misfireToleranceMs), concurrency: options.concurrency))))
     }
 
-    /// Adds a schedule. A run waits for the end of the one before unless it may overlap.
+    /// Adds a schedule. A run waits for the previous one to end, unless `mayOverlap` is set.
     ///
-    /// Errors: `name`; `alreadyRun` once it runs.
+    /// Errors: `name`; `alreadyRun` after `run` was called.
     public func add(
         _ name: String, cron: CronExpression, mayOverlap: Bool = false, options: RunOptions = RunOptions(),
         makeEngine: @escaping MakeEngine
@@ -122,9 +119,9 @@ public final class Scheduler: Sendable {
         try add(name, Schedule(cron: cron, mayOverlap: mayOverlap, work: .engine(options, makeEngine)))
     }
 
-    /// Adds a schedule whose runs are somebody else's, who also ends them.
+    /// Adds a schedule whose runs `carryOut` performs. The caller is responsible for stopping them.
     ///
-    /// Errors: as above.
+    /// Errors: `name`; `alreadyRun` after `run` was called.
     package func add(
         _ name: String, cron: CronExpression, carryOut: @escaping CarryOut
     ) throws(SchedulerError) {
@@ -132,7 +129,7 @@ public final class Scheduler: Sendable {
     }
 
     private func add(_ name: String, _ schedule: Schedule) throws(SchedulerError) {
-        // It names a directory.
+        // The name becomes a directory.
         let isName = name.utf8.allSatisfy {
             ASCII.isLetter($0) || ASCII.isDigit($0) || "-_.".utf8.contains($0)
         }
@@ -220,7 +217,7 @@ public final class Scheduler: Sendable {
         change { $0.fire(name, at: now()) }
     }
 
-    /// Lets a schedule's times pass without a run until `resume`, also after a restart.
+    /// Skips a schedule's times until `resume`. The pause survives a restart.
     public func pause(_ name: String) {
         _ = change { $0.setPaused(name, true, at: now()) }
     }
@@ -230,11 +227,11 @@ public final class Scheduler: Sendable {
         _ = change { $0.setPaused(name, false, at: now()) }
     }
 
-    /// Every schedule, by name.
+    /// The status of each schedule, sorted by name.
     public func status() -> [ScheduleStatus] {
         state.withLock { state in
             let memories = state.machine.memories
-            // Before the loop has begun, what the one before left says from when an interval counts.
+            // Before the loop starts, intervals count from the previous process's stored state.
             let kept = memories.isEmpty ? (try? memory.read()) ?? [:] : [:]
             return state.schedules.sorted { $0.key < $1.key }.map { name, schedule in
                 let memory = memories[name]
@@ -278,12 +275,12 @@ public final class Scheduler: Sendable {
                 state.actions += state.machine.tick(at: now())
                 defer { state.actions = [] }
                 let wakesAt = state.machine.wakesAt
-                // With nothing to come and nothing under way there is nothing to wait for.
+                // Nothing is scheduled and nothing is running.
                 let isIdle = wakesAt == nil && state.runs.isEmpty && state.actions.isEmpty
                 return (state.actions, state.isStopping || isIdle, wakesAt)
             }
             if isOver { return }
-            // Written down before anything starts: a crash in between costs a run, never makes it twice.
+            // The state is saved before runs start, so a crash in between never starts a run twice.
             if actions.contains(.remember) {
                 do throws(SchedulerError) {
                     try remember(memory, earlier)
@@ -304,7 +301,7 @@ public final class Scheduler: Sendable {
     private func remember(
         _ memory: SchedulerMemory, _ earlier: [String: SchedulerMachine.Memory]
     ) throws(SchedulerError) {
-        // Schedules that are not there now may come back.
+        // Keeps the state of schedules that are absent now, since they may be added again.
         try memory.write(earlier.merging(state.withLock { $0.machine.memories }) { $1 })
     }
 
@@ -350,7 +347,7 @@ public final class Scheduler: Sendable {
             if summary.outcome == .suspended { keep(run) }
             onEvent(.ended(run, summary))
         } catch {
-            // Pages that were not fetched, and items that no sink has, may still be there.
+            // Its store may still have queued pages and undelivered items.
             keep(run)
             onEvent(.failed(run, error))
         }
@@ -362,14 +359,14 @@ public final class Scheduler: Sendable {
         state.withLock { state in
             state.engines[run] = nil
             state.runs[run] = nil
-            // What the end of the process breaks off goes on with the next one.
+            // A run that the shutdown interrupted stays listed, so that the next process resumes it.
             if !isWhole, state.isStopping { return }
             state.actions += state.machine.ended(run.schedule, run: run.time, at: now())
         }
         poke()
     }
 
-    /// Waits for what runs, for so long at most; then breaks it off.
+    /// Stops the active runs, and cancels those that take longer than `drainMs`.
     private func drain() async {
         let (engines, runs) = state.withLock { state in
             state.isStopping = true
@@ -377,7 +374,7 @@ public final class Scheduler: Sendable {
         }
         for engine in engines { engine.stop() }
         let limit = Task {
-            // Cancelled when all ended in time.
+            // Cancelled if all runs end in time.
             guard (try? await Task.sleep(for: .milliseconds(options.drainMs))) != nil else { return }
             cancel()
         }
@@ -385,41 +382,41 @@ public final class Scheduler: Sendable {
         limit.cancel()
     }
 
-    /// Keeps the directory of a run until a person has decided on what waits there, or has seen to what made
-    /// it fail and let it go on. Where it keeps nothing, there is none.
+    /// Marks the directory of a failed or suspended run as retained, so that an operator can resume it. An
+    /// in-memory run has no directory, and the call then does nothing.
     private func keep(_ run: ScheduledRun) {
         _ = FileManager.default.createFile(atPath: run.directory + Self.suspendedName, contents: Data())
     }
 
-    /// A file in the directory of a run that waits for a person.
+    /// The marker file that `keep` creates.
     package static let suspendedName = "/suspended"
 
-    /// Removes the directories of a schedule's runs, but for the last ones, those that go on, and those that
-    /// failed or wait for a person.
+    /// Deletes a schedule's old run directories. It spares active runs, the last `runsKept` finished ones,
+    /// and the last `heldMax` marked ones.
     private func dropOldRuns(of name: String) {
         let folder = "\(dataDirectory)/runs/\(name)"
         let running = state.withLock { $0.machine.memories[name]?.running ?? [] }
         let kept = Set(running.map(ScheduledRun.text(of:)))
         let files = FileManager.default
-        // There is none when the engines keep nothing.
+        // The folder does not exist if the runs are in memory.
         guard let names = try? files.contentsOfDirectory(atPath: folder) else { return }
         let others = names.filter { name in
             !kept.contains(name) && !files.fileExists(atPath: "\(folder)/\(name)" + Self.suspendedName)
         }
         for old in others.sorted().dropLast(options.runsKept) {
-            // What cannot be removed now is tried again after the next run.
+            // A failed removal is retried after the next run.
             try? files.removeItem(atPath: folder + "/" + old)
         }
-        // Nor is a schedule that fails night after night to fill the disk.
+        // A schedule that fails every night must not fill the disk either.
         let held = names.filter { !kept.contains($0) && !others.contains($0) }
         for old in held.sorted().dropLast(Self.heldMax) { try? files.removeItem(atPath: folder + "/" + old) }
     }
 
-    // MARK: Rest
+    // MARK: Sleeping
 
     private func rest(ms: Int64) async {
         let timer = Task {
-            // Cancelled by a poke.
+            // Cancelled if the loop is woken early.
             guard (try? await Task.sleep(for: .milliseconds(ms))) != nil else { return }
             poke()
         }
@@ -435,7 +432,7 @@ public final class Scheduler: Sendable {
         timer.cancel()
     }
 
-    /// Ends the rest, or the next one.
+    /// Wakes the loop, or makes its next sleep return at once.
     private func poke() {
         let resting = state.withLock { state in
             state.isPoked = true

@@ -1,14 +1,12 @@
-// What keeps a scheduler from running, as a person reads it.
-
 /// Why the scheduler cannot run.
 public enum SchedulerError: Error, Sendable, Equatable {
     /// Its directory cannot be created, written or locked.
     case store(StoreError)
-    /// What earlier runs left there cannot be read.
+    /// Its state file is unreadable.
     case damaged(path: String, reason: String)
     /// A schedule with this name exists, or the name is not valid for a directory.
     case name(String)
-    /// There is nothing to run.
+    /// No schedule was added.
     case noSchedules
     /// It was changed or started after `run` had been called.
     case alreadyRun

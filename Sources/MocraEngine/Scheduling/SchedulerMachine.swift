@@ -1,48 +1,45 @@
-// Which schedules run when: rules without a clock, a disk or an engine.
-// Must not know what a run does; its owner says when one has ended.
-
-/// Decides about any number of schedules, each known by its name.
+/// Decides when each of a set of named schedules starts a run.
 ///
-/// A time that has come starts a run. One that finds the schedule's last run still going, or too many others,
-/// waits for its turn for as long as `toleranceMs` allows, and so does one that came while nobody looked (the
-/// process was down, the machine asleep, the clock put forward). Of several such times the last one counts.
+/// A due time starts a run. If the schedule's previous run is still active, or too many others are, it waits
+/// for up to `toleranceMs`. The same tolerance covers a time that passed unobserved, because the process was
+/// down, the machine slept or the clock jumped. Of several pending times, only the latest counts.
 ///
 /// Complexity: an event is O(schedules).
 struct SchedulerMachine {
     struct Configuration: Equatable {
         /// How late a run may start.
         var toleranceMs: Int64 = 300_000
-        /// Runs at once, over all schedules.
+        /// The maximum number of concurrent runs, across all schedules.
         var concurrency = 100
     }
 
-    /// What is to outlive the process, of one schedule.
+    /// The persistent state of one schedule.
     struct Memory: Equatable {
-        /// Names expression and zone; another one begins anew.
+        /// The expression and time zone. If they change, the schedule starts afresh.
         var rhythm: String
-        /// Intervals count from here.
+        /// The anchor from which intervals count.
         var since: WallClockInstant
-        /// The last time that was dealt with: it ran, or it was missed.
+        /// The last scheduled time that was started, missed or skipped.
         var last: WallClockInstant
-        /// Runs that started and have not ended, by their times.
+        /// The scheduled times of the unfinished runs.
         var running: [WallClockInstant] = []
         var isPaused = false
     }
 
     /// Why a time passed without a run.
     enum Miss: Equatable {
-        /// Nobody looked in time.
+        /// No tick came within the tolerance.
         case late
-        /// The run before had not ended in time.
+        /// The previous run did not end in time.
         case running
-        /// Others left no room in time.
+        /// No slot became free in time.
         case busy
     }
 
     enum Action: Equatable {
-        /// Make what is remembered durable before anything that follows.
+        /// Persist `memories` before performing the following actions.
         case remember
-        /// Start a run; or go on with one that an earlier process left.
+        /// Start a run, or with `goesOn` resume one from an earlier process.
         case start(String, at: WallClockInstant, goesOn: Bool)
         case missed(String, at: WallClockInstant, Miss)
     }
@@ -51,17 +48,17 @@ struct SchedulerMachine {
         let expression: CronExpression
         let mayOverlap: Bool
         var memory: Memory
-        /// The next time that has not come; nil when there is none.
+        /// The next future time; nil if there is none.
         var next: WallClockInstant?
-        /// A time that has come and waits for its turn.
+        /// A due time that waits for a slot.
         var waiting: WallClockInstant?
-        /// A person asked for it, so it waits as long as it takes.
+        /// Whether `waiting` is a manual run, which has no tolerance limit.
         var isAsked = false
     }
 
     let configuration: Configuration
     private var schedules: [String: Schedule] = [:]
-    /// The clock when it was last heard of.
+    /// The time of the last tick.
     private var now: WallClockInstant?
 
     init(_ configuration: Configuration = Configuration()) {
@@ -71,8 +68,8 @@ struct SchedulerMachine {
 
     // MARK: Events
 
-    /// A schedule is there; `memory` is what an earlier process remembered of it. Once a name, and before the
-    /// first `tick`: what was broken off takes its places first.
+    /// Adds a schedule, with its state from an earlier process. Call it once per name and before the first
+    /// `tick`, so that interrupted runs get their slots first.
     mutating func add(
         _ name: String, _ expression: CronExpression, mayOverlap: Bool = false, memory: Memory? = nil,
         at now: WallClockInstant
@@ -80,7 +77,7 @@ struct SchedulerMachine {
         precondition(schedules[name] == nil, "a schedule of this name is there")
         let rhythm = Self.rhythm(of: expression)
         var kept = memory ?? Memory(rhythm: rhythm, since: now, last: now)
-        // A clock that was far ahead has left times behind that are no reason to wait.
+        // Times that were recorded by a clock far in the future must not delay the schedule.
         if kept.rhythm != rhythm || isAhead(kept.last, of: now) {
             (kept.rhythm, kept.since, kept.last) = (rhythm, now, now)
         }
@@ -91,7 +88,7 @@ struct SchedulerMachine {
         return (kept == memory ? [] : [.remember]) + actions
     }
 
-    /// Time has passed, or the clock was changed.
+    /// Advances to `now`, which may be earlier if the clock was changed.
     mutating func tick(at now: WallClockInstant) -> [Action] {
         if let before = self.now, isAhead(before, of: now) { putBack(to: now) }
         self.now = now
@@ -118,21 +115,21 @@ struct SchedulerMachine {
         return (memories == before ? [] : [.remember]) + actions
     }
 
-    /// A run has ended, however it did.
+    /// Records the end of a run, whatever its outcome.
     mutating func ended(_ name: String, run: WallClockInstant, at now: WallClockInstant) -> [Action] {
         schedules[name]?.memory.running.removeAll { $0 == run }
-        // Others may have waited for its place.
+        // Another run may be waiting for its slot.
         return [.remember] + tick(at: now).filter { $0 != .remember }
     }
 
-    /// A person asks for a run now, whether or not the schedule is paused.
+    /// Requests a manual run now, even while the schedule is paused.
     ///
-    /// Returns: nil when the last run is still going and may have none beside it.
+    /// Returns: nil if the previous run is active and runs may not overlap.
     mutating func fire(_ name: String, at now: WallClockInstant) -> [Action]? {
         guard var schedule = schedules[name], schedule.memory.running.isEmpty || schedule.mayOverlap else {
             return nil
         }
-        // Its time names a run. Scheduled ones have whole seconds.
+        // A run is named by its time. Scheduled times are whole seconds, so this avoids those.
         var time = now.milliseconds % 1_000 == 0 ? now.milliseconds + 1 : now.milliseconds
         while schedule.memory.running.contains(WallClockInstant(milliseconds: time)) { time += 1 }
         schedule.waiting = WallClockInstant(milliseconds: time)
@@ -141,7 +138,7 @@ struct SchedulerMachine {
         return tick(at: now)
     }
 
-    /// Lets the schedule's times pass without a run, or no longer; also after a restart.
+    /// Pauses or resumes a schedule. The setting is persisted.
     mutating func setPaused(_ name: String, _ isPaused: Bool, at now: WallClockInstant) -> [Action] {
         guard var schedule = schedules[name], schedule.memory.isPaused != isPaused else { return [] }
         schedule.memory.isPaused = isPaused
@@ -155,7 +152,7 @@ struct SchedulerMachine {
 
     // MARK: Queries
 
-    /// When `tick` is due at the latest; nil when nothing will ever come.
+    /// The latest time for the next `tick`; nil if nothing is scheduled.
     var wakesAt: WallClockInstant? {
         schedules.values.flatMap { schedule -> [WallClockInstant] in
             let expiry =
@@ -170,7 +167,7 @@ struct SchedulerMachine {
 
     var memories: [String: Memory] { schedules.mapValues(\.memory) }
 
-    /// The next time of a schedule; nil while it is paused, or when none comes.
+    /// A schedule's next time; nil while it is paused, or if it has no more.
     func next(_ name: String) -> WallClockInstant? {
         guard let schedule = schedules[name], !schedule.memory.isPaused else { return nil }
         return schedule.next
@@ -178,14 +175,14 @@ struct SchedulerMachine {
 
     // MARK: Rules
 
-    /// By which a schedule is known again: with other times it begins anew.
+    /// The value of `Memory.rhythm` for an expression.
     static func rhythm(of expression: CronExpression) -> String {
         "\(expression.text) \(expression.timeZone.name)"
     }
 
     private var runningCount: Int { schedules.values.reduce(0) { $0 + $1.memory.running.count } }
 
-    /// The longest waiting first.
+    /// Starts or expires the waiting runs, oldest first.
     private mutating func startWaiting(at now: WallClockInstant) -> [Action] {
         var actions: [Action] = []
         let waiting = schedules.compactMap { name, schedule in schedule.waiting.map { ($0, name) } }
@@ -200,7 +197,7 @@ struct SchedulerMachine {
             } else {
                 continue
             }
-            // Only now: a process that ends before still finds it.
+            // Recorded only now, so that a restart during the wait still finds the time due.
             if !schedule.isAsked { schedule.memory.last = max(schedule.memory.last, time) }
             schedule.waiting = nil
             schedule.isAsked = false
@@ -214,12 +211,12 @@ struct SchedulerMachine {
         return runningCount >= configuration.concurrency ? .busy : .late
     }
 
-    /// Whether a clock that showed `time` was put back by more than a correction.
+    /// Whether `time` is further ahead of `now` than a normal clock correction explains.
     private func isAhead(_ time: WallClockInstant, of now: WallClockInstant) -> Bool {
         time.milliseconds - now.milliseconds > max(configuration.toleranceMs, 60_000)
     }
 
-    /// What was dealt with by a clock that was wrong counts for nothing.
+    /// Recomputes the schedules after the clock was set back, discarding times that are now in the future.
     private mutating func putBack(to now: WallClockInstant) {
         for name in schedules.keys {
             guard var schedule = schedules[name] else { continue }

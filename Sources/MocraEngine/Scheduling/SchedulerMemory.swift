@@ -1,10 +1,7 @@
-// What a scheduler remembers over restarts: one small file that a person can read.
-// Must not know what schedules run.
-
 import FoundationEssentials
 import Glibc
 
-/// `schedules.json` in the scheduler's directory.
+/// The scheduler's persistent state: `schedules.json` in its directory.
 struct SchedulerMemory {
     private struct File: Codable {
         var format = 1
@@ -21,7 +18,7 @@ struct SchedulerMemory {
 
     let path: String
 
-    /// By name; none where there is no file.
+    /// The state of each schedule, by name; empty if the file does not exist.
     func read() throws(SchedulerError) -> [String: SchedulerMachine.Memory] {
         let bytes: [UInt8]
         do throws(SmallFile.Failure) {
@@ -53,7 +50,7 @@ struct SchedulerMemory {
         return memories
     }
 
-    /// On return the disk has it.
+    /// Replaces the file, which is durable on return.
     func write(_ memories: [String: SchedulerMachine.Memory]) throws(SchedulerError) {
         let file = File(
             schedules: memories.mapValues { memory in
@@ -68,7 +65,7 @@ struct SchedulerMemory {
         } catch let failure as SmallFile.Failure {
             throw .store(StoreError(errno: failure.code, path: path, what: "cannot be written"))
         } catch {
-            // Texts and truth values always have a JSON form.
+            // Not expected: strings and Booleans always encode.
             throw .damaged(path: path, reason: "\(error)")
         }
     }
