@@ -1,19 +1,17 @@
-// Who of a run's modules is signed in. Must not know how that is done.
-
 import MocraFastPath
 import Synchronization
 
-/// Lets one worker sign in for a module, while those wait that need it.
+/// Tracks each module's login. One worker signs in while the others that need the login wait.
 ///
 /// Isolation: any thread.
 final class LoginKeeper: Sendable {
-    /// What a worker does before it fetches a page.
+    /// What a worker must do before it fetches a page.
     enum Turn: Sendable, Equatable {
-        /// Somebody has signed in, for the time with that number.
+        /// The module is signed in, by the login with this number.
         case signedIn(Int)
-        /// It signs in, and then calls `ended`.
+        /// The caller must sign in, and then call `ended`.
         case yours
-        /// Nobody can.
+        /// The login has failed.
         case failed
     }
 
@@ -26,11 +24,11 @@ final class LoginKeeper: Sendable {
 
     private struct Entry {
         var step = Step.out
-        /// How often somebody signed in.
+        /// The number of the latest login.
         var number = 0
-        /// When that was, of late.
+        /// The times of recent logins.
         var moments: [LoopInstant] = []
-        /// Logins in a row that did not open the page for which they were.
+        /// Consecutive logins that did not unlock the page that caused them.
         var vainCount = 0
         /// The latest login under which a page was served.
         var usedNumber: Int = 0
@@ -39,13 +37,13 @@ final class LoginKeeper: Sendable {
     }
 
     private let entries: Mutex<[Entry]>
-    /// After so many that did not help none comes for a minute.
+    /// After this many ineffective logins, the next must be a minute after the last.
     private static let vainMax = 3
     private static let minuteMs = 60_000
 
     init(moduleCount: Int) { entries = Mutex(Array(repeating: Entry(), count: moduleCount)) }
 
-    /// Waits while somebody signs in.
+    /// Waits while another worker is signing in.
     func turn(_ module: Int) async -> Turn {
         while true {
             if let turn = takeTurn(module) { return turn }
@@ -73,7 +71,7 @@ final class LoginKeeper: Sendable {
         }
     }
 
-    /// The worker whose turn it was is done; nil: it failed.
+    /// Ends the login that `.yours` began. `headers` is nil if it failed.
     func ended(_ module: Int, _ headers: [HeaderField]?) {
         let waiting = entries.withLock { entries -> [CheckedContinuation<Void, Never>] in
             guard case .signingIn(let waiting) = entries[module].step else { return [] }
@@ -86,8 +84,8 @@ final class LoginKeeper: Sendable {
         for waiter in waiting { waiter.resume() }
     }
 
-    /// A page was refused under the login of that number: it is to be fetched again, after another login
-    /// unless there was one since. False: logins do not help, or come too often, so it is not fetched again.
+    /// Reports that a page was refused under login `number`, which triggers a new login unless one has begun
+    /// since. Returns whether to refetch the page: false if logins are ineffective or too frequent.
     func refused(_ module: Int, number: Int, at now: LoopInstant) -> Bool {
         entries.withLock { entries in
             guard case .signedIn = entries[module].step, entries[module].number == number else { return true }

@@ -1,6 +1,3 @@
-// A module gets the answers that an archive has, as if they had just come, and its items go to sinks.
-// Must not know the network: requests that the module makes lead nowhere.
-
 import MocraFastPath
 
 /// Runs a module on the pages of web archives.
@@ -20,7 +17,7 @@ public struct ArchiveReplay: Sendable {
         public var items = 0
         /// Responses whose body is missing or cannot be decompressed.
         public var missing = 0
-        /// Pages with which the module failed.
+        /// Pages on which the module failed.
         public var failed = 0
         /// Damaged sections that were skipped, each of one or more records.
         public var damaged = 0
@@ -40,19 +37,19 @@ public struct ArchiveReplay: Sendable {
         }
     }
 
-    /// What a first pass finds out: answers are counted over all files.
+    /// The result of the first pass, which numbers the responses across all files.
     private struct Survey {
         var captures = CaptureSelection()
-        /// Records to which others refer for their body.
+        /// The records whose bodies other records refer to.
         var originals = ArchivedOriginals()
-        /// Whether pages are there that this module was asked about. It is then not asked about others.
+        /// Whether the archives have pages of this module. If so, only those are replayed.
         var hasOwnPages = false
     }
 
     /// They add to the module's own purposes.
     package var usage = UsageConfiguration()
     private let module: CompiledModule
-    /// The node that reads pages of other crawls.
+    /// The step that parses pages from other crawls.
     private var othersNode = 0
     private let run = RunIdentifier(high: 0, low: 0)
     private let cache = ModuleCache()
@@ -66,7 +63,7 @@ public struct ArchiveReplay: Sendable {
         }
     }
 
-    /// Errors: as above.
+    /// Errors: `EngineError.module`.
     public init(_ module: DeclaredModule) throws(EngineError) {
         do {
             self.module = try CompiledModule(module.parts)
@@ -92,7 +89,7 @@ public struct ArchiveReplay: Sendable {
         if entry == nil, let skipped { throw skipped }
     }
 
-    /// Reads the archives, in order, and closes the sinks.
+    /// Replays the archives in order, and closes the sinks. The module's requests are not fetched.
     ///
     /// Errors: `WARCError` for a file that is not an archive, and `SinkError`. Memory: one page, and a few
     /// bytes per URL.
@@ -145,7 +142,7 @@ public struct ArchiveReplay: Sendable {
         var survey = Survey()
         var number = 0
         for path in paths {
-            // Bodies are not looked at.
+            // This pass needs no bodies.
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 64 << 10)
             while let answer = try answers.next() {
                 number += 1
@@ -168,7 +165,7 @@ public struct ArchiveReplay: Sendable {
 
     // MARK: One page
 
-    /// What the node makes of the answer.
+    /// Passes an archived response to its step, and returns the items.
     private func items(
         of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ summary: inout Summary
     ) async throws(OutputFailure) -> ItemBatch {
@@ -214,7 +211,7 @@ public struct ArchiveReplay: Sendable {
         }
     }
 
-    /// What the crawl did about pages that do not want to be indexed.
+    /// The archived crawl's policy for robots directives such as `noindex`.
     private func policy(_ crawl: [(name: String, value: String)]) -> PageRobotsPolicy {
         func value(_ name: String) -> String? { crawl.first { $0.name == name }?.value }
         return PageRobotsPolicy(
