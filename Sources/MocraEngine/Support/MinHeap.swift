@@ -1,7 +1,4 @@
-// A binary heap, smallest element first.
-// Must not know what it orders.
-
-/// A queue that gives back its smallest element first.
+/// A binary min-heap.
 struct MinHeap<Element: Comparable & Sendable>: Sendable {
     private var elements: [Element] = []
 
@@ -24,7 +21,7 @@ struct MinHeap<Element: Comparable & Sendable>: Sendable {
         }
     }
 
-    /// Takes out an element that is among the larger ones. Complexity: O(1).
+    /// Removes a leaf, which is one of the larger elements but not necessarily the largest. Complexity: O(1).
     mutating func removeLast() -> Element? { elements.popLast() }
 
     /// Complexity: O(log n).
