@@ -1,8 +1,6 @@
-// What happens in a run, for those who watch it. Must not know who does.
-
 public import MocraFastPath
 
-/// Something that happened in a run.
+/// An event of a run, from `Engine.events(buffering:)`.
 public enum CrawlEvent: Sendable {
     /// A page, and the step that requested it.
     public struct Page: Sendable, Hashable {
@@ -18,7 +16,7 @@ public enum CrawlEvent: Sendable {
     case request(Page)
     /// The response to a fetch.
     case response(Page, status: Int, bytes: Int, fetchMs: Int)
-    /// A page gave items, which the sinks get.
+    /// A page produced items.
     case items(Page, count: Int)
     /// A page failed for good.
     case failure(Page, ErrorKind, message: String)

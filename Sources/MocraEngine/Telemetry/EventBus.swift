@@ -1,10 +1,8 @@
-// From the lanes of a run to whoever listens. Never waits for a listener.
-
 import Synchronization
 
-/// Hands events on.
+/// Broadcasts a run's events to its listeners, and never waits for one.
 ///
-/// Isolation: any thread. Cost: one load where nobody listens.
+/// Isolation: any thread. Cost: one atomic load without listeners.
 final class EventBus: Sendable {
     private struct Listener {
         let events: AsyncStream<CrawlEvent>.Continuation
@@ -31,7 +29,7 @@ final class EventBus: Sendable {
     private let state = Mutex(State())
     private let isHeard = Atomic(false)
 
-    /// Events from now on; at most so many wait for the listener, and those beyond are lost.
+    /// A stream of future events. It buffers up to `limit`, and drops further ones.
     func listen(buffering limit: Int) -> AsyncStream<CrawlEvent> {
         let (stream, events) = AsyncStream.makeStream(
             of: CrawlEvent.self, bufferingPolicy: .bufferingOldest(max(1, limit)))
@@ -66,14 +64,14 @@ final class EventBus: Sendable {
         }
     }
 
-    /// The last event was told.
+    /// Finishes all streams.
     func close() {
         let listeners = state.withLock { state in
             state.isClosed = true
             defer { state.listeners = [:] }
             return state.listeners.values.map(\.events)
         }
-        // Not under the lock: each of them leaves.
+        // Outside the lock, because finishing a stream calls `leave`.
         for events in listeners { events.finish() }
     }
 }

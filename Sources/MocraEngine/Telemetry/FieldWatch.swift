@@ -1,16 +1,13 @@
-// How often items lacked what they must have, over all lanes: a site that has changed is seen by that.
-// Must not know pages or selectors.
-
 import Synchronization
 
-/// A required field that items lacked.
+/// How often a required field was missing from a step's items.
 public struct MissingField: Sendable, Equatable {
     public var module: String
     public var node: String
     public var field: String
-    /// Items without it.
+    /// The items that lacked it.
     public var count: Int
-    /// All items of the node.
+    /// All items of the step.
     public var items: Int
 
     /// Whether the site has probably changed: the field is missing from a tenth of at least twenty items.
@@ -26,7 +23,7 @@ extension MissingField: CustomStringConvertible {
     }
 }
 
-/// Counts the items of nodes that have required fields.
+/// Counts missing required fields across all lanes, to detect that a site has changed.
 ///
 /// Isolation: any thread.
 final class FieldWatch: Sendable {
@@ -46,7 +43,7 @@ final class FieldWatch: Sendable {
 
     init(_ events: EventBus) { self.events = events }
 
-    /// A page of a node gave or should have given so many items; `missing` says how many lacked which field.
+    /// Counts a page's items, including the incomplete ones. `missing` says how many lacked each field.
     func saw(_ items: Int, missing: [String: Int], module: String, node: String) {
         let alarms = counts.withLock { counts -> [MissingField] in
             var count = counts[Node(module: module, key: node)] ?? Count()
@@ -67,7 +64,7 @@ final class FieldWatch: Sendable {
         for alarm in alarms { events.tell(.fieldMissing(alarm)) }
     }
 
-    /// Those that were missing, the most frequent first.
+    /// The missing fields, most frequent first.
     func report() -> [MissingField] {
         let fields = counts.withLock { counts in
             counts.flatMap { node, count in

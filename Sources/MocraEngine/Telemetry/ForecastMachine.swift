@@ -1,6 +1,3 @@
-// How much longer a run takes, as far as its numbers allow a statement.
-// Pure: it knows no clock; snapshots of the run carry their time.
-
 /// An estimate of a run's remaining time.
 public enum Forecast: Sendable, Equatable {
     /// Approximately this time. Units: milliseconds.
@@ -19,7 +16,7 @@ extension Forecast: CustomStringConvertible {
     }
 
     private static func rough(_ ms: Int, rounds: Bool) -> String {
-        // Each unit is used until the next one has two of its own, so that rounding never takes half away.
+        // A unit is used up to twice the next one, so that rounding never halves the value.
         let units = [(1_000, 120, 10, "s"), (60_000, 120, 1, "min"), (3_600_000, 48, 1, "h")]
         for (unitMs, below, step, name) in units where ms < below * unitMs {
             let stepMs = unitMs * step
@@ -42,29 +39,31 @@ public struct ForecastMachine: Sendable {
         var waiting: Int
     }
 
-    /// What is looked back at, at most; of a younger run a quarter, since it changes faster.
-    /// Units: milliseconds.
+    /// The longest window for rates. A young run changes faster, and uses a quarter of its age. Units:
+    /// milliseconds.
     static let windowMs = 60_000
-    /// At least, where there is as much. Units: milliseconds.
+    /// The shortest window, once the run is that old. Units: milliseconds.
     static let windowMsMin = 10_000
-    /// Less says nothing. Units: milliseconds.
+    /// There is no estimate from a shorter span. Units: milliseconds.
     static let spanMsMin = 5_000
-    /// A lower bound below this is no news. Units: milliseconds.
+    /// A smaller lower bound is not reported. Units: milliseconds.
     static let overMsMin = 60_000
 
-    /// A frontier that grows is believed to become so many times as long.
+    /// A growing frontier is assumed to take at least this many times as long as its current queue.
     private static let growthMax = 10.0
 
     /// `frontier.max_pages`.
     private let pagesMax: Int?
-    /// Of `RunOptions`.
+    /// `RunOptions.maxTimeMs`.
     private let maxTimeMs: Int?
     /// Oldest first, a second apart.
     private var samples: [Sample] = []
 
+    /// Creates an estimator.
+    ///
     /// - Parameters:
-    ///   - pagesMax: the run's limit on pages, if it has one.
-    ///   - maxTimeMs: the run's limit on time. Units: milliseconds.
+    ///   - pagesMax: The run's page limit, if it has one.
+    ///   - maxTimeMs: The run's time limit, if it has one. Units: milliseconds.
     public init(pagesMax: Int? = nil, maxTimeMs: Int? = nil) {
         self.pagesMax = pagesMax
         self.maxTimeMs = maxTimeMs
@@ -73,7 +72,7 @@ public struct ForecastMachine: Sendable {
     /// Takes a snapshot of the progress, and returns the current estimate, if there is one.
     public mutating func observed(_ progress: RunProgress) -> Forecast? {
         guard progress.pause == nil else {
-            // What went before says nothing about the speed after a pause.
+            // Samples from before a pause would distort the rate after it.
             samples = []
             return nil
         }
@@ -97,14 +96,13 @@ public struct ForecastMachine: Sendable {
         let settled = Double(now.settled - first.settled)
         let shrunk = Double(first.waiting - now.waiting)
         guard settled > 0, now.waiting > 0 else { return nil }
-        // Units: milliseconds, from now on.
+        // The time until the first limit is reached. Units: milliseconds.
         var limit = maxTimeMs.map { Double(max(0, $0 - now.atMs)) } ?? .infinity
         if let pagesMax { limit = min(limit, Double(max(0, pagesMax - now.settled)) * spanMs / settled) }
         let waitingMs = min(limit, max(hostMs, Double(now.waiting) * spanMs / settled))
         let emptyMs = shrunk > 0 ? max(hostMs, Double(now.waiting) * spanMs / shrunk) : .infinity
         let atMost = min(limit, emptyMs)
-        // A frontier that grows does not end before a limit that is near. Whether it comes to one that is far
-        // away, nobody knows.
+        // A growing frontier will reach a near limit, but not necessarily a distant one.
         let atLeast = shrunk > 0 ? waitingMs : min(limit, Self.growthMax * waitingMs)
         if atMost.isFinite, atMost <= 2 * atLeast { return .about(ms: Int((atLeast + atMost) / 2)) }
         guard waitingMs >= Double(Self.overMsMin), waitingMs < 1e15 else { return nil }

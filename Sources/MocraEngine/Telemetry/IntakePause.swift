@@ -1,12 +1,9 @@
-// What there is to say while a run takes nothing new, since its disk is nearly full.
-// Must not know a disk: the numbers come from whoever looked.
-
 /// A pause for lack of disk space. Fetches in flight were finished and committed, and the run resumes by
 /// itself.
 public struct IntakePause: Sendable, Equatable {
     /// A path on the full disk.
     public var path: String
-    /// What is free now. Units: bytes.
+    /// The current free space. Units: bytes.
     public var freeBytes: Int
     /// The free space at which the run resumes. Units: bytes.
     public var neededBytes: Int
@@ -19,7 +16,7 @@ public struct IntakePause: Sendable, Equatable {
 }
 
 extension IntakePause: CustomStringConvertible {
-    /// One line: what happened, and what to do.
+    /// One line with the cause and the remedy.
     public var description: String {
         "the disk of \(path) has only \(HumanText.bytes(freeBytes)) free: the crawl is paused until there"
             + " are \(HumanText.bytes(neededBytes)); free some space and it resumes automatically"

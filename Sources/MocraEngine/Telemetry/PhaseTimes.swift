@@ -1,7 +1,4 @@
-// How long the phases of fetches took, in buckets that metrics can show.
-// Must not know a lane.
-
-/// Durations of the phases of fetches, counted in the buckets of a histogram.
+/// A histogram of durations for each phase of a fetch.
 ///
 /// Complexity: a fetch costs a search among 14 bounds for each phase that it had.
 public struct PhaseTimes: Sendable, Equatable {
@@ -25,7 +22,7 @@ public struct PhaseTimes: Sendable, Equatable {
     public static let boundsUs: [Int] = DurationHistogram.boundsUs
     private static let buckets = boundsUs.count + 1
 
-    /// Of each phase its buckets, one phase behind the other.
+    /// The buckets of all phases, phase by phase.
     private var counts = [Int](repeating: 0, count: Phase.allCases.count * buckets)
     private var sumsUs = [Int](repeating: 0, count: Phase.allCases.count)
 
@@ -41,7 +38,7 @@ public struct PhaseTimes: Sendable, Equatable {
         }
     }
 
-    /// What a phase took in all fetches together. Units: microseconds.
+    /// The total time of a phase in all fetches. Units: microseconds.
     public func sumUs(_ phase: Phase) -> Int { sumsUs[phase.rawValue] }
 
     mutating func add(_ timing: DownloadTiming) {
@@ -52,7 +49,7 @@ public struct PhaseTimes: Sendable, Equatable {
         add(.total, timing.totalUs)
     }
 
-    /// A phase that took nothing did not happen.
+    /// A duration of 0 means that the fetch did not have this phase.
     private mutating func add(_ phase: Phase, _ us: Int) {
         guard us > 0 else { return }
         let bucket = Self.boundsUs.firstIndex { us <= $0 } ?? Self.boundsUs.count

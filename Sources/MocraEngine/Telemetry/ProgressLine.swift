@@ -1,19 +1,16 @@
-// A line about a run that goes on, for a terminal and for everything else.
-// Pure functions of snapshots; must not know a terminal beyond its width.
-
-/// Formats progress.
+/// Formats a run's progress as one line.
 public enum ProgressLine {
     /// For a terminal, at most `columns` wide, without a line feed. The caller overwrites the line before it.
     ///
     /// - Parameters:
-    ///   - previous: The snapshot of the line before, for the current rate; nil for the first.
-    ///   - forecast: What a `ForecastMachine` says of it.
+    ///   - previous: The previous snapshot, for the current rate; nil for the first line.
+    ///   - forecast: The estimate from a `ForecastMachine`.
     public static func terminal(
         _ progress: RunProgress, previous: RunProgress?, columns: Int, forecast: Forecast? = nil
     ) -> String {
         let parts = parts(progress, previous, forecast)
         var line = ""
-        // Whole parts only, so that a narrow terminal shows no half a number.
+        // Adds only whole parts, so that a narrow terminal never truncates a number.
         for part in parts {
             let longer = line.isEmpty ? part : line + "  " + part
             if longer.count > columns { break }
@@ -29,10 +26,10 @@ public enum ProgressLine {
         parts(progress, previous, forecast).joined(separator: ", ")
     }
 
-    /// A shorter pause between two fetches is nothing to tell of. Units: milliseconds.
+    /// A shorter wait for the next fetch is not shown. Units: milliseconds.
     private static let nextMsMin = 2_000
 
-    /// In the order of importance.
+    /// The line's parts, most important first.
     private static func parts(
         _ progress: RunProgress, _ previous: RunProgress?, _ forecast: Forecast?
     ) -> [String] {
@@ -48,7 +45,7 @@ public enum ProgressLine {
             "\(HumanText.decimal(rate(progress, previous)))/s",
             "\(HumanText.count(progress.ledger.queued)) queued",
         ]
-        // Else a crawl that waits for a retry, or for a host with a long delay, looks like one that hangs.
+        // Without this, a crawl that waits for a retry or a long delay would look hung.
         if progress.inFlight == 0, progress.pause == nil, progress.outage == nil,
             let nextMs = progress.nextMs, nextMs >= nextMsMin
         {
@@ -76,7 +73,7 @@ public enum ProgressLine {
         return parts
     }
 
-    /// Pages a second since the previous snapshot.
+    /// Pages/s since the previous snapshot.
     private static func rate(_ progress: RunProgress, _ previous: RunProgress?) -> Double {
         guard let previous, progress.elapsedMs > previous.elapsedMs else { return progress.pagesPerSecond }
         let pages = progress.counters.pages - previous.counters.pages

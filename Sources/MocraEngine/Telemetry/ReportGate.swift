@@ -1,9 +1,6 @@
-// Who asks how far a run is while it ends. Must not know what a report says.
-
 import Synchronization
 
-/// Lets reports of a run in until it closes, and then waits for those that are under way: they visit lanes,
-/// whose threads are about to end.
+/// Keeps a run from closing while calls such as progress reports visit its lanes, whose threads end with it.
 final class ReportGate: Sendable {
     private struct State {
         var count = 0
@@ -13,7 +10,7 @@ final class ReportGate: Sendable {
 
     private let state = Mutex(State())
 
-    /// Makes a report; nil once the gate is closed.
+    /// Runs `report`, or returns nil if the gate is closed.
     func pass<Report: Sendable>(_ report: () async -> Report) async -> Report? {
         let isOpen = state.withLock { state in
             if !state.isClosed { state.count += 1 }
@@ -29,7 +26,7 @@ final class ReportGate: Sendable {
         return result
     }
 
-    /// Returns when no report is under way; none comes later. Once.
+    /// Refuses new calls, and waits for those in flight. Call it only once.
     func close() async {
         await withCheckedContinuation { continuation in
             let isEmpty = state.withLock { state in

@@ -1,6 +1,3 @@
-// The numbers of a run, counted by each lane for itself and added up when someone asks.
-// Must not know how they are shown.
-
 /// The numbers of responses, by the first digit of their status.
 public struct StatusClasses: Sendable, Equatable {
     /// Index 0 is for statuses outside 100 to 599.
@@ -34,7 +31,7 @@ public struct HostTiming: Sendable, Equatable {
     public var host: String
     /// Responses.
     public var fetches: Int
-    /// Units: milliseconds, from the start of a fetch to the end of its body.
+    /// The time from the start of a fetch to the end of its body. Units: milliseconds.
     public var meanMs: Int
     public var maxMs: Int
 
@@ -46,7 +43,7 @@ public struct HostTiming: Sendable, Equatable {
     }
 }
 
-/// The numbers that only grow.
+/// A run's cumulative counters.
 public struct RunCounters: Sendable, Equatable {
     /// URLs that got a response, each counted once whatever its status and retries.
     public var pages = 0
@@ -59,7 +56,7 @@ public struct RunCounters: Sendable, Equatable {
     public var items = 0
     /// Decoded bytes of the pages.
     public var bytes = 0
-    /// Bytes of the pages as received, heads included.
+    /// Bytes of the pages on the wire, including headers.
     public var wireBytes = 0
     public var statusClasses = StatusClasses()
     /// URLs that ended with a failure, by its kind.
@@ -70,7 +67,7 @@ public struct RunCounters: Sendable, Equatable {
 
     public init() {}
 
-    /// A page was answered for good.
+    /// Counts a page's final response.
     mutating func count(_ record: FetchRecord) {
         pages += 1
         bytes += record.bytes
@@ -95,12 +92,12 @@ public struct RunCounters: Sendable, Equatable {
     }
 }
 
-/// How one sink keeps up, since its engine began.
+/// One sink's delivery progress since the engine started.
 package struct SinkProgress: Sendable, Equatable {
-    /// From so many waiting bytes on, lanes wait.
+    /// With a larger backlog, lanes wait for the sink.
     package static let waitingBytesMax = 16 << 20
 
-    /// Of the items in memory that it has yet to take.
+    /// The size of its backlog in memory.
     package var waitingBytes = 0
     /// Items that it has taken.
     package var items = 0
@@ -118,9 +115,9 @@ public struct RunProgress: Sendable, Equatable {
     public var elapsedMs = 0
     public var counters = RunCounters()
     public var ledger = LedgerCounts()
-    /// URLs refused, by reason, and what modules left out on purpose (`nofollow` links, `noindex` pages).
+    /// By reason, the URLs that were refused and what modules skipped (`nofollow` links, `noindex` pages).
     public var skips: [SkipReason: Int] = [:]
-    /// Of fetches since this process began; empty without `telemetry.metrics_enabled`.
+    /// The fetch timings of this process; empty without `telemetry.metrics_enabled`.
     public var phases = PhaseTimes()
     /// Fetches in flight, including those of robots.txt.
     public var inFlight = 0
@@ -130,7 +127,7 @@ public struct RunProgress: Sendable, Equatable {
     package var outage: Outage?
     /// Set for the run of a task stream.
     package var backlog: StreamBacklog?
-    /// In how long the next queued URL may be fetched; nil when only an event can bring a fetch.
+    /// The time until the next queued URL may be fetched; nil if that depends on an event.
     /// Units: milliseconds.
     public var nextMs: Int?
     /// The latest failure that led to a retry, unless a URL has succeeded since: `HOST: KIND`.
@@ -142,25 +139,24 @@ public struct RunProgress: Sendable, Equatable {
     public var hosts = 0
     /// The longest time that one host's queue takes at that host's delay. Units: milliseconds.
     public var longestHostMs = 0
-    /// The slowest first, by their mean.
+    /// The hosts with the highest mean response time, slowest first.
     public var slowestHosts: [HostTiming] = []
     public var notices: [RunNotice] = []
-    /// Required fields that items of declared modules lacked since this process began, the most frequent
-    /// first.
+    /// The required fields that declared modules missed in this process, most frequent first.
     public var missingFields: [MissingField] = []
     /// Nil unless a module tracks changes.
     public var changes: ChangeCounts?
     /// The number of notices beyond the limit.
     public var noticesLeftOut = 0
-    /// What nodes took to read pages, and the store to write, since this process began.
+    /// Parse times by step. This and the next four cover only this process.
     package var parses: [NodePlace: DurationHistogram] = [:]
     package var tallies: [Tally: Int] = [:]
     package var storeWrites = DurationHistogram()
     package var storeBytes = 0
     package var storeRecords = 0
-    /// The sinks of a kept run that take items, in their order.
+    /// The item sinks of a persistent run, in order.
     package var sinks: [SinkProgress] = []
-    /// Queued URLs in memory whose hosts rest, or were told to wait beyond their delay.
+    /// Queued URLs in memory whose hosts are backing off or blocked.
     package var blocked = 0
     var outOfScope = OutOfScopeHosts()
     /// Rows of streamed seed lists that are not queued yet.
@@ -207,7 +203,7 @@ public struct RunProgress: Sendable, Equatable {
         noticesLeftOut += other.noticesLeftOut + all.count - notices.count
     }
 
-    /// Adds what a store has of the run; the lanes' own ledgers count for what is leased alone.
+    /// Adds the store's counts. Its ledger replaces the lanes', from which only `leased` is taken.
     mutating func add(_ counts: StoredCounts) {
         let leased = ledger.leased
         ledger = counts.ledger

@@ -1,11 +1,8 @@
-// What a run came to, for a person and for a program.
-// Pure functions of numbers; must not know a terminal or a file.
-
 /// The final figures of a run.
 public struct RunSummary: Sendable, Equatable {
     public var run: RunIdentifier
     public var outcome: RunOutcome
-    /// The last state: counters, ledger, skips, slowest hosts, notices.
+    /// The final progress: counters, ledger, skips, slowest hosts and notices.
     public var progress: RunProgress
 
     public init(run: RunIdentifier, outcome: RunOutcome, progress: RunProgress) {
@@ -16,7 +13,7 @@ public struct RunSummary: Sendable, Equatable {
 }
 
 extension RunSummary {
-    /// The time was over before the sinks had everything.
+    /// Records that time ran out before the sinks had all items.
     mutating func leaveItems() {
         if outcome == .completed { outcome = .limited(.maxTime) }
         progress.notices.insert(
@@ -91,14 +88,14 @@ extension RunSummary {
         return lines.joined(separator: "\n")
     }
 
-    /// The summary for a program: one JSON object on one line.
+    /// The summary as one JSON object on one line.
     public func json() -> String {
         var writer = JSONWriter(capacity: 1_024)
         writeJSON(to: &writer)
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
-    /// Most frequent first, names that occur equally often in alphabetical order.
+    /// Most frequent first, then by name.
     private var sortedErrors: [(String, Int)] {
         Self.sorted(errors.map { ($0.key.rawValue, $0.value) })
     }
