@@ -1,6 +1,3 @@
-// Pages that nobody fetches: from texts, files and archives, for tests and for trying modules out.
-// Must not know modules.
-
 import FoundationEssentials
 public import MocraFastPath
 
@@ -9,7 +6,7 @@ public struct FixturePage: Sendable {
     public var url: WebURL
     public var status = 200
     public var headers: [HeaderField]
-    /// Decoded.
+    /// The decompressed body.
     public var body: [UInt8]
     package var rendering: RenderResult?
 
@@ -34,7 +31,7 @@ public struct FixturePage: Sendable {
             body: Array(json.utf8))
     }
 
-    /// A page that was saved. Its media type goes by the file's suffix: `.json`, `.xml`, `.txt`, else HTML.
+    /// A page from a file. Its suffix sets the media type: `.json`, `.xml` or `.txt`, and otherwise HTML.
     ///
     /// Errors: `URLError`, and Foundation's for a file that cannot be read.
     public init(_ url: String, file: String) throws {
@@ -80,7 +77,7 @@ public struct FixturePage: Sendable {
 extension Response {
     /// The page as a module sees it.
     ///
-    /// - Parameter request: What was asked for, with its notes; nil: the page's URL.
+    /// - Parameter request: The page's request, with its `meta`. Nil makes a plain one for its URL.
     public init(_ page: FixturePage, _ request: Request? = nil, depth: Int = 0) {
         self.init(
             Download(page.answer),

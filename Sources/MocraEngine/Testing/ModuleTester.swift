@@ -1,10 +1,7 @@
-// A module under test: its nodes one by one, or a whole run, without the network.
-// Must not know a test library.
-
 import FoundationEssentials
 import MocraFastPath
 
-/// Runs a module on pages that a test has.
+/// Tests a module on fixture pages, step by step or as a whole run, without the network.
 ///
 /// ```swift
 /// let tester = try ModuleTester(Quotes())
@@ -12,8 +9,8 @@ import MocraFastPath
 /// let output = try await tester.parse(page)
 /// #expect(output.items.count == 10 && output.requests.map(\.url.path) == ["/page/2/"])
 /// ```
-/// Fixtures come from `mocra fetch URL > page.html`, or whole sites from
-/// `mocra crawl URL -o pages.warc.gz` by `FixturePage.archived`.
+/// Save a page with `mocra fetch URL > page.html`. For a whole site, run `mocra crawl URL -o pages.warc.gz`
+/// and load it with `FixturePage.archived`.
 public struct ModuleTester: Sendable {
     private let module: CompiledModule
     private let register: @Sendable (Engine) throws(EngineError) -> Void
@@ -29,20 +26,20 @@ public struct ModuleTester: Sendable {
         register = { engine throws(EngineError) in try engine.register(module) }
     }
 
-    /// Errors: as above.
+    /// Errors: `ModuleError`, as when the spider is registered.
     public init<S: Spider>(_ spider: S) throws(ModuleError) { try self.init(SpiderModule(spider: spider)) }
 
-    /// Errors: as above.
+    /// Errors: `ModuleError`, as when the module is registered.
     public init(_ module: DeclaredModule) throws(ModuleError) {
         self.module = try CompiledModule(module.parts)
         register = { engine throws(EngineError) in try engine.register(module) }
     }
 
-    // MARK: One node
+    // MARK: One step
 
     /// The result of parsing a page.
     public struct Output: Sendable {
-        /// Each a JSON object.
+        /// The items, each as a JSON object.
         public var items: [String]
         public var requests: [Request]
         /// The inputs for other steps. One without a key goes to every later step that accepts its type.
@@ -52,7 +49,7 @@ public struct ModuleTester: Sendable {
         /// What a crawl would report in its summary, such as values that failed to convert.
         public var warnings: [CrawlWarning]
 
-        /// The items as a type of yours.
+        /// Decodes the items.
         ///
         /// Errors: `DecodingError`.
         public func items<Item: Decodable>(as type: Item.Type) throws -> [Item] {
@@ -60,17 +57,17 @@ public struct ModuleTester: Sendable {
         }
     }
 
-    /// The requests that the first node begins with.
+    /// The first step's requests.
     public func generate() async throws -> [Request] {
         try await generate(module.nodes[0].key, NoInput())
     }
 
-    /// The requests that a node makes of an input.
+    /// The requests that a step generates for an input.
     ///
     /// Errors: `ModuleTesterError` for an unknown step, and the step's own errors.
     public func generate(_ node: NodeKey, _ input: some Codable & Sendable) async throws -> [Request] {
         let node = try self.node(node)
-        // As it would come out of a store.
+        // Round-trips the input through its encoding, as a persistent run does.
         let stored = try node.decode(try node.encode(input))
         return try await node.requests(
             stored,
@@ -80,7 +77,8 @@ public struct ModuleTester: Sendable {
 
     /// Parses a page with the first step, unless `request` or `node` names another.
     ///
-    /// Errors: as above, and `ExtractionError` for selectors that are wrong.
+    /// Errors: `ModuleTesterError` for an unknown step, `ExtractionError` for an invalid selector, and the
+    /// step's own errors.
     public func parse(
         _ page: FixturePage, of request: Request? = nil, node: NodeKey? = nil
     ) async throws -> Output {
