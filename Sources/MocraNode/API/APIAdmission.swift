@@ -1,18 +1,18 @@
-// Who asks, and whether they may now: keys, roles and rates. Must not know how a request arrives.
-
 import MocraFastPath
 import Synchronization
 
+/// Authenticates API requests, and checks their role and rate limit.
+///
 /// Isolation: any thread.
 final class APIAdmission: Sendable {
-    /// What a request says about its sender.
+    /// The address and API key of a request's sender.
     struct Credentials {
         let address: String
         let key: String?
-        /// How the key came, for metrics.
+        /// How the key was sent, as a metrics label.
         let method: String
 
-        /// From the header fields `Authorization` and `X-API-Key`.
+        /// Reads the headers `Authorization` and `X-API-Key`. A bearer token wins.
         init(address: String, authorization: String?, apiKey: String?) {
             self.address = address
             let scheme = "bearer".utf8
@@ -26,10 +26,10 @@ final class APIAdmission: Sendable {
         }
     }
 
-    /// Whose rate a request counts against.
+    /// The rate-limit bucket that a request is charged to.
     private enum Bucket: Hashable {
         case caller(String)
-        /// Guesses of an address take nothing from anybody else behind it.
+        /// Requests without a valid key, by address. They cannot exhaust a valid caller's rate there.
         case guesses(String)
     }
 
@@ -48,7 +48,7 @@ final class APIAdmission: Sendable {
         self.meter = meter
     }
 
-    /// These count from now on. Returns whether the keys are others.
+    /// Replaces the keys and the rate limit. Returns whether the keys changed.
     func take(_ keys: APIKeys, perSecond: Int) -> Bool {
         state.withLock { state in
             defer { (state.keys, state.perSecond) = (keys, perSecond) }
@@ -57,7 +57,7 @@ final class APIAdmission: Sendable {
         }
     }
 
-    /// Lets a request in, at the cost of a token.
+    /// Charges a request to its rate limit, then authenticates and authorizes it.
     ///
     /// Errors: 401, 403 and 429.
     func admit(_ credentials: Credentials, to route: APIRoute) throws(APIFault) -> APICaller {
@@ -93,8 +93,8 @@ final class APIAdmission: Sendable {
         }
     }
 
-    /// True: the request is over its rate, and gets `overRate`. Otherwise nothing has changed, and `admit`
-    /// decides.
+    /// Whether the request exceeds its rate limit, and should get `overRate`. If not, nothing is charged, and
+    /// `admit` decides.
     func refusesAtOnce(_ credentials: Credentials, to access: APIRoute.Access) -> Bool {
         let (_, bucket) = identify(credentials, access)
         if state.withLock({ $0.rates.peek(CollectionOfOne(bucket), at: .now()) }) == .go { return false }
@@ -102,7 +102,7 @@ final class APIAdmission: Sendable {
         return true
     }
 
-    /// No rate is below one a second, so the next token is never further away than that.
+    /// The rate is at least one request per second, so a Retry-After of 1 is always enough.
     var overRate: APIFault {
         let rate = state.withLock { $0.perSecond }
         return APIFault(429, "rate", "more than \(rate) requests/s (api.rate_limit)", retryAfterS: 1)

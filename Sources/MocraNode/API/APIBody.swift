@@ -1,10 +1,7 @@
-// The body of a request: JSON whose members are asked for one by one, so that one that nobody knows is named.
-// Must not know a route.
-
 import Foundation
 import MocraEngine
 
-/// A value of JSON.
+/// A JSON value.
 enum APIValue: Codable, Sendable, Equatable {
     case null
     case boolean(Bool)
@@ -42,7 +39,7 @@ enum APIValue: Codable, Sendable, Equatable {
         }
     }
 
-    /// As an error names it.
+    /// The value as an error message describes it.
     var found: String {
         switch self {
         case .null: "null"
@@ -55,15 +52,15 @@ enum APIValue: Codable, Sendable, Equatable {
     }
 }
 
-/// An object that a request brings.
+/// A request's JSON body, with typed access to its members.
 struct APIBody: Sendable {
     let bytes: [UInt8]
     private let members: [String: APIValue]
 
-    /// Levels inside one another.
+    /// The deepest nesting that is accepted.
     private static let depthMax = 32
 
-    /// Errors: `APIFault` 400 for what is no object of JSON, or has a member that is not among `known`.
+    /// Errors: `APIFault` 400 unless it is a JSON object whose members are all in `known`.
     init(_ bytes: [UInt8], known: [String]) throws(APIFault) {
         guard Self.depth(of: bytes) <= Self.depthMax else {
             throw APIFault(400, "json", "the body is nested more than \(Self.depthMax) levels deep")
@@ -89,7 +86,7 @@ struct APIBody: Sendable {
         self.members = members
     }
 
-    /// Before anything recurses.
+    /// Measures the nesting without recursion, before the decoder can overflow the stack.
     private static func depth(of bytes: [UInt8]) -> Int {
         var (depth, most, isText, isEscaped) = (0, 0, false, false)
         for byte in bytes {
@@ -119,7 +116,7 @@ struct APIBody: Sendable {
         APIFault(400, "field", "\(name): found \(value.found), accepted: \(accepted)")
     }
 
-    /// Code points of a text that nobody but its sender understands.
+    /// The default limit on a string's length, in code points.
     static let textMax = 512
 
     func text(_ name: String, max: Int = textMax) throws(APIFault) -> String? {
@@ -159,7 +156,7 @@ struct APIBody: Sendable {
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
-    /// An array of texts; a single text is one of one.
+    /// An array of strings. A single string counts as an array of one.
     func texts(_ name: String) throws(APIFault) -> [String] {
         switch members[name] {
         case nil: return []
@@ -175,7 +172,7 @@ struct APIBody: Sendable {
         }
     }
 
-    /// The members of an object; none where it is missing.
+    /// The members of an object; empty if it is missing.
     func members(_ name: String) throws(APIFault) -> [String: APIValue] {
         switch members[name] {
         case nil: return [:]
@@ -184,7 +181,7 @@ struct APIBody: Sendable {
         }
     }
 
-    /// An object whose members are single values, as texts.
+    /// An object of scalars, with each value as a string.
     func map(_ name: String) throws(APIFault) -> [String: String] {
         switch members[name] {
         case nil: return [:]

@@ -14,7 +14,7 @@ final class APICertificate: Sendable {
 
     /// Returns nil if the API does not use TLS.
     ///
-    /// Errors: `configuration`, for a file that cannot be used, or one without the other.
+    /// Errors: `configuration` for an unusable file, or a certificate without its key or the reverse.
     init?(_ settings: APIConfiguration) throws(NodeError) {
         trust = settings.tlsClientCA.map { .init(path: $0, requiresCertificate: settings.requireClientCert) }
         guard let context = try Self.read(settings, trust) else { return nil }
@@ -22,7 +22,7 @@ final class APICertificate: Sendable {
         current = Mutex((context, Self.expiries(settings.tlsCert, settings.tlsClientCA)))
     }
 
-    /// Of the files as they were last read.
+    /// The expiry dates of the files as they were last read.
     var expiries: [CertificateExpiry] { current.withLock { $0.expiries } }
 
     var expiryWarnings: [String] {
@@ -40,9 +40,9 @@ final class APICertificate: Sendable {
         TLSHandler(current.withLock { $0.context }, isClient: false, closeTimeout: .seconds(5))
     }
 
-    /// Makes new connections use what the files hold now.
+    /// Reads the files again, for new connections.
     ///
-    /// Errors: as `init`; the API then keeps what it has.
+    /// Errors: as for `init`. The old certificate then stays in use.
     func read(again settings: APIConfiguration) throws(NodeError) {
         guard let context = try Self.read(settings, trust) else { return }
         let expiries = Self.expiries(settings.tlsCert, authorityPath)

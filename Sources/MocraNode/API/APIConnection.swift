@@ -1,6 +1,3 @@
-// What happens to a caller's connection on the socket's own thread, before any task hears of it: floods are
-// refused, and idle connections make room. Must not know routes.
-
 import HummingbirdCore
 import Logging
 import MocraCluster
@@ -34,16 +31,16 @@ struct APIChannel: ServerChildChannel {
 
 /// The open connections of a listener.
 ///
-/// Guard of `@unchecked Sendable`: used on the listener's one event loop alone.
+/// Guard of `@unchecked Sendable`: used only on the listener's single event loop.
 final class APIConnections: @unchecked Sendable {
     private let max: Int
     private var all: [ObjectIdentifier: APIConnection] = [:]
 
-    /// - Parameter max: At so many the listener accepts no more.
+    /// - Parameter max: The listener's connection limit.
     init(max: Int) { self.max = max }
 
-    /// Near the limit those go that have been idle longest: else whoever opens connections and says nothing
-    /// locks out probes and operators. An eighth at a time, so that sorting is rare.
+    /// Near the limit, closes the longest-idle connections, so that silent clients cannot lock out probes and
+    /// operators. It closes an eighth of the limit at once, so that sorting is rare.
     fileprivate func add(_ connection: APIConnection) {
         if all.count >= max - max / 8 {
             let idle = all.values.filter { $0.unanswered == 0 }.sorted { $0.usedAt < $1.usedAt }
@@ -58,8 +55,8 @@ final class APIConnections: @unchecked Sendable {
     fileprivate func remove(_ connection: APIConnection) { all[ObjectIdentifier(connection)] = nil }
 }
 
-/// Answers requests over their rate itself. Handing one to a task and its answer back costs two wake-ups of
-/// threads, which a flood would take from the crawl.
+/// Responds to rate-limited requests on the event loop. Passing one to a task and back costs two thread
+/// wake-ups, and a flood of those would take CPU from the crawl.
 private final class APIConnection: ChannelDuplexHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart
@@ -70,12 +67,12 @@ private final class APIConnection: ChannelDuplexHandler {
     private let address: String
     private let server: APIServer
     private let connections: APIConnections
-    /// Requests that were handed on, and whose answers have not ended.
+    /// Requests that were passed to the server, and whose responses are not complete.
     private(set) var unanswered = 0
     private(set) var usedAt = NIODeadline.now()
-    /// The request that is being read is not handed on.
+    /// Whether the rest of the current request is discarded.
     private var isRefused = false
-    /// The connection ends with the answer to the request that was handed on last.
+    /// Whether the connection closes after the response to the latest request.
     private var isLast = false
 
     init(_ channel: any Channel, _ server: APIServer, _ connections: APIConnections) {
@@ -109,7 +106,7 @@ private final class APIConnection: ChannelDuplexHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        // Hummingbird's idle timer tells nobody that it has closed a connection.
+        // Hummingbird's idle timer does not report that it has closed a connection.
         if unanswered == 0, .now() - usedAt >= .seconds(APIListener.idleS - 1) {
             server.meter.enforced(.idleTimeout)
         }
@@ -126,16 +123,16 @@ private final class APIConnection: ChannelDuplexHandler {
             if !isRefused { context.fireChannelRead(data) }
             return
         }
-        // Nobody would answer it, so the connection would never count as idle.
+        // This request would get no response, so the connection would never count as idle.
         if isLast {
             isRefused = true
             return
         }
-        // What follows does not know the version, and only this spelling (RFC 9112 §9.3).
+        // Later handlers do not see the HTTP version, and recognize only this header (RFC 9112 §9.3).
         isLast = head.version != .http1_1 || !head.isKeepAlive
         if isLast { head.headers.replaceOrAdd(name: "connection", value: "close") }
-        // Answers keep the order of their requests, and only the long way slows down who reads none. It
-        // also has the idle timer, which has to hear of the connection now and then.
+        // Responses must stay in request order, and only the normal path applies backpressure to a client
+        // that does not read. That path also has the idle timer, which needs to see some traffic.
         let mayAnswer = !isLast && unanswered == 0 && channel.isWritable && .now() - usedAt < .seconds(30)
         guard mayAnswer, let refusal = server.refusal(of: head, from: address) else {
             isRefused = false
@@ -150,7 +147,7 @@ private final class APIConnection: ChannelDuplexHandler {
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         if case .end = Self.unwrapOutboundIn(data) {
-            // What could not be parsed is answered too.
+            // An unparsable request also gets a response, but was never counted.
             unanswered = max(0, unanswered - 1)
             usedAt = .now()
         }
@@ -159,6 +156,6 @@ private final class APIConnection: ChannelDuplexHandler {
 }
 
 extension Channel {
-    /// Whom requests without a key count against.
+    /// The address that requests without a valid key are charged to.
     var callerAddress: String { remoteAddress?.ipAddress ?? "local" }
 }

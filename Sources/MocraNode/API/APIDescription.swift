@@ -1,8 +1,8 @@
-// The routes as OpenAPI says them. Must not know any particular one.
-
 import HTTPTypes
 import MocraEngine
 
+/// Generates the OpenAPI document from the route table.
+///
 /// Source: OpenAPI Specification 3.1.0.
 enum APIDescription {
     static func json(_ routes: [APIRoute]) -> [UInt8] {
@@ -90,7 +90,7 @@ enum APIDescription {
         .init("error", .object([.init("code", .string), .init("message", .string), .init("hint", .string)]))
     ])
 
-    /// What any such route may answer as well.
+    /// A route's error statuses: its own, and those that its access level and body imply.
     private static func faults(of route: APIRoute) -> [(Int, String)] {
         var faults = route.others
         func add(_ status: Int, _ text: String) {

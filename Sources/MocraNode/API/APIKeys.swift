@@ -1,11 +1,8 @@
-// Who may do what by the API: the keys, and the caller that one belongs to.
-// Must not log a key, nor compare one so that its time says how much of it was right.
-
 import Foundation
 import MocraEngine
 import MocraFastPath
 
-/// Somebody who asks.
+/// The sender of an API request.
 struct APICaller: Sendable, Equatable {
     enum Role: String, Sendable {
         case read, write
@@ -13,12 +10,12 @@ struct APICaller: Sendable, Equatable {
 
     /// Nil: no key was given.
     var role: Role?
-    /// What a log may say of them: the beginning of the key's hash, or an address.
+    /// Its name in logs: a prefix of its key's hash, or its address.
     var name: String
     var accounts: AccountScope = .all
 }
 
-/// A file of keys, as a node and the commands that ask it read it.
+/// The format of an API key file, which both the node and its client commands read.
 package enum APIKeyFile {
     /// The lines that are neither empty nor comments, with their numbers from 1.
     package static func lines(_ text: String) -> [(number: Int, words: [Substring])] {
@@ -28,7 +25,7 @@ package enum APIKeyFile {
     }
 }
 
-/// The keys of an API.
+/// The API's keys. They are never logged, and are compared in constant time.
 struct APIKeys: Sendable, Equatable {
     private struct Key: Sendable, Equatable {
         let bytes: [UInt8]
@@ -37,21 +34,21 @@ struct APIKeys: Sendable, Equatable {
         let accounts: AccountScope
     }
 
-    /// What a key comes to.
+    /// The result of checking a key.
     enum Verdict: Sendable, Equatable {
         case caller(APICaller)
         case wrong
-        /// Nobody has configured one.
+        /// The node has no keys configured.
         case noneKnown
     }
 
     private static let accountsOption = "accounts="
 
     private let keys: [Key]
-    /// Of a file that others can read.
+    /// Set if the key file is world-readable.
     let warning: String?
 
-    /// Errors: `keys`, for a file that cannot be read or has a line that is none.
+    /// Errors: `keys` if the file is unreadable, is empty or has an invalid line.
     init(_ configuration: APIConfiguration) throws(NodeError) {
         var keys: [Key] = []
         if let key = configuration.apiKey { keys.append(Self.key(key, .write, .all)) }
@@ -112,7 +109,7 @@ struct APIKeys: Sendable, Equatable {
         return Key(bytes: bytes, role: role, name: "key-" + hash.prefix(8), accounts: accounts)
     }
 
-    /// Looks at all keys, whichever it is.
+    /// Compares against all keys, so that the time does not reveal which one matched.
     func verdict(on given: String) -> Verdict {
         guard !keys.isEmpty else { return .noneKnown }
         let bytes = Array(given.utf8)
@@ -121,7 +118,7 @@ struct APIKeys: Sendable, Equatable {
         return found.map { .caller(APICaller(role: $0.role, name: $0.name, accounts: $0.accounts)) } ?? .wrong
     }
 
-    /// Takes as long for a key that is nearly right as for any other of its length.
+    /// A constant-time comparison: its time depends only on the length of `given`.
     private static func isEqual(_ known: [UInt8], _ given: [UInt8]) -> Bool {
         var difference = known.count ^ given.count
         for index in given.indices { difference |= Int(known[index % known.count] ^ given[index]) }

@@ -1,5 +1,3 @@
-// The socket behind the API: opened, and closed once its last answer is out. Must not know routes.
-
 import Glibc
 import HummingbirdCore
 import Logging
@@ -9,29 +7,29 @@ import NIOPosix
 import ServiceLifecycle
 import Synchronization
 
-/// An API that listens. On a thread of its own, so that it answers while crawls take all others.
+/// The API's listening socket. It has its own thread, so that it responds while crawls use all the others.
 final class APIListener: Sendable {
-    /// One for the process, and never shut down: Hummingbird ends a server in a task that nobody can wait
-    /// for, which may still need the loop.
+    /// Shared by the process and never shut down: Hummingbird stops a server in a task that cannot be
+    /// awaited, and that may still need the loop.
     private static let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    /// An unused connection is closed after so long. Units: seconds.
+    /// The idle timeout of a connection. Units: seconds.
     static let idleS: Int64 = 60
 
     let port: Int
     private let group: ServiceGroup
     private let running: Task<Void, any Error>
 
-    /// Returns once it listens.
+    /// Returns once the socket is listening.
     ///
     /// Errors: `NodeError.address`.
     init(
         _ server: APIServer, bind: String, port: Int, _ certificate: APICertificate? = nil, _ logger: Logger
     ) async throws {
-        // The server's own lines are for its authors.
+        // Hummingbird's own messages are of no use to an operator.
         var quiet = logger
         quiet.logLevel = .error
         let (ports, found) = AsyncStream.makeStream(of: Int.self)
-        // Callers get a quarter of the descriptors at most: stores and fetches need the others.
+        // Clients get at most a quarter of the descriptors. Stores and fetches need the rest.
         let connectionsMax = min(4_096, max(8, Int(getdtablesize()) / 4))
         let connections = APIConnections(max: connectionsMax)
         let builder = HTTPServerBuilder { responder in
@@ -49,7 +47,7 @@ final class APIListener: Sendable {
                 try await server.respond(request, writer, channel)
             }, onServerRunning: { channel in found.yield(channel.localAddress?.port ?? port) })
         let group = ServiceGroup(configuration: .init(services: [service], logger: quiet))
-        // Detached: the shutdown of a group around the node is not this one's, which ends last.
+        // Detached, so that an enclosing service group's shutdown does not stop it. The API closes last.
         let running = Task.detached {
             defer { found.finish() }
             try await group.run()
@@ -69,32 +67,32 @@ final class APIListener: Sendable {
         self.running = running
     }
 
-    /// Lets answers that are under way go out, for a few seconds.
+    /// Closes the listener, and gives responses in flight five seconds to finish.
     func close() async {
         await group.triggerGracefulShutdown()
         let limit = Task {
-            // Cancelled when all are out.
+            // Cancelled if the server stops in time.
             guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }
             running.cancel()
         }
-        // Whatever it meets now, it is over.
+        // An error during shutdown is irrelevant.
         _ = await running.result
         limit.cancel()
     }
 }
 
-/// Counts connections, and lets others wait while there are too many.
+/// Counts connections, and stops accepting new ones at the limit.
 private struct CountedConnections: AvailableConnectionsDelegate {
     let meter: APIMeter
     let max: Int
-    /// Of this listener; the meter has those of all.
+    /// This listener's connections. The meter counts those of all listeners.
     var count = 0
 
     mutating func connectionOpened() { change(by: 1) }
     mutating func connectionClosed() { change(by: -1) }
     func isAcceptingNewConnections() -> Bool { count < max }
 
-    /// 1 from the count down to which `APIConnections` closes idle ones.
+    /// 1 at or above the count that `APIConnections` trims down to; otherwise 0.
     private var crowding: Int { count >= max - max / 8 * 2 ? 1 : 0 }
 
     private mutating func change(by step: Int) {

@@ -1,19 +1,19 @@
-// What the API counts of itself, for metrics. Must not know routes beyond their patterns.
-
 import MocraEngine
 import Synchronization
 
+/// The API's own metrics.
+///
 /// Isolation: any thread.
 final class APIMeter: Sendable {
     struct Answer: Hashable, Sendable {
-        /// The pattern, never a path that somebody chose.
+        /// The route's pattern, never a caller's path, so that the number of labels is bounded.
         var route: String
         var status: Int
     }
 
     struct Authentication: Hashable, Sendable {
         var method: String
-        /// What became of the key: accepted, missing, wrong, or forbidden to write.
+        /// `accepted`, `missing`, `wrong` or `forbidden`.
         var result: String
     }
 
@@ -38,14 +38,14 @@ final class APIMeter: Sendable {
         /// Listeners that are near their connection limit.
         var crowdedListeners = 0
         var enforced = Dictionary(uniqueKeysWithValues: Limit.allCases.map { ($0, 0) })
-        /// Streams of events that somebody reads.
+        /// Open event streams.
         var streams = 0
         var authentications: [Authentication: Int] = [:]
     }
 
     private let state = Mutex(Reading())
 
-    /// Begins a request. False: so many are under way already.
+    /// Counts a request as in flight. Returns false if `max` already are.
     func begin(max: Int) -> Bool {
         state.withLock { state in
             guard state.inFlight < max else {
@@ -59,7 +59,7 @@ final class APIMeter: Sendable {
 
     func end() { state.withLock { $0.inFlight -= 1 } }
 
-    /// A connection of a caller, more or less.
+    /// Counts an opened (1) or closed (-1) connection.
     ///
     /// - Parameter crowding: 1 if its listener is now near the limit, and -1 if it no longer is.
     func connections(_ change: Int, crowding: Int) {
@@ -74,7 +74,7 @@ final class APIMeter: Sendable {
 
     func enforced(_ limit: Limit) { state.withLock { $0.enforced[limit, default: 0] += 1 } }
 
-    /// Begins a stream of events. False: so many are read already.
+    /// Counts an event stream as open. Returns false if `max` already are.
     func beginStream(max: Int) -> Bool {
         state.withLock { state in
             guard state.streams < max else {

@@ -1,16 +1,13 @@
-// One route of the API: what it matches, who may use it, what it takes and gives, and who answers.
-// The same table serves requests and describes them, so that neither can say what the other does not.
-
 import Foundation
 import HTTPTypes
 import MocraEngine
 
-/// What a route is asked.
+/// A request as a route's handler sees it.
 struct APICall: Sendable {
-    /// What stands in the path in the place of `{name}`.
+    /// The values of the `{name}` path parameters.
     var place: [String: String] = [:]
     var query: [String: String] = [:]
-    /// Nil where the route takes none.
+    /// Nil if the route takes no body.
     var body: APIBody?
     var headers = HTTPFields()
     var caller: APICaller
@@ -23,17 +20,17 @@ struct APICall: Sendable {
     var disconnect: APIDisconnect?
 }
 
-/// What a route says.
+/// A handler's response.
 struct APIAnswer: Sendable {
     enum Content: Sendable {
         case bytes([UInt8])
-        /// Pieces, until the stream ends or the reader goes.
+        /// Chunks, which are sent until the stream ends or the client disconnects.
         case stream(AsyncStream<[UInt8]>)
     }
 
     var status = 200
     var type = "application/json"
-    /// Beside those that every answer has.
+    /// Headers in addition to the standard ones.
     var headers = HTTPFields()
     var content: Content
 
@@ -48,17 +45,17 @@ struct APIAnswer: Sendable {
     }
 }
 
-/// Why a request is not served.
+/// An error response.
 struct APIFault: Error, Sendable {
     var status: Int
-    /// For programs.
+    /// A machine-readable code.
     var code: String
     var message: String
-    /// What to do about it.
+    /// The remedy, if there is one.
     var hint = ""
-    /// When to ask again. Units: seconds.
+    /// The Retry-After header. Units: seconds.
     var retryAfterS: Int?
-    /// The methods that there are.
+    /// The Allow header.
     var allow: [String] = []
     /// The API address at which the same request belongs.
     var redirectBase: String?
@@ -92,9 +89,9 @@ struct APIRoute: Sendable {
     /// Who may use it.
     enum Access: Sendable {
         case everybody
-        /// Whoever has a key.
+        /// Any valid key.
         case read
-        /// Whoever has a key that may change things; each use is written down.
+        /// A key with the write role. Each call goes into the audit log.
         case write
     }
 
@@ -110,7 +107,7 @@ struct APIRoute: Sendable {
         case accounts
     }
 
-    /// In the query.
+    /// A query parameter or a request header.
     struct Parameter: Sendable {
         let name: String
         let schema: APISchema
@@ -126,33 +123,33 @@ struct APIRoute: Sendable {
     }
 
     let method: HTTPRequest.Method
-    /// As `/runs/{id}`.
+    /// For example `/runs/{id}`.
     let pattern: String
     let access: Access
     let scope: Scope
-    /// One sentence.
+    /// Its summary in the OpenAPI document.
     let text: String
     var parameters: [Parameter] = []
-    /// Fields of the request that it heeds.
+    /// The request headers that it reads.
     var headers: [Parameter] = []
     /// Nil: it takes no body.
     var body: APISchema?
     /// Whether its handler reads `APICall.upload` itself.
     var parsesBody: Bool = false
-    /// Statuses of answers beside 200, with what they mean.
+    /// Its other statuses, with their descriptions.
     var others: [(Int, String)] = []
-    /// Of status 200, or 202.
+    /// The status and schema of a successful response.
     var answers: (Int, APISchema?) = (200, nil)
     /// Exempt from limits, for probes and static assets. A probe's 503 has the same schema as its 200.
     var isProbe = false
-    /// What it answers with, where that is not JSON.
+    /// The content type of a successful response.
     var type = "application/json"
     var handle: @Sendable (APICall) async throws -> APIAnswer
 
     /// Whether it follows Firecrawl's conventions for errors and unknown fields.
     var isScrapeAPI: Bool { pattern.hasPrefix(ScrapeRoutes.prefix) }
 
-    /// The names in the pattern.
+    /// The names of the pattern's path parameters.
     var places: [String] {
         pattern.split(separator: "/").filter { $0.hasPrefix("{") }.map { String($0.dropFirst().dropLast()) }
     }

@@ -1,13 +1,11 @@
-// Finds the route of a request. Must not know what routes do.
-
 import Foundation
 import HTTPTypes
 
-/// The routes of a server, taken apart once: a flood of requests costs little before it is refused.
+/// Finds a request's route. Patterns are parsed in advance, so that refusing a flood of requests is cheap.
 struct APIRouter: Sendable {
     private enum Part: Sendable {
         case word(String)
-        /// Anything stands there, and the route hears it under this name.
+        /// A path parameter, which matches any non-empty segment.
         case name(String)
     }
 
@@ -15,7 +13,7 @@ struct APIRouter: Sendable {
         let route: APIRoute
         let parts: [Part]
 
-        /// What the path has in the places of names; nil: it is another route's.
+        /// The values of the path parameters; nil if the path does not match.
         func place(in path: [Substring]) -> [String: String]? {
             var place: [String: String] = [:]
             for (part, word) in zip(parts, path) {
@@ -30,9 +28,9 @@ struct APIRouter: Sendable {
         }
     }
 
-    /// By the number of their parts.
+    /// By the number of path segments.
     private let entries: [Int: [Entry]]
-    /// Those without names, by their path.
+    /// The routes without path parameters, by path.
     private let literal: [String: [APIRoute]]
 
     init(_ routes: [APIRoute]) {
@@ -47,7 +45,7 @@ struct APIRouter: Sendable {
         literal = Dictionary(grouping: routes.filter(\.places.isEmpty), by: \.pattern)
     }
 
-    /// The route, and what stands in the places of its names.
+    /// The matching route, and the values of its path parameters.
     ///
     /// Errors: 404 and 405.
     func route(
@@ -59,7 +57,7 @@ struct APIRouter: Sendable {
         let found = entries[path.count, default: []].compactMap { entry in
             entry.place(in: path).map { (entry.route, $0) }
         }
-        // A word of a pattern goes before a name in its place.
+        // A literal segment takes precedence over a parameter.
         let fewest = found.map(\.1.count).min()
         let matching = found.filter { $0.1.count == fewest }
         if let route = matching.first(where: { $0.0.method == method }) { return route }

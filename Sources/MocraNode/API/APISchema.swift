@@ -1,44 +1,42 @@
-// The forms of what the API takes and gives, for its description. Must not know a route.
-
 import MocraEngine
 
-/// A type of JSON, as far as OpenAPI says it.
+/// The JSON Schema of a request or response, for the OpenAPI document.
 indirect enum APISchema: Sendable {
     case string
-    /// At most so many code points.
+    /// A string of at most this many code points.
     case text(Int)
-    /// What a regular expression describes.
+    /// A string that matches a regular expression.
     case pattern(String)
-    /// One of these.
+    /// One of these strings.
     case choice([String])
     case integer(ClosedRange<Int>?)
     case number
     case boolean
     case array(APISchema)
-    /// Names, types, and whether they are always there.
+    /// An object with only these members.
     case object([Member])
     /// An object whose other members are ignored, and whose optional members may be null.
     case openObject([Member])
     /// Any of these.
     case either([APISchema])
     case null
-    /// Names that are not known before, all of one type.
+    /// An object with arbitrary keys, and values of one type.
     case map(APISchema)
-    /// A text, a number, true or false.
+    /// A string, a number or a Boolean.
     case scalar
     /// Any JSON value.
     case anything
-    /// One or several, none twice; one alone may stand without its array.
+    /// A single value, or a non-empty array of distinct ones.
     case several(APISchema)
 
     /// Of `APIAnswer.done`.
     static let done = APISchema.object([.init("done", .boolean)])
 
-    /// An identifier as mocra makes them.
+    /// A UUIDv7.
     static let identifier = APISchema.pattern(
         "^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$")
 
-    /// Whether there has to be something.
+    /// Whether a body with this schema is required.
     var isRequired: Bool {
         if case .object(let members) = self { members.contains(where: \.isRequired) } else { true }
     }

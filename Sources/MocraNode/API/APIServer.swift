@@ -1,5 +1,3 @@
-// From a request to its answer: route, limits, key, body, handler, audit. What a route does is its own.
-
 import Foundation
 import HTTPTypes
 import HummingbirdCore
@@ -10,28 +8,29 @@ import NIOCore
 import NIOHTTP1
 import Synchronization
 
-/// Answers the requests of a node's API.
+/// Serves a node's API: routes a request, applies limits and keys, reads its body, calls its handler and
+/// writes the audit log.
 ///
 /// Isolation: any thread.
 final class APIServer: Sendable {
-    /// A reader who takes nothing for so long is cut off. Units: seconds.
+    /// A client that reads nothing for this long is disconnected. Units: seconds.
     private static let writeS: Int64 = 30
 
-    /// By the code of their fault. The meter counts the others where it applies them.
+    /// Limits by error code. The others are counted where they are applied.
     private static let limits: [String: APIMeter.Limit] = [
         "rate": .rate, "body_size": .bodySize, "body_late": .bodyTimeout,
     ]
 
-    /// What becomes known of a request on its way.
+    /// The state of one request, which is still needed if its handling throws.
     private struct Exchange {
         var route: APIRoute?
         var upload: APIUpload
     }
 
-    /// Ends a connection whose next request nobody could find.
+    /// Thrown to close a connection on which the start of the next request is unknown.
     private struct ConnectionEnd: Error {}
 
-    /// The answer to requests over their rate, which is the same for a second.
+    /// A prebuilt 429 response. It is reused for a second, until its Date header changes.
     struct Refusal {
         let head: HTTPResponseHead
         let body: ByteBuffer
@@ -60,7 +59,7 @@ final class APIServer: Sendable {
         self.log = log
     }
 
-    /// These count for requests from now on. Returns whether the keys are others.
+    /// Applies new keys and settings to later requests. Returns whether the keys changed.
     func take(_ keys: APIKeys, _ configuration: APIConfiguration) -> Bool {
         settings.withLock { $0 = configuration }
         return admission.take(keys, perSecond: configuration.rateLimit)
@@ -68,12 +67,12 @@ final class APIServer: Sendable {
 
     private var configuration: APIConfiguration { settings.withLock { $0 } }
 
-    /// What `respond` would answer to a plain GET that is over its rate; nil for every other request.
+    /// The 429 response for a plain GET that exceeds its rate limit; nil for any other request.
     ///
-    /// Never waits: it runs on the socket's thread.
+    /// It runs on the socket's thread, and never waits.
     func refusal(of head: HTTPRequestHead, from address: String) -> Refusal? {
         let fields = head.headers
-        // The long way says what is wrong with a route.
+        // Routing errors are left to the normal path.
         guard head.method == .GET, !fields.contains(name: "origin"), !fields.contains(name: "content-length"),
             !fields.contains(name: "transfer-encoding"),
             let route = try? router.route(Self.split(head.uri).path, .get).0, !route.isProbe,
@@ -100,7 +99,7 @@ final class APIServer: Sendable {
             body: ByteBuffer(bytes: fault.json), madeAt: now)
     }
 
-    /// Answers one request.
+    /// Responds to one request.
     @concurrent func respond(
         _ request: HummingbirdCore.Request, _ writer: consuming ResponseWriter, _ channel: any Channel
     ) async throws {
@@ -125,8 +124,8 @@ final class APIServer: Sendable {
         var headers = headers(of: answer, fault)
         allow(request, &headers)
         var endsConnection = exchange.upload.endsConnection
-        // The head of a stream is followed by the end of one, which the next answer's reader would stumble
-        // over.
+        // A streamed response to HEAD still gets a chunked terminator, which the client would take for the
+        // start of the next response.
         if case .stream = answer.content, request.method == .head { endsConnection = true }
         if endsConnection || request.headers[.connection] == "close" { headers[.connection] = "close" }
         try await write(answer, headers, isHead: request.method == .head, writer, channel)
@@ -145,7 +144,7 @@ final class APIServer: Sendable {
         let target = Self.split(request.head.path ?? "/")
         let (route, place) = try router.route(target.path, request.method)
         exchange.route = route
-        // Whoever looks whether the node lives is never sent away.
+        // Probes are never refused.
         if route.isProbe { return try await route.handle(APICall(caller: APICaller(name: ""))) }
         let most = configuration.maxConcurrency
         guard meter.begin(max: most) else {
@@ -224,12 +223,12 @@ final class APIServer: Sendable {
         return query
     }
 
-    /// What a caller hears of an error; what it must not hear goes to the log.
+    /// Converts an error for the caller. Internal details go only to the log.
     private func fault(for error: any Error, _ request: HummingbirdCore.Request) -> APIFault {
         APIFault(error, log, request: "\(request.method) \(request.head.path ?? "")")
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     private func headers(of answer: APIAnswer, _ fault: APIFault?) -> HTTPFields {
         var headers = answer.headers
@@ -247,14 +246,14 @@ final class APIServer: Sendable {
         return headers
     }
 
-    /// The site whose page asks, if it may; nil also for whoever is no browser.
+    /// The request's Origin header, if it has one and CORS allows it.
     private func corsOrigin(of request: HummingbirdCore.Request) -> String? {
         guard let origin = request.headers[.origin] else { return nil }
         let allowed = configuration.corsOrigins
         return allowed.contains("*") || allowed.contains(origin) ? origin : nil
     }
 
-    /// Lets the page of another site read the answer.
+    /// Adds the CORS headers.
     ///
     /// Source: the Fetch standard, §3.2.
     private func allow(_ request: HummingbirdCore.Request, _ headers: inout HTTPFields) {
@@ -294,7 +293,7 @@ final class APIServer: Sendable {
         }
     }
 
-    /// Ends a connection unless it is cancelled before.
+    /// Schedules the connection's close after `writeS`. The caller cancels it once its write is done.
     private func writeLimit(_ channel: any Channel) -> Scheduled<Void> {
         channel.eventLoop.scheduleTask(in: .seconds(Self.writeS)) { [meter] in
             meter.enforced(.writeTimeout)
@@ -302,7 +301,7 @@ final class APIServer: Sendable {
         }
     }
 
-    /// As RFC 9110 §5.6.7 writes it.
+    /// The current time as an HTTP date (RFC 9110 §5.6.7).
     private static func date() -> String {
         var now = time(nil)
         var parts = unsafe tm()

@@ -1,21 +1,18 @@
-// The body of a request on its way in: how long it may take, how large it may be, and what becomes of one
-// that nobody reads. Must not know what is in it.
-
 import HTTPTypes
 import HummingbirdCore
 import MocraFastPath
 import NIOCore
 
-/// Reads a body once at most.
+/// Reads a request's body at most once, within limits on its size and time.
 struct APIUpload {
     /// Units: bytes.
     static let bytesMax = 1 << 20
     private static let arrivalS = 10
 
-    /// What is still to come of it.
+    /// How much of the body is unread.
     private enum Rest {
         case none, all
-        /// Somewhere in it reading was given up.
+        /// Reading was abandoned partway.
         case part
     }
 
@@ -30,7 +27,7 @@ struct APIUpload {
         rest = isEmpty ? .none : .all
     }
 
-    /// Whether the connection has to end after the answer: where the next request begins is not known.
+    /// Whether the connection must close after the response, because unread bytes precede the next request.
     var endsConnection: Bool { rest != .none }
 
     /// The whole body.
@@ -67,14 +64,14 @@ struct APIUpload {
         return bytes
     }
 
-    /// Takes what nobody read, up to a limit: whoever is cut off while sending may never see the answer.
+    /// Drains an unread body, within limits. A client that is cut off while sending may miss the response.
     func discard() async {
         guard rest == .all else { return }
-        // A connection that breaks here is to end anyway.
+        // The connection is about to close, so errors do not matter.
         _ = try? await Self.within(seconds: 1) { [request] in try await Self.collect(request.body) }
     }
 
-    /// More than `bytesMax` bytes mean that it is longer; of its rest, as much again is taken.
+    /// Returns more than `bytesMax` bytes if the body is too large. It reads up to twice that limit.
     private static func collect(_ body: RequestBody) async throws -> [UInt8] {
         var bytes: [UInt8] = []
         var count = 0
@@ -86,7 +83,7 @@ struct APIUpload {
         return bytes
     }
 
-    /// Nil: the time was over.
+    /// Returns nil on a timeout.
     private static func within<Value: Sendable>(
         seconds: Int, _ body: @escaping @Sendable () async throws -> Value
     ) async throws -> Value? {

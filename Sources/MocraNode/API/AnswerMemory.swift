@@ -1,8 +1,8 @@
-// Answers that cost more than it costs to ask for them: each is made once a second at most.
-
 import MocraFastPath
 import Synchronization
 
+/// Caches expensive API responses for one second.
+///
 /// Isolation: any thread.
 final class AnswerMemory: Sendable {
     private static let keptMs = 1_000

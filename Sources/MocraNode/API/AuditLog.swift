@@ -1,11 +1,11 @@
-// Who changed what by the API, in a file that only grows. Must not know what a change does.
-
 import HTTPTypes
 import HummingbirdCore
 import Logging
 import MocraEngine
 import Synchronization
 
+/// An append-only file that records who changed what through the API.
+///
 /// Isolation: any thread. Lines that arrive during a sync share the next one.
 final class AuditLog: Sendable {
     struct Entry: Sendable {

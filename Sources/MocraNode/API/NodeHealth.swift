@@ -1,5 +1,3 @@
-// Whether a node is well, and whether it takes work. Must not know routes.
-
 import Foundation
 import Logging
 import MocraCluster
@@ -7,6 +5,8 @@ import MocraEngine
 import MocraFastPath
 import Synchronization
 
+/// A node's health and readiness.
+///
 /// Isolation: any thread.
 final class NodeHealth: Sendable {
     struct Component: Codable, Sendable {
@@ -25,7 +25,7 @@ final class NodeHealth: Sendable {
         var status: String
         var durationMs: Double
         var error: String?
-        /// Of the warm-up: those that have failed, at the sink with the most.
+        /// For the warm-up and for a sink, the number of failed attempts.
         var attempts: Int?
     }
 
@@ -34,7 +34,7 @@ final class NodeHealth: Sendable {
         var checks: [String: Check]
     }
 
-    /// Where a node is in its life.
+    /// The stage of the node's life cycle.
     enum Phase: Sendable {
         case warmingUp, open, stopping
     }
@@ -48,7 +48,7 @@ final class NodeHealth: Sendable {
 
         var status: String
         var error: String?
-        /// The modules that get no new run while it has failed.
+        /// The modules that get no new runs while this check fails.
         var gates: [String]
         var override: Word?
     }
@@ -58,8 +58,8 @@ final class NodeHealth: Sendable {
         var known: (readiness: Readiness, at: LoopInstant)?
     }
 
-    /// From so many failed look-ups in a row DNS counts as degraded, for `lookupsMs` after the last. The node
-    /// makes none of its own.
+    /// DNS counts as degraded after this many consecutive failed lookups, for `lookupsMs` after the last. The
+    /// node makes no test lookups.
     private static let lookupsMax = 3
     private static let lookupsMs = 300_000
     private static let brokerError = "the broker is unavailable: see the log"
@@ -89,10 +89,10 @@ final class NodeHealth: Sendable {
 
     var isStopping: Bool { state.withLock { $0.phase == .stopping } }
 
-    /// Something that readiness depends on is another now.
+    /// Invalidates the cached readiness.
     func changed() { state.withLock { $0.known = nil } }
 
-    /// How its parts are. Everybody may read it, so it names no path and no server.
+    /// The health of each component. The route needs no key, so it must name no path or server.
     func report() -> Report {
         var components: [String: Component] = [:]
         if let error = writeFault {
@@ -178,7 +178,7 @@ final class NodeHealth: Sendable {
         return components
     }
 
-    /// Believed for `limits.readiness_cache_ms`.
+    /// The readiness checks, cached for `limits.readiness_cache_ms`.
     func readiness() async -> Readiness {
         let now = LoopInstant.now()
         let cacheMs = office.setup.configuration.limits.readinessCacheMs
@@ -240,13 +240,13 @@ final class NodeHealth: Sendable {
         return await tasks?.isIdle() == false
     }
 
-    // MARK: What operators say
+    // MARK: Gates and overrides
 
-    /// Why modules get no new run; nil: they may have one. A pause is no reason: their runs wait for its end.
+    /// Why new runs of these modules are refused, if they are. A pause only keeps runs queued.
     func refusal(of modules: [String]) async -> String? {
         if let reason = office.gates.refusal(of: modules, at: .now()) { return reason }
         let checks = await readiness().checks
-        // A first attempt is over in a moment, and a run waits for that.
+        // The first warm-up attempt is brief, so a run is accepted and waits for it.
         if let warmup = checks["warmup"], warmup.attempts ?? 0 > 0 { return warmup.error }
         return checks["disk"]?.error
     }

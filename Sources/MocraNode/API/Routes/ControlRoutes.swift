@@ -134,7 +134,7 @@ struct ControlRoutes: RouteGroup {
                     do throws(StoreError) {
                         run = try StoredRun(changing: directory, in: office.runtime.store)
                     } catch {
-                        // One that never began has none.
+                        // A run that never started has no store.
                         if case .foreign = error { return (nil, hasMore: false) }
                         throw error
                     }

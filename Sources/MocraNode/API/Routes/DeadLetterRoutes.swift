@@ -8,7 +8,7 @@ import MocraFastPath
 struct DeadLetterRoutes: RouteGroup {
     let node: NodeContext
 
-    /// What a list has of a letter; the whole is behind its identifier.
+    /// A dead letter's summary in a list. `/dlq/messages/{id}` has the details.
     private struct ShownLetter: Encodable {
         var id: String
         var run: String
@@ -66,7 +66,7 @@ struct DeadLetterRoutes: RouteGroup {
     private struct Change: Encodable {
         var done: Int
         var gone: Int
-        /// Those that follow at their rate.
+        /// The number that will be requeued later, at the requested rate.
         var scheduled: Int?
     }
 
@@ -85,7 +85,7 @@ struct DeadLetterRoutes: RouteGroup {
         .init("scheduled", .integer(nil), isRequired: false),
     ])
 
-    /// The last that a number of JSON holds exactly. Units: milliseconds since 1970.
+    /// The largest integer that a JSON double holds exactly. Units: milliseconds since 1970.
     private static let timeMax = (1 << 53) - 1
 
     private static let filters = [
@@ -263,7 +263,7 @@ struct DeadLetterRoutes: RouteGroup {
         }
     }
 
-    /// What the node's end comes before stays where it is.
+    /// Requeues `rate` dead letters per second. If the node stops first, the rest stay dead letters.
     private func requeue(
         _ found: [(run: String, ids: [UUIDv7])], in letters: NodeLetters, perSecond rate: Int
     ) async {
@@ -275,7 +275,7 @@ struct DeadLetterRoutes: RouteGroup {
                     do {
                         _ = try await letters.requeue(part, of: run)
                     } catch NodeError.state {
-                        // It begins or ends right now, which takes a moment.
+                        // The run is starting or ending, so retry once.
                         try await Task.sleep(for: .seconds(2))
                         _ = try await letters.requeue(part, of: run)
                     }
@@ -283,7 +283,7 @@ struct DeadLetterRoutes: RouteGroup {
                     office.log.warning("cannot requeue dead letters of run \(run): \(error)")
                     break
                 }
-                // The pace that was asked for. Nobody cancels this task.
+                // Keeps the requested rate. This task is never cancelled.
                 try? await Task.sleep(for: .seconds(1))
             }
         }

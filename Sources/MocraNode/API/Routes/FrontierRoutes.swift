@@ -8,10 +8,10 @@ struct FrontierRoutes: RouteGroup {
 
     struct FrontierHost: Codable {
         var host: String
-        /// Runs that have found it.
+        /// The runs that have this host.
         var runs: [String] = []
         var queued = 0
-        /// At least so many are queued.
+        /// Whether `queued` is only a lower bound.
         var hasMore = false
         var active = 0
         var delayMs = 0
@@ -22,7 +22,7 @@ struct FrontierRoutes: RouteGroup {
         var fetches = 0
         var meanMs = 0
         var maxMs = 0
-        /// What an operator wants of it.
+        /// The operator's override.
         var order: ShownOrder?
 
         init(_ host: String, _ order: HostOrder?) {
@@ -127,7 +127,7 @@ struct FrontierRoutes: RouteGroup {
         ]
     }
 
-    /// Names as URLs have them: in lower case, and in ASCII where they are others.
+    /// The host in the path, normalized as in a URL: lowercase and IDNA-encoded.
     private func hostName(_ call: APICall) throws(APIFault) -> String {
         let text = call.place["host"] ?? ""
         guard let url = try? WebURL("http://\(text)/"), !url.host.isEmpty, url.path == "/", url.port == nil

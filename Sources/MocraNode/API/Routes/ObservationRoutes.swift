@@ -34,7 +34,7 @@ struct ObservationRoutes: RouteGroup {
         var name: String
         var unit: String
         var depth: Int
-        /// From here on whoever fills it waits, or is refused; nil: the disk is its bound.
+        /// The depth at which producers wait or are refused; nil if only the disk limits it.
         var watermark: Int?
     }
 
@@ -250,7 +250,7 @@ struct ObservationRoutes: RouteGroup {
                 ledger: RunFigures(run.progress).ledger,
                 changes: run.progress.changes)
         }
-        // Runs may have met at one.
+        // Merges hosts that several runs crawl.
         var hosts: [String: ShownHost] = [:]
         for host in look.runs.values.flatMap(\.progress.slowestHosts) {
             var all = hosts[host.host] ?? ShownHost(host: host.host, fetches: 0, meanMs: 0, maxMs: 0)
@@ -274,7 +274,7 @@ struct ObservationRoutes: RouteGroup {
 
     private func queues(waitingRuns: Int, _ look: NodePulse.Look) -> [ShownQueue] {
         let urls = look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }
-        // The watermark is each run's own, so the fullest counts.
+        // The watermark applies per run, so report the fullest.
         let outbox = Dictionary(look.runs.values.flatMap(\.sinks).map { ($0, $1.waitingBytes) }) {
             max($0, $1)
         }
@@ -290,7 +290,7 @@ struct ObservationRoutes: RouteGroup {
             }
     }
 
-    /// Server-sent events, until the reader goes or the node stops.
+    /// Streams server-sent events until the client disconnects or the node stops.
     private func events(of accounts: AccountScope) throws(APIFault) -> APIAnswer {
         let bus = office.setup.configuration.eventBus
         guard health.meter.beginStream(max: bus.concurrency) else {
@@ -311,11 +311,11 @@ struct ObservationRoutes: RouteGroup {
                 group.addTask {
                     while !Task.isCancelled, !health.isStopping {
                         Self.send("engine", await view(of: accounts), continuation)
-                        // Cancelled, it does not sleep, and the loop ends.
+                        // Cancellation ends the sleep and the loop.
                         try? await Task.sleep(for: .seconds(1))
                     }
                 }
-                // The lines never end by themselves.
+                // The log stream never ends by itself.
                 await group.next()
                 group.cancelAll()
             }
@@ -330,7 +330,7 @@ struct ObservationRoutes: RouteGroup {
     private static func send(
         _ name: String, _ value: some Encodable, _ continuation: AsyncStream<[UInt8]>.Continuation
     ) {
-        // Texts and numbers always have a JSON form.
+        // Strings and numbers always encode.
         guard let data = try? NodeFiles.encoder.encode(value) else { return }
         continuation.yield(Array("event: \(name)\ndata: ".utf8) + Array(data) + Array("\n\n".utf8))
     }

@@ -7,10 +7,10 @@ import MocraFastPath
 struct RunRoutes: RouteGroup {
     let node: NodeContext
 
-    /// A run as it is shown: its record, with what it came to since.
+    /// A run in an API response: its record, with live progress.
     struct RunView: Encodable, Sendable {
         var record: RunRecord
-        /// What holds it up; nil: nothing does.
+        /// The pause that affects it, if any.
         var paused: String?
         var waitsFor: String?
         var forecast: String?
@@ -38,7 +38,7 @@ struct RunRoutes: RouteGroup {
 
     private func shown(_ record: RunRecord, _ table: RunTableMachine, _ run: NodePulse.Run?) -> RunView {
         var record = record
-        // One that is still opening what it keeps has no figures of its own yet.
+        // A run that is still opening its store has no live figures yet.
         if let run, run.progress.elapsedMs > 0 {
             record.figures = RunFigures(run.progress).following(record.figures)
             record.deadLetters = run.deadLetters
@@ -159,7 +159,7 @@ struct RunRoutes: RouteGroup {
         order.traceparent = HTTPField.Name("traceparent").flatMap { call.headers[$0] }.flatMap {
             TraceContext(parent: $0)?.parent
         }
-        // A request that is sent again is no new one.
+        // A repeated request returns its existing run, even if the node is not ready.
         if let known = await node.gate.knownRun(order) { return try .json(["run_id": known.id], status: 202) }
         if let reason = await health.refusal(of: order.modules) {
             throw APIFault(
@@ -228,7 +228,7 @@ struct RunRoutes: RouteGroup {
         return APIAnswer(content: .bytes(writer.bytes))
     }
 
-    /// Each is a store that is opened; older ones are asked by name.
+    /// Each searched run opens a store. Older runs must be named in the query.
     private static let runsSearchedMax = 20
 
     private func why(_ call: APICall) async throws -> APIAnswer {

@@ -42,10 +42,10 @@ struct SettingsRoutes: RouteGroup {
         return .object(members)
     }
 
-    /// JSON's numbers are exact up to here.
+    /// The largest integer that a JSON double holds exactly.
     private static let numberMax = (1 << 53) - 1
 
-    /// Those that can be set for some runs.
+    /// The keys that an entry may override.
     private static let keys: [APISchema.Member] = EngineConfiguration.keys.filter {
         NodeSettings.isOfRuns($0.name)
     }.map { key in
@@ -115,7 +115,7 @@ struct SettingsRoutes: RouteGroup {
         return answer
     }
 
-    /// By name; middlewares that are compiled in are there without an entry.
+    /// The entries, sorted by name. Compiled-in middleware is listed even without a stored entry.
     private func entries(_ kind: NodeSettings.Kind) -> [ShownEntry] {
         var all = office.settings.all(kind)
         if kind == .middlewares {
@@ -147,7 +147,7 @@ struct SettingsRoutes: RouteGroup {
         return try Self.versioned(.json(ShownEntry(name: name, entry: entry)), entry.version)
     }
 
-    /// As the file would take them, but each in its own type alone.
+    /// Validates settings as the configuration file would, but requires each value's exact JSON type.
     private static func checked(_ settings: [String: APIValue]) throws(APIFault) -> [String: String] {
         var configuration = EngineConfiguration()
         var texts: [String: String] = [:]
