@@ -1,16 +1,14 @@
-// `limits.accounts[].item_bytes_max`. Must not know accounts.
-
 import MocraEngine
 
-/// Fails a page that yields too large an item. It becomes a dead letter, so it can be had under a larger
-/// limit.
+/// Enforces `limits.accounts[].item_bytes_max`. A page with an oversized item becomes a dead letter, which
+/// can be requeued under a higher limit.
 struct ItemSizeLimit: Middleware {
     private struct Excess: Error, CustomStringConvertible {
         let description: String
     }
 
     let bytesMax: Int
-    /// Items pass it last, as they go to the sinks.
+    /// The lowest weight sees items last, in the form that the sinks get.
     var weight: Int { .min }
 
     func item(_ item: JSONNode, _ place: MiddlewarePlace) async throws -> ItemVerdict {

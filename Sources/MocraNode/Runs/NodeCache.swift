@@ -1,12 +1,10 @@
-// Answers of sites that a node keeps from one run to the next, for modules that want it.
-
 import Foundation
 import Logging
 import MocraEngine
 import MocraFastPath
 import Synchronization
 
-/// One cache for all runs; there is none before a module has asked for it.
+/// The response cache that a node's runs share. It is opened when a module first asks for it.
 final class NodeCache: Sendable {
     private struct State {
         var cache: ResponseCache?
@@ -26,10 +24,10 @@ final class NodeCache: Sendable {
         self.log = log
     }
 
-    /// Whether the last run that wanted it had to do without.
+    /// Whether the last attempt to open it failed.
     var hasFailed: Bool { state.withLock { $0.hasFailed } }
 
-    /// Nil: it cannot be opened, and pages are fetched as if nobody had asked for it.
+    /// Nil if it cannot be opened. Pages are then fetched without a cache.
     func open() -> ResponseCache? {
         state.withLock { state in
             if let cache = state.cache {
@@ -41,7 +39,7 @@ final class NodeCache: Sendable {
             }
             guard !state.isClosed else { return nil }
             var options = ResponseCache.Options()
-            // Modules that say nothing of it are none of its business.
+            // Only modules that ask for the cache use it.
             options.use = .never
             do throws(EngineError) {
                 state.cache = try ResponseCache(path: path, options: options)
@@ -53,7 +51,7 @@ final class NodeCache: Sendable {
         }
     }
 
-    /// What is kept of a page; nil: nothing, or nobody has asked for a cache since the node began.
+    /// A page's cached response; nil if there is none, or the cache has not been opened.
     func answer(of url: WebURL, account: String) async -> KeptAnswer? {
         let cache = state.withLock { $0.cache }
         return await cache?.scoped(to: account).answer(of: url)
@@ -65,7 +63,7 @@ final class NodeCache: Sendable {
         try await cache.scoped(to: account).eraseScope()
     }
 
-    /// Once no run goes on.
+    /// Call it after the last run has ended.
     func close() async {
         let cache = state.withLock { state in
             state.isClosed = true

@@ -1,24 +1,22 @@
-// The node's state files outside its store. Each is replaced atomically.
-
 import Foundation
 import Glibc
 import MocraEngine
 
-/// The directory of a node.
+/// A node's data directory. The JSON state files are replaced atomically.
 ///
 /// ```
-/// data/node.json                 what is paused
-/// data/hosts.json                what operators want of hosts
-/// data/gates.json                what they say of checks and modules
-/// data/settings.json             what is set for some runs beside the file
-/// data/audit.jsonl               who changed what by the API
+/// data/node.json                 the paused scopes
+/// data/hosts.json                operators' host overrides
+/// data/gates.json                operators' overrides of checks and modules
+/// data/settings.json             the entries of `/config`
+/// data/audit.jsonl               the audit log
 /// data/shared/store/             the records, URLs, logs and dead letters of all runs
 /// data/runs/ID/run.json          a copy of a run's record, beside its items
 /// data/runs/ID/account           the account of a sharded run, which has no run.json
-/// data/schedules/                what the scheduler remembers
+/// data/schedules/                the scheduler's state
 /// data/raft/                     the Raft log, unless raft.data_dir is set
 /// data/cache/                    the shared cache with the local backend
-/// data/response-cache/           answers of sites, for modules that want them kept
+/// data/response-cache/           the HTTP response cache
 /// ```
 package struct NodeFiles: Sendable {
     private struct Control: Codable {
@@ -49,7 +47,7 @@ package struct NodeFiles: Sendable {
         return decoder
     }
 
-    /// For root in the directory of somebody else, whose service could not read what root leaves there.
+    /// A warning if root runs in another user's directory, since that user could not read root's new files.
     package var ownerWarning: String? {
         let attributes = try? FileManager.default.attributesOfItem(atPath: path)
         guard geteuid() == 0, let owner = attributes?[.ownerAccountName] as? String, owner != "root" else {
@@ -72,7 +70,7 @@ package struct NodeFiles: Sendable {
         return records
     }
 
-    /// Errors: `format`, where another version has left a run that is not over, which would fail.
+    /// Errors: `format` if an unfinished run has a store that this version could not resume.
     func checkFormats(of records: [RunRecord]) throws(NodeError) {
         do throws(StoreError) {
             for record in records
@@ -86,7 +84,7 @@ package struct NodeFiles: Sendable {
         }
     }
 
-    /// Reads what a node reads when it starts, but for stores. Returns the runs that have completed.
+    /// Reads the state files that a starting node reads, but no store. Returns the ids of the completed runs.
     ///
     /// Errors: `damaged`, `store`.
     package func verify() throws(NodeError) -> [String] {
@@ -107,7 +105,7 @@ package struct NodeFiles: Sendable {
         try read(path + "/settings.json") ?? NodeSettings.Table()
     }
 
-    /// Nil where there is no such file.
+    /// Nil if the file does not exist.
     private func read<Value: Decodable>(_ path: String) throws(NodeError) -> Value? {
         let bytes: [UInt8]?
         do throws(StoreError) {
@@ -151,7 +149,7 @@ package struct NodeFiles: Sendable {
         } catch let error as StoreError {
             throw .store(error)
         } catch {
-            // Texts and numbers always have a JSON form.
+            // Not expected: strings and numbers always encode.
             throw .damaged(path: path, reason: "\(error)")
         }
     }

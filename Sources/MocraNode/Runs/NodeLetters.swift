@@ -1,28 +1,28 @@
-// The dead letters of all runs of a node: of those that go on by their engines, of the others by their
-// directories. Must not know the API.
-
 import MocraEngine
 import MocraFastPath
 
-/// Isolation: any thread; what reads the disk runs on the shared pool.
+/// The dead letters of all of a node's runs. It reaches an active run through its engine, and others through
+/// their stores.
+///
+/// Isolation: any thread. Disk reads run on the global executor.
 struct NodeLetters: Sendable {
     let office: RunManager
     let shards: ShardHost?
     /// The runs of other accounts are left out.
     let accounts: AccountScope
 
-    /// A letter with the run that it is of.
+    /// A dead letter with the id of its run.
     struct Found: Sendable {
         let run: String
         let letter: DeadLetter
     }
 
-    /// Those that match, the newest first, at most `filter.limit`.
+    /// The newest `filter.limit` matching dead letters, by default 100.
     func list(_ filter: DeadLetter.Filter, run: String?) async throws -> [Found] {
         let limit = filter.limit ?? 100
         var all: [Found] = []
         for record in try await runs(run) {
-            // What is in the page already is newer than anything of a run that ended before.
+            // A run that ended before the oldest entry of a full page cannot add to it.
             if all.count >= limit, let ended = record.endedAt, let last = all.last?.letter.id,
                 ended < WallClockInstant(milliseconds: Int64(clamping: last.milliseconds)).description
             {
@@ -39,7 +39,7 @@ struct NodeLetters: Sendable {
         return all
     }
 
-    /// The identifiers of those that match and can be tried again, by their run.
+    /// The ids of the matching dead letters, by run. Cancelled runs are skipped, since they cannot resume.
     func identifiers(
         _ filter: DeadLetter.Filter, run: String?
     ) async throws -> [(run: String, ids: [UUIDv7])] {
@@ -61,10 +61,10 @@ struct NodeLetters: Sendable {
         return all
     }
 
-    /// Nil: there is none, or none any more.
+    /// Finds a dead letter in any run.
     func find(_ id: UUIDv7) async throws -> Found? {
         let time = WallClockInstant(milliseconds: Int64(clamping: id.milliseconds) + 1).description
-        // Of later runs it cannot be.
+        // Runs that were created later cannot have it.
         for run in try await runs(nil).filter({ $0.createdAt <= time }).map(\.id) {
             let letter = try await read(run, isOne: false) { letters throws(StoreError) in
                 try letters.letter(id).map { [$0] } ?? []
@@ -74,7 +74,7 @@ struct NodeLetters: Sendable {
         return nil
     }
 
-    /// How many there are of each kind.
+    /// The number of dead letters of each kind.
     func counts() async throws -> [String: Int] {
         var counts: [String: Int] = [:]
         for run in try await runs(nil).map(\.id) {
@@ -90,7 +90,7 @@ struct NodeLetters: Sendable {
         try await shards(of: run)?.context.checkNotPaused(run)
     }
 
-    /// Queues what letters of a run hold again, each exactly once. A run that was over goes on.
+    /// Requeues dead letters of a run, each exactly once. A finished run resumes.
     func requeue(_ ids: [UUIDv7], of run: String) async throws -> DeadLetterChange {
         if let shards = shards(of: run) {
             return try await shards.change(letters: ids, of: run, requeues: true)
@@ -134,14 +134,14 @@ struct NodeLetters: Sendable {
 
     private func shards(of run: String) -> ShardHost? { shards?.has(run: run) == true ? shards : nil }
 
-    /// Runs that may have letters, the newest first.
+    /// The runs that may have dead letters, newest first.
     private func runs(_ only: String?) async throws -> [RunRecord] {
         let own = try await office.allRuns(RunQuery(id: only, accounts: accounts, mayHaveDeadLetters: true))
         return await (own + (shards?.runsWithLetters(only: only) ?? []))
             .filter { accounts.includes($0.account) }.sorted { $0.id > $1.id }
     }
 
-    /// `isOne`: it alone was asked for. Of many, one that cannot be read must not hide the others.
+    /// Unless `isOne` says that only this run was asked for, an unreadable run is logged and skipped.
     private func read<Value: Sendable>(
         _ run: String, isOne: Bool, _ body: @Sendable (DeadLetterStore) throws(StoreError) -> [Value]
     ) async throws -> [Value] {
@@ -164,7 +164,7 @@ struct NodeLetters: Sendable {
         do throws(StoreError) {
             kept = try StoredRun(reading: office.files.directory(of: run), in: office.runtime.store)
         } catch {
-            // A run that is about to begin has none.
+            // A run that has not started has no store yet.
             if case .foreign = error { return [] }
             throw error
         }

@@ -1,5 +1,3 @@
-// A module as a node has it: something that engines can be given again and again.
-
 public import MocraEngine
 
 /// A module that a node runs on request or on a schedule.
@@ -10,8 +8,7 @@ public struct NodeModule: Sendable {
     public let cron: String?
     /// Its steps, one per line; empty for a compiled module.
     public let graph: String
-    /// Changes with what it does, as far as that can be told: a file's module by its text, another one by its
-    /// version.
+    /// Identifies the module's definition: a hash for a declared module, and the version for a compiled one.
     let digest: String
     /// A declared module's text together with its seed lists. Nil for a compiled module.
     private(set) var definition: String?

@@ -1,11 +1,8 @@
-// Runs that come by themselves, at the times of their modules' cron expressions.
-// What is late, missed or doubled is the scheduler's to say; what a run is, the office's.
-
 import Logging
 import MocraEngine
 import Synchronization
 
-/// The schedules of a node's modules; a schedule has the name of its module.
+/// Dispatches runs on the cron schedules of a node's modules. Each schedule is named after its module.
 final class NodeSchedules: Sendable {
     /// Times that passed without a run, by module.
     private final class Misses: Sendable {
@@ -16,9 +13,9 @@ final class NodeSchedules: Sendable {
     private let misses = Misses()
     private let log: Logger
 
-    /// Nil where no module has times.
+    /// Nil if no module has a schedule.
     ///
-    /// Errors: `configuration`, for an expression that is none.
+    /// Errors: `configuration` for an invalid cron expression.
     init?(_ modules: [NodeModule], _ office: RunManager, _ path: String, _ log: Logger) throws(NodeError) {
         let timed = modules.filter { $0.cron != nil }
         guard !timed.isEmpty else { return nil }
@@ -38,7 +35,7 @@ final class NodeSchedules: Sendable {
             log.warning("missed the scheduled run of \(name) at \(time): \(reason)")
         }
         for module in timed {
-            // A count that appears with its first event is no rise to Prometheus.
+            // Prometheus sees no increase in a counter that first appears with a value of 1.
             misses.counts.withLock { $0[module.name] = 0 }
             try add(module, office)
         }
@@ -49,12 +46,12 @@ final class NodeSchedules: Sendable {
         do {
             try scheduler.add(module.name, cron: cron) { run in
                 var order = RunOrder(modules: [run.schedule], origin: .schedule)
-                // A run that a crash broke off is asked for again, and is the same.
+                // After a crash the scheduler dispatches again, and the key maps that to the same run.
                 order.idempotencyKey = "schedule \(run.schedule) \(run.timeText)"
                 do throws(NodeError) {
                     return await office.waitForEnd(try await office.dispatch(order).id) != nil
                 } catch {
-                    // Its time is made up for by the next process.
+                    // The next process dispatches this time again.
                     if error == .stopping { return false }
                     throw error
                 }
@@ -64,7 +61,7 @@ final class NodeSchedules: Sendable {
         }
     }
 
-    /// Asks for runs at their times, until `stop`. Returns why that cannot go on.
+    /// Dispatches runs until `stop`. Returns the error if the scheduler fails.
     func run() async -> NodeError? {
         do {
             try await scheduler.run()
@@ -83,7 +80,7 @@ final class NodeSchedules: Sendable {
 
     var status: [ScheduleStatus] { scheduler.status() }
 
-    /// Asks for a run now. False: there is no such schedule, or its last run goes on.
+    /// Dispatches a run now. Returns false if there is no such schedule, or its previous run is active.
     func fire(_ name: String) -> Bool { scheduler.fire(name) }
 
     /// Times that passed without a run since the process began, by module.

@@ -1,10 +1,8 @@
-// What can be paused, and how that is written.
-
 /// The runs that a pause affects.
 public enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
     /// All runs of the node.
     case node
-    /// Those of a module.
+    /// The runs of a module.
     case module(String)
 
     /// Reads `node` and `module:NAME`; `namespace` also reads as `node`, which is its effect on each node.

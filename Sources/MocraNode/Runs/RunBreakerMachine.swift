@@ -1,15 +1,11 @@
-// Lets a module rest whose runs fail one after the other, and finds out when that is over.
-// Pure: must not know a clock or an engine.
-//
-// Not MocraFastPath's CircuitBreakerMachine: that one looks at the share of calls that fail, while runs are
-// few, and what tells is how soon they fail after one another.
-
 import MocraEngine
 
 /// The circuit breaker for one account's runs of the same modules.
 ///
-/// So many failures within a window open it. Once its time is over, single runs try; the first that succeeds
-/// closes it, one that fails opens it again.
+/// `failuresMax` consecutive failures within a window open it. After `openMs`, probe runs may start. The
+/// first that succeeds closes it, and one that fails opens it again.
+///
+/// MocraFastPath's `CircuitBreakerMachine` uses a failure ratio, for which runs are too few.
 struct RunBreakerMachine: Sendable, Equatable {
     enum State: String, Sendable, CaseIterable {
         case closed, open
@@ -23,10 +19,10 @@ struct RunBreakerMachine: Sendable, Equatable {
         var probesMax = 1
     }
 
-    /// When runs failed, of those that still count. Units: milliseconds since 1970.
+    /// The times of recent consecutive failures. Units: milliseconds since 1970.
     private var failures: [Int64] = []
     private(set) var openUntil: Int64?
-    /// Runs that try whether it may close, with their begins. Units: milliseconds since 1970.
+    /// The probe runs, with their start times. Units: milliseconds since 1970.
     private(set) var probes: [String: Int64] = [:]
 
     func state(at now: WallClockInstant) -> State {
@@ -34,7 +30,7 @@ struct RunBreakerMachine: Sendable, Equatable {
         return now.milliseconds < openUntil ? .open : .halfOpen
     }
 
-    /// Nil: it is not open.
+    /// When the open period ends; nil unless the breaker is open.
     func opensAt(after now: WallClockInstant) -> WallClockInstant? {
         state(at: now) == .open ? openUntil.map(WallClockInstant.init(milliseconds:)) : nil
     }
@@ -44,12 +40,12 @@ struct RunBreakerMachine: Sendable, Equatable {
         case .closed: true
         case .open: false
         case .halfOpen:
-            // One that has lived for so long is none of those that fail at once.
+            // A probe that outlives the window is not failing fast, and no longer blocks others.
             probes.values.count { now.milliseconds - $0 < settings.windowMs } < settings.probesMax
         }
     }
 
-    /// When it may let another run begin; nil: it does now.
+    /// When another run may start; nil if one may now.
     func letsPassAt(after now: WallClockInstant, _ settings: Settings) -> WallClockInstant? {
         if mayBegin(at: now, settings) { return nil }
         return opensAt(after: now)
@@ -61,12 +57,12 @@ struct RunBreakerMachine: Sendable, Equatable {
         if state(at: now) == .halfOpen { probes[run] = now.milliseconds }
     }
 
-    /// `hasFailed`: nil when the run's end says nothing.
+    /// `hasFailed` is nil for an end that is neither a success nor a failure, such as a cancellation.
     mutating func ended(_ run: String, hasFailed: Bool?, at now: WallClockInstant, _ settings: Settings) {
         let hasTried = probes.removeValue(forKey: run) != nil
         guard let hasFailed else { return }
         if openUntil != nil {
-            // What began before it opened says nothing about the time after.
+            // Runs that started before the breaker opened are ignored.
             guard hasTried else { return }
             if hasFailed { openUntil = now.milliseconds + settings.openMs } else { self = Self() }
             return

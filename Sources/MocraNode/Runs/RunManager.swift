@@ -55,7 +55,7 @@ actor RunManager: RunDispatcher {
     /// When a blocked run may be able to start, and the task that sleeps until then.
     private var waking: (at: WallClockInstant, task: Task<Void, Never>)?
     private var rates = RateLimitMachine<String>()
-    /// When a run ended last.
+    /// When the latest run ended.
     private(set) var endedAt = LoopInstant.now()
     /// Running runs whose `run.json` does not say so yet, with their starting times.
     private var unpublished: [String: LoopInstant] = [:]
@@ -370,7 +370,7 @@ actor RunManager: RunDispatcher {
         pulse.ended(record.id, progress)
         engines[record.id] = nil
         await tracings.removeValue(forKey: record.id)?.value
-        // Before the run counts as over, so that whoever sees that sees its letters too.
+        // Counted first, so that a client that sees the run end also sees its dead letters.
         let hasNone = record.starts == 1 && record.deadLetters == 0 && progress?.hasFailures == false
         let letters = hasNone ? 0 : await factory.letterCount(of: record.id)
         unpublished[record.id] = nil
@@ -431,7 +431,7 @@ actor RunManager: RunDispatcher {
         roomWaiters = [:]
     }
 
-    // MARK: What operators do
+    // MARK: Operator actions
 
     /// Replaces a host's override. The change persists across restarts.
     func order(_ order: HostOrder, for host: String) async throws(NodeError) {
@@ -520,7 +520,7 @@ actor RunManager: RunDispatcher {
         return try result.get()
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
     /// Starts no more runs, and gives fetches in flight `drainMs` to finish. The next process resumes.
     func stop() async {

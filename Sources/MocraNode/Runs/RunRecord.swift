@@ -1,9 +1,7 @@
-// What a node keeps of each of its runs, and shows to whoever asks. Must not know where it is kept.
-
 public import MocraEngine
 import MocraFastPath
 
-/// A run of a node.
+/// A node's persistent record of one run, which the API also shows.
 public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     /// The state of a run.
     public enum State: String, Codable, Sendable, CaseIterable {
@@ -13,7 +11,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
         /// Only inputs that wait for approval are left.
         case suspended
         case completed
-        /// It has used up a budget or met too many errors.
+        /// It has used up a budget or reached an error limit.
         case limited
         /// A module ended it.
         case stopped
@@ -29,14 +27,14 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
         case api, schedule, start
     }
 
-    /// Sorts by the time of the request.
+    /// A UUIDv7, so that runs sort by their dispatch time.
     public let id: String
     public let modules: [String]
     public let origin: Origin
     /// The caller's labels for the account and the platform.
     public var account = ""
     public var platform = ""
-    /// The highest goes first.
+    /// Runs with a higher priority start first.
     public var priority = 0
     public var meta: [String: String] = [:]
     /// Dispatches with the same key create one run.
@@ -52,7 +50,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     public var starts = 0
     /// Why it failed, or why it is waiting.
     public var reason: String?
-    /// Somebody has given it up, and it has yet to end.
+    /// Set while a cancelled run has not ended yet.
     var isCancelled: Bool?
     /// A coordinator of its shards has called `postProcess`, and the run has not ended since.
     var isInPostProcess: Bool?
@@ -86,7 +84,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
 
 /// A run's progress.
 public struct RunFigures: Codable, Sendable, Equatable {
-    /// Where every URL is: discovered = done + queued + leased + filtered + dead.
+    /// The count of the run's URLs: discovered = done + queued + leased + filtered + dead.
     public struct Ledger: Codable, Sendable, Equatable {
         public var discovered = 0
         public var done = 0
@@ -123,8 +121,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
     /// Creates figures that are all zero.
     public init() {}
 
-    /// With the time that the run took before, and what it had to say then, which the next engine does not
-    /// know.
+    /// These figures plus the duration and notices from before a resume, which a new engine does not know.
     func following(_ earlier: RunFigures) -> RunFigures {
         var figures = self
         figures.durationMs += earlier.durationMs

@@ -1,17 +1,15 @@
-// The runs of a node: which may begin, which waits, and what becomes of one that is too many.
-// Pure: must not know a clock, a disk or an engine.
-
 import MocraEngine
 
-/// The runs that a node has in memory, by their identifiers. The others are in its `RecordArchive`.
+/// Decides which of a node's runs start, wait or are refused. It has the runs in memory, by id; the others
+/// are in the `RecordArchive`.
 ///
 /// Complexity: an event costs O(unfinished runs) at most, and O(log) if one account has runs queued and
 /// the first of them may start.
 struct RunTableMachine: Sendable {
     struct Limits: Sendable, Equatable {
-        /// Runs at a time.
+        /// The maximum number of concurrent runs.
         var runningMax = 8
-        /// Runs that may wait.
+        /// The maximum number of queued runs.
         var waitingMax = 1_024
         var policy = OverflowPolicy.queue
         var breaker = RunBreakerMachine.Settings()
@@ -22,7 +20,7 @@ struct RunTableMachine: Sendable {
         var accountLockedModules: Set<String> = []
         var moduleQueues = ModuleQueueLimits()
 
-        /// The limit of an account; nil: it has none.
+        /// The first limit that matches an account, if any.
         func limit(of account: String) -> AccountLimit? { accounts.first { $0.matches(account) } }
 
         /// The policy of the modules whose queues are full, or the node's if only its queue is.
@@ -33,21 +31,21 @@ struct RunTableMachine: Sendable {
         }
     }
 
-    /// What becomes of a run that is asked for.
+    /// The result of dispatching a run.
     enum Admission: Sendable, Equatable {
-        /// It waits for its turn. `dropped`: another one does not any more.
+        /// It is queued. `dropped` is the run that was shed for it, if any.
         case accepted(dropped: String?)
-        /// It was asked for before, under this identifier.
+        /// It is a duplicate of the run with this id.
         case known(String)
-        /// Too many wait.
+        /// The queue is full.
         case full
     }
 
-    /// How a run ended, or why it rests.
+    /// How a run's engine ended.
     enum End: Sendable, Equatable {
         case outcome(RunOutcome)
         case failed(String)
-        /// This machine is at fault, for a while: it is tried again.
+        /// A temporary error of this machine. The run is queued again.
         case waits(String)
     }
 
@@ -96,24 +94,24 @@ struct RunTableMachine: Sendable {
     /// No run that retention may drop ended before this; nil if there is none.
     private var oldestEnd: String?
     private(set) var paused: Set<PauseScope>
-    /// Runs that were dropped for others.
+    /// The number of runs that were shed for others.
     private(set) var shedCount = 0
     /// Runs that failed since the process started.
     private(set) var failedCount = 0
     private var groupBreakers: [Group: RunBreakerMachine] = [:]
-    /// The last one of them, as it was.
+    /// The last shed run as it was before, for `forget`.
     private var dropped: RunRecord?
-    /// Those that were told to rest, whatever has become of the reason since.
+    /// Runs that were told to stop and will be queued again, even if their pause has ended since.
     private var resting: Set<String> = []
-    /// Until when nothing begins, since this machine is at fault.
+    /// No run starts before this time, after an error of this machine.
     private var restsUntil: WallClockInstant?
     /// Until when each standing run that has failed waits, before it resumes.
     private var standingRests: [String: WallClockInstant] = [:]
-    /// Those whose stores somebody else has open.
+    /// Runs that must not start, because another caller has their store open.
     private var held: Set<String> = []
     var limits: Limits
 
-    /// What an earlier process left: what ran then waits for its turn again.
+    /// Takes the records of an earlier process. Runs that were running are queued again.
     init(_ limits: Limits, _ records: [RunRecord] = [], paused: Set<PauseScope> = []) {
         self.limits = limits
         self.paused = paused
@@ -124,12 +122,12 @@ struct RunTableMachine: Sendable {
         }
     }
 
-    /// How long nothing begins after this machine was at fault. Units: milliseconds.
+    /// The backoff after an error of this machine. Units: milliseconds.
     static let restMs: Int64 = 30_000
 
     // MARK: Queries
 
-    /// Those that wait for their turn, the first one first.
+    /// The queued runs, in order.
     var waiting: [RunRecord] { queue.compactMap { runs[$0.id] } }
 
     var runningCount: Int { running.count }
@@ -158,13 +156,13 @@ struct RunTableMachine: Sendable {
     /// Whether nothing starts for now, because of an error on this machine.
     func isBackingOff(at now: WallClockInstant) -> Bool { restsUntil.map { now < $0 } ?? false }
 
-    /// The first pause that holds up a run; nil: none does.
+    /// The first pause that affects a run, if any.
     func pause(of record: RunRecord) -> PauseScope? {
         if paused.contains(.node) { return .node }
         return record.modules.map(PauseScope.module).first { paused.contains($0) }
     }
 
-    /// Whether a run that goes on is to let what it fetches finish, and rest.
+    /// Whether a running run must stop, because it was cancelled or paused.
     func isToRest(_ id: String) -> Bool {
         guard let record = runs[id] else { return true }
         return record.isCancelled == true || pause(of: record) != nil
@@ -187,7 +185,7 @@ struct RunTableMachine: Sendable {
             put(record)
             return .accepted(dropped: nil)
         }
-        // One that had begun has cost something already.
+        // Only a run that has never started may be shed, so that no work is wasted.
         let last = queue.reversed().lazy.compactMap { [runs] in runs[$0.id] }.first {
             $0.starts == 0 && full.allSatisfy($0.modules.contains)
         }
@@ -204,7 +202,7 @@ struct RunTableMachine: Sendable {
         return .accepted(dropped: last.id)
     }
 
-    /// The run that begins now, or goes on; nil: none may. `isHeldBack`: whether somebody keeps it from that.
+    /// Marks the next run as running and returns it; nil if none may start. `isHeldBack` vetoes a run.
     mutating func next(
         at now: WallClockInstant, unless isHeldBack: (RunRecord) -> Bool = { _ in false }
     ) -> RunRecord? {
@@ -252,7 +250,7 @@ struct RunTableMachine: Sendable {
         return Set(running.flatMap { runs[$0].map(locks) ?? [] })
     }
 
-    /// How many runs go on under each limit of accounts, by its `match`.
+    /// The number of running runs under each account limit, by the limit's `match`.
     private var runningByLimit: [String: Int] {
         guard !limits.accounts.isEmpty else { return [:] }
         var counts: [String: Int] = [:]
@@ -262,7 +260,7 @@ struct RunTableMachine: Sendable {
         return counts
     }
 
-    /// Why a run does not begin though nobody has paused it; nil: it may, in its turn.
+    /// The breaker, lock or account limit that keeps a run from starting, if any.
     func holdUp(of record: RunRecord, at now: WallClockInstant) -> String? {
         if let until = groupBreakers[Group(record)]?.letsPassAt(after: now, limits.breaker) {
             return "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
@@ -290,7 +288,7 @@ struct RunTableMachine: Sendable {
         return running[limit.match, default: 0] < most
     }
 
-    /// When a run that waits may begin without any other event; nil: only one can bring that.
+    /// When a backoff or a breaker next lets a queued run start; nil if that depends on an event.
     func wakesAt(after now: WallClockInstant) -> WallClockInstant? {
         guard waitingCount > 0 else { return nil }
         if let restsUntil, now < restsUntil { return restsUntil }
@@ -301,7 +299,7 @@ struct RunTableMachine: Sendable {
             .min()
     }
 
-    /// An operator knows that a module works again.
+    /// Resets a module's circuit breakers, at an operator's request.
     mutating func closeBreakers(of module: String) {
         groupBreakers = groupBreakers.filter { !$0.key.modules.split(separator: "+").contains(module[...]) }
         for record in standingRuns where record.modules == [module] { standingRests[record.id] = nil }
@@ -319,7 +317,7 @@ struct RunTableMachine: Sendable {
         id.flatMap { runs[$0] } ?? key.flatMap { idsByKey[$0] }.flatMap { runs[$0] }
     }
 
-    /// What the end of a run says about the next one of its modules.
+    /// Reports a run's end to its circuit breaker.
     private mutating func weigh(_ record: RunRecord, _ end: End, at now: WallClockInstant) {
         let hasFailed: Bool? =
             switch end {
@@ -332,7 +330,8 @@ struct RunTableMachine: Sendable {
         groupBreakers[group]?.ended(record.id, hasFailed: hasFailed, at: now, limits.breaker)
     }
 
-    /// A run has come to an end, or rests. `isStopping`: so does the node, and it goes on with the next one.
+    /// Records that a run's engine has ended. With `isStopping`, a stopped run is queued for the next
+    /// process.
     mutating func ended(
         _ id: String, _ end: End, _ figures: RunFigures?, isStopping: Bool, at now: WallClockInstant
     ) {
@@ -397,7 +396,7 @@ struct RunTableMachine: Sendable {
         return record
     }
 
-    /// Holds up what a scope has. Returns the runs that are to rest now.
+    /// Pauses a scope. Returns the running runs that must stop.
     mutating func pause(_ scope: PauseScope) -> [String] {
         paused.insert(scope)
         let told = running.filter { runs[$0].flatMap(pause(of:)) != nil }.sorted()
@@ -415,13 +414,13 @@ struct RunTableMachine: Sendable {
 
     mutating func resume(_ scope: PauseScope) { paused.remove(scope) }
 
-    /// What a run that is to be given up needs.
+    /// The result of cancelling a run.
     enum Cancellation: Sendable, Equatable {
-        /// It is over.
+        /// It is cancelled.
         case done
-        /// Its engine is to break off.
+        /// The caller must cancel its engine.
         case breakOff
-        /// There is none, or it was over before.
+        /// The run is unknown, or had already ended.
         case none
     }
 
@@ -439,13 +438,13 @@ struct RunTableMachine: Sendable {
         }
     }
 
-    /// Keeps a run that does not run from beginning, until `release`. False: it runs, or somebody has it.
+    /// Keeps a run from starting until `release`. Returns false if it is unknown, running or already held.
     mutating func hold(_ id: String) -> Bool {
         guard let record = runs[id], record.state != .running else { return false }
         return held.insert(id).inserted
     }
 
-    /// `hasMore`: there is more to do in the run than there was.
+    /// Ends a hold. With `hasMore`, the run has new work, and is queued again unless it was cancelled.
     mutating func release(_ id: String, hasMore: Bool) {
         held.remove(id)
         guard var record = runs[id] else { return }
@@ -453,7 +452,7 @@ struct RunTableMachine: Sendable {
         put(record)
     }
 
-    /// A run that could not be written down was never asked for, nor another one dropped for it.
+    /// Undoes the admission of a run whose record could not be stored, and restores the run shed for it.
     mutating func forget(_ id: String, dropped other: String?) {
         held.remove(id)
         replace(id, with: nil)
@@ -469,7 +468,7 @@ struct RunTableMachine: Sendable {
 
     mutating func note(_ id: String, settings: [String]) { runs[id]?.settings = settings }
 
-    /// Forgets runs that ended before a moment. Returns them.
+    /// Removes the runs that ended before `moment`, and returns their ids.
     mutating func drop(before moment: WallClockInstant) -> [String] {
         let limit = moment.description
         guard let end = oldestEnd, end < limit else { return [] }
