@@ -1,16 +1,14 @@
-// What operators say of checks and modules, whatever is found out about them. Must not know how it is asked.
-
 import MocraEngine
 import Synchronization
 
-/// Words of operators, which hold over restarts.
+/// Operators' overrides of readiness checks and modules. They persist across restarts.
 ///
-/// Isolation: any thread; a change is on the disk when it returns.
+/// Isolation: any thread. A change is durable on return.
 final class NodeGates: Sendable {
     struct Word: Codable, Sendable, Equatable {
         var isReady: Bool
         var reason: String
-        /// Nil: until it is taken back. Units: milliseconds since 1970.
+        /// When it expires; nil for never. Units: milliseconds since 1970.
         var untilMs: Int64?
     }
 
@@ -22,7 +20,7 @@ final class NodeGates: Sendable {
         words = Mutex(try files.gates())
     }
 
-    /// Nil takes an earlier word back.
+    /// Nil removes the override.
     func set(_ name: String, _ word: Word?) throws(NodeError) {
         try words.withLock { words throws(NodeError) in
             var next = words
@@ -32,12 +30,12 @@ final class NodeGates: Sendable {
         }
     }
 
-    /// Those that hold.
+    /// The overrides that have not expired.
     func all(at now: WallClockInstant) -> [String: Word] {
         words.withLock { $0.filter { $0.value.untilMs.map { now.milliseconds < $0 } ?? true } }
     }
 
-    /// Why modules get no run now; nil: they may have one.
+    /// Why an override blocks new runs of these modules, if one does.
     func refusal(of modules: [String], at now: WallClockInstant) -> String? {
         let words = all(at: now)
         guard !words.isEmpty else { return nil }
@@ -49,7 +47,7 @@ final class NodeGates: Sendable {
         return nil
     }
 
-    /// When the first of them is over; nil: none ends by itself.
+    /// When the next override expires; nil if none does.
     func nextEnd(after now: WallClockInstant) -> WallClockInstant? {
         all(at: now).values.compactMap(\.untilMs).min().map(WallClockInstant.init(milliseconds:))
     }

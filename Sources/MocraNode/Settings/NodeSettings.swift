@@ -1,34 +1,32 @@
-// What operators set by the API beside the file: values of keys for the runs of an account, a platform, a
-// module, or several of these. Must not know routes.
-
 import MocraEngine
 import Synchronization
 
-/// Settings by the API, with a version each.
+/// The versioned entries of `/config`, which override the configuration file for the runs of an account, a
+/// platform, a module or a combination of these.
 ///
-/// Isolation: any thread; a change is on the disk when it returns.
+/// Isolation: any thread. A change is durable on return.
 final class NodeSettings: Sendable {
     enum Kind: String, Sendable, CaseIterable {
         case accounts, platforms, modules, profiles, middlewares
     }
 
     struct Entry: Codable, Sendable, Equatable {
-        /// Grows with each change of any entry.
+        /// The table's revision at this entry's last change.
         var version = 0
-        /// Whether runs may begin that it is for; of a middleware, whether it is used.
+        /// Whether its runs may start. For middleware, whether it is used.
         var enabled = true
-        /// Keys of the configuration with their values.
+        /// Configuration keys with their values.
         var settings: [String: String] = [:]
-        /// Of a profile: the runs that it is for. Nil: whichever.
+        /// For a profile, the runs that it applies to. Nil matches any.
         var account: String?
         var platform: String?
         var module: String?
-        /// Of a middleware: the modules that it is used for, and its place among the others. Nil: as built.
+        /// For middleware, its modules and its weight. Nil keeps the built-in value.
         var modules: [String]?
         var weight: Int?
     }
 
-    /// Whom a run is for.
+    /// The properties of a run that select its entries.
     struct Subject: Sendable, Hashable {
         var account: String
         var platform: String
@@ -45,14 +43,14 @@ final class NodeSettings: Sendable {
         }
     }
 
-    /// What entries make of a configuration.
+    /// A configuration with a run's entries applied.
     struct Resolution: Sendable {
         var configuration: EngineConfiguration
-        /// Where values come from that are not the file's, as `modules/books@3`.
+        /// By key, the entry that overrides the file, such as `modules/books@3`.
         var sources: [String: String] = [:]
-        /// The entries that were looked at, the weakest first.
+        /// The entries that were applied, lowest precedence first.
         var entries: [String] = []
-        /// The one that lets nothing begin.
+        /// The first disabled entry, which keeps the run from starting.
         var disabledBy: String?
 
         /// The versions of the strongest profile and module entry. 0 without one.
@@ -66,7 +64,7 @@ final class NodeSettings: Sendable {
     }
 
     struct Table: Codable, Sendable, Equatable {
-        /// Counts all changes, so that no version comes again.
+        /// Counts all changes, so that a version is never reused.
         var revision = 0
         /// By kind and name.
         var entries: [String: [String: Entry]] = [:]
@@ -85,9 +83,9 @@ final class NodeSettings: Sendable {
         }
     }
 
-    /// What came between a reading and a change.
+    /// The entry has changed since the caller read it.
     struct Conflict: Error {
-        /// 0: there is none.
+        /// Its current version; 0 if it does not exist.
         let version: Int
     }
 
@@ -101,9 +99,9 @@ final class NodeSettings: Sendable {
 
     func all(_ kind: Kind) -> [String: Entry] { table.withLock { $0.entries[kind.rawValue] ?? [:] } }
 
-    /// Puts an entry in the place of `version`; nil takes it away. Returns the new version.
+    /// Replaces the entry at `version`; nil deletes it. Returns the new version.
     ///
-    /// Errors: `Conflict` where there is another version; `NodeError`.
+    /// Errors: `Conflict` if the entry has another version; `NodeError`.
     func change(_ kind: Kind, _ name: String, from version: Int, to entry: Entry?) throws -> Int {
         try table.withLock { table in
             var changed = table
@@ -117,9 +115,9 @@ final class NodeSettings: Sendable {
     /// Uses the cluster's entries, which the Raft log persists instead of `settings.json`.
     func replace(with replicated: Table) { table.withLock { $0 = replicated } }
 
-    // MARK: What counts for a run
+    // MARK: Resolving a run's settings
 
-    /// What is set in the file alone: it guards this machine, or names files of it.
+    /// Keys that only the file may set, because they protect this machine or name its files.
     private static let fixed: Set<String> = [
         "download_config.address_policy", "download_config.bind_address", "download_config.ca_file",
         "download_config.client_cert", "download_config.client_key", "download_config.crl_file",
@@ -128,13 +126,13 @@ final class NodeSettings: Sendable {
         "download_config.dns_servers",
     ]
 
-    /// Whether a key can be set for some runs.
+    /// Whether an entry may override a key.
     static func isOfRuns(_ key: String) -> Bool {
         let sections = ["crawler.", "download_config.", "frontier.", "politeness."]
         return sections.contains { key.hasPrefix($0) } && !fixed.contains(key)
     }
 
-    /// What lets no run of a subject begin; nil: it may. Costs little where nothing is disabled.
+    /// The disabled entry that keeps a subject's runs from starting, if any. Cheap if none is disabled.
     func disables(_ subject: Subject) -> String? {
         let isAny = table.withLock { table in
             table.entries.values.contains { $0.values.contains { !$0.enabled } }
@@ -158,7 +156,7 @@ final class NodeSettings: Sendable {
                     try resolution.configuration.set(key, value)
                     resolution.sources[key] = source
                 } catch {
-                    // A later version of mocra may not take it any more; the file's value counts then.
+                    // A newer version of mocra may reject a stored value, which is then ignored.
                     resolution.sources[key] = "\(source), refused: \(error)"
                 }
             }

@@ -1,4 +1,4 @@
-// A middleware that an operator has given another place among the others.
+// Middleware whose weight an operator has overridden.
 
 import MocraEngine
 import MocraFastPath
