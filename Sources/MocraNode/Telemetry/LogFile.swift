@@ -1,19 +1,18 @@
-// A log in a file, with rotation. Must not know what lines say.
-
 import Foundation
 import Glibc
 import MocraEngine
 
-/// Appends to `path`; with a new hour or day the file becomes `path.2026-01-31T09` or `path.2026-01-31`.
+/// A log file with hourly or daily rotation, to `path.2026-01-31T09` or `path.2026-01-31`.
 ///
-/// The file is opened for each line, since a node has few: whoever moves it away needs to tell nobody.
+/// A node logs little, so the file is opened for each line. An external tool can thus move it without
+/// signalling the node.
 struct LogFile {
     let path: String
     let rotation: LogOutput.Rotation
-    /// Files that were put aside and stay.
+    /// The number of rotated files to retain.
     let keep: Int
 
-    /// Returns why the line is not in the file; nil: it is. One caller at a time.
+    /// Appends a line. Returns the error message if that fails. Calls must not overlap.
     func append(_ line: [UInt8], at now: WallClockInstant) -> String? {
         if rotation != .never { rotate(at: now) }
         let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK, 0o640)
@@ -37,7 +36,7 @@ struct LogFile {
         moment.description.prefix(rotation == .daily ? 10 : 13)
     }
 
-    /// By the time of the file's last line, so also where no node ran at midnight.
+    /// Rotates by the file's modification time, which also works if the node was down at midnight.
     private func rotate(at now: WallClockInstant) {
         var facts = stat()
         guard unsafe lstat(path, &facts) == 0, facts.st_mode & S_IFMT == S_IFREG, facts.st_size > 0 else {
@@ -45,12 +44,12 @@ struct LogFile {
         }
         let last = period(of: WallClockInstant(milliseconds: Int64(facts.st_mtim.tv_sec) * 1_000))
         let files = FileManager.default
-        // Where that name is taken, after a change of the clock, the file goes on.
+        // If the name is taken, as after a clock change, the current file continues.
         guard last < period(of: now), (try? files.moveItem(atPath: path, toPath: "\(path).\(last)")) != nil
         else { return }
         let place = URL(fileURLWithPath: path)
         let (folder, name) = (place.deletingLastPathComponent().path, place.lastPathComponent)
-        // What cannot be listed or removed now is tried again with the next rotation.
+        // A failure here is retried at the next rotation.
         let old = ((try? files.contentsOfDirectory(atPath: folder)) ?? []).filter {
             $0.hasPrefix(name) && $0.dropFirst(name.count).wholeMatch(of: /\.\d{4}-\d\d-\d\d(T\d\d)?/) != nil
         }

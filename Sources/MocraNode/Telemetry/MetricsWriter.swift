@@ -1,5 +1,3 @@
-// Metrics in the text that Prometheus reads. Must not know any particular one.
-
 import MocraEngine
 
 /// Writes metric families.
@@ -27,7 +25,7 @@ struct MetricsWriter {
         sample(Double(value), labels)
     }
 
-    /// A sample for each count that has labels, in the order of these.
+    /// Writes a sample for each count whose key has labels, sorted by their values.
     mutating func samples<Key>(_ counts: [Key: Int], _ labels: (Key) -> KeyValuePairs<String, String>?) {
         let rows = counts.compactMap { key, count in labels(key).map { (labels: $0, count: count) } }
         for row in rows.sorted(by: { $0.labels.lexicographicallyPrecedes($1.labels) { $0.value < $1.value } })
@@ -42,7 +40,7 @@ struct MetricsWriter {
         sample(value)
     }
 
-    /// A histogram: how many were no longer than each bound, the last being all of them.
+    /// Writes a histogram. `cumulated` has the count up to each bound, followed by the total.
     mutating func histogram(
         bounds: [Double], cumulated: [Int], sum: Double, _ labels: KeyValuePairs<String, String> = [:]
     ) {

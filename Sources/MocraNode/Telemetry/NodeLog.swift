@@ -1,24 +1,21 @@
-// The log of a node: lines for people or programs in its outputs, and the last ones for who asks the API.
-// Must not know what they say.
-
 import Foundation
 import Glibc
 public import Logging
 public import MocraEngine
 import Synchronization
 
-/// Where a node's log goes.
+/// A node's log. It writes to the configured outputs, and buffers recent lines for the API.
 ///
 /// Isolation: any thread.
 public final class NodeLog: Sendable {
-    /// A line that is kept for a while.
+    /// A buffered line.
     struct Line: Codable, Sendable, Equatable {
         /// Counts up from 1.
         var number: Int
         var time: String
         var level: String
         var message: String
-        /// Set where the line tells what became of a run.
+        /// Set if the line is about a run.
         var module: String?
         var run: String?
     }
@@ -30,19 +27,19 @@ public final class NodeLog: Sendable {
         var listenersMade = 0
     }
 
-    /// Lines that are kept.
+    /// The minimum number of recent lines that are buffered.
     private static let linesMax = 1_000
 
     private let configuration: Mutex<LoggerConfiguration>
     private let write: @Sendable ([UInt8]) -> Void
     private let state = Mutex(State())
-    /// Files that did not take their last line. Its lock keeps lines and rotations apart.
+    /// The files whose last write failed. Its lock also serializes writes and rotations.
     private let failing = Mutex<Set<String>>([])
 
     /// A log whose console is standard error.
     public convenience init(_ configuration: LoggerConfiguration) {
         self.init(configuration) { line in
-            // Where nobody reads it, it is lost; the node goes on.
+            // A failed write to standard error loses the line, but must not stop the node.
             _ = unsafe Glibc.write(STDERR_FILENO, line, line.count)
         }
     }
@@ -56,17 +53,17 @@ public final class NodeLog: Sendable {
     /// A logger that writes to this log.
     public var logger: Logger { Logger(label: "mocra") { _ in NodeLogHandler(log: self) } }
 
-    /// From now on it has at least these, in this form.
+    /// Applies a new level, format and outputs.
     func take(_ configuration: LoggerConfiguration) { self.configuration.withLock { $0 = configuration } }
 
     fileprivate var level: Logger.Level {
         configuration.withLock { $0.includesTrace ? .trace : $0.level.loggerLevel }
     }
 
-    /// The last lines, the oldest first.
+    /// The latest lines, oldest first.
     func last(_ count: Int) -> [Line] { state.withLock { Array($0.lines.suffix(count)) } }
 
-    /// Lines from now on. Who is slow misses some.
+    /// A stream of future lines. A slow listener loses the oldest ones.
     func listen(buffering limit: Int) -> AsyncStream<Line> {
         let (stream, continuation) = AsyncStream.makeStream(
             of: Line.self, bufferingPolicy: .bufferingNewest(limit))
@@ -87,12 +84,12 @@ public final class NodeLog: Sendable {
         let fields = metadata.merging(event.metadata ?? [:]) { $1 }.sorted { $0.key < $1.key }
         let style = configuration.withLock { $0 }
         if style.format == .text, style.layout != .pretty {
-            // What a person reads there already is not said twice.
+            // Skips the fields whose values the message already contains.
             for (name, value) in fields where unsafe strstr(message, "\(value)") == nil {
                 message += " \(name)=\(value)"
             }
         }
-        // What comes from outside must not begin a line of its own.
+        // Escapes control characters, so that untrusted text cannot forge a log line.
         let printable = HumanText.printable(message, charactersMax: 4_000)
         emit(line(time, event.level, printable, fields, style))
         let (line, listeners) = state.withLock { state in
@@ -107,7 +104,7 @@ public final class NodeLog: Sendable {
         for listener in listeners { listener.yield(line) }
     }
 
-    /// Errors: `configuration`, where a file of the outputs cannot be written.
+    /// Errors: `configuration` if an output file is not writable.
     static func check(_ configuration: LoggerConfiguration) throws(NodeError) {
         for case .file(let path, _, let keep) in configuration.outputs {
             if let reason = LogFile(path: path, rotation: .never, keep: keep).fault {
@@ -117,7 +114,7 @@ public final class NodeLog: Sendable {
         }
     }
 
-    /// A line that a file does not take goes to the console, so that none is lost.
+    /// Writes a line to all outputs. If a file fails, the line goes to the console so that it is not lost.
     private func emit(_ bytes: [UInt8]) {
         let configuration = configuration.withLock { $0 }
         var isForConsole = configuration.outputs.contains(.console)
@@ -169,7 +166,7 @@ public final class NodeLog: Sendable {
 private struct NodeLogHandler: LogHandler {
     let log: NodeLog
     var metadata: Logger.Metadata = [:]
-    /// Of a copy that somebody has made quieter; else the log's own counts, which may change.
+    /// Set if this copy of the logger has its own level. Otherwise the log's current level applies.
     private var ownLevel: Logger.Level?
 
     init(log: NodeLog) { self.log = log }

@@ -1,11 +1,8 @@
-// The numbers of a node as metrics; names and labels are those of docs/guides/monitoring.md.
-// Must not know who reads them.
-
 import MocraCluster
 import MocraEngine
 import MocraFastPath
 
-/// What metrics are made of.
+/// A snapshot of a node, rendered as the metrics that docs/guides/monitoring.md lists.
 struct NodeMetrics {
     struct ModuleQueue {
         var module: String
@@ -19,12 +16,12 @@ struct NodeMetrics {
     /// Since the process started; `states` also counts runs of earlier processes.
     var failedRuns: Int
     var paused: Set<PauseScope>
-    /// By the modules of their runs.
+    /// By the modules of the run.
     var deadLetters: [String: Int]
-    /// Runs that were asked for beyond a limit, by what became of them.
+    /// Dispatches that exceeded a limit, by outcome.
     var enforced: [String: Int]
     var waitingRuns: Int
-    /// Accounts with runs that go on.
+    /// The number of accounts with active runs.
     var accounts: Int
     var breakers: [String: RunBreakerMachine]
     var missed: [String: Int]

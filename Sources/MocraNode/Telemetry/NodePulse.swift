@@ -1,35 +1,33 @@
-// How a node's runs go, looked at once a second: whoever asks gets the last look, which costs no run
-// anything. Must not know how it is shown.
-
 import Logging
 import MocraEngine
 import MocraFastPath
 import Synchronization
 
-/// The last look at each run that goes on, and what all runs came to since the process began.
+/// Samples a node's active runs once a second, and sums all runs since the process started. Readers get the
+/// latest sample, so they cost the runs nothing.
 ///
 /// Isolation: any thread.
 final class NodePulse: Sendable {
-    /// A run that goes on.
+    /// The latest sample of an active run.
     struct Run: Sendable {
         var modules: String
         var account: String
-        /// Of the sinks that take items; never a path or a URL, which would name the run, or a secret.
+        /// The names of the item sinks. Never a path or a URL, which could contain a run's id or a secret.
         var sinkNames: [String]
-        /// Those whose servers take nothing right now.
+        /// The sinks whose deliveries are currently failing.
         var failingSinks: Set<String> = []
         var progress = RunProgress()
         var pause: IntakePause?
-        /// About how long it still takes, in words; nil while nobody can tell.
+        /// The estimated remaining time, as text; nil without an estimate.
         var forecast: String?
-        /// Counted at some looks, since it reads them all.
+        /// Updated only every `looksPerCount` samples, because counting reads them all.
         var deadLetters = 0
-        /// Pages since the look before.
+        /// The rate since the previous sample.
         var pagesPerSecond = 0.0
 
         var sinks: [(String, SinkProgress)] { Array(zip(sinkNames, progress.sinks)) }
 
-        /// What keeps it from fetching, or from its end; nil: nothing does.
+        /// What keeps the run from fetching or finishing, if anything.
         var waitsFor: String? {
             if let pause { return pause.description }
             if let outage = progress.outage { return outage.description }
@@ -59,7 +57,7 @@ final class NodePulse: Sendable {
             pagesPerSecond += other.pagesPerSecond
         }
 
-        /// A longer wait is not a host's usual delay. Units: milliseconds.
+        /// A shorter wait may be a host's normal delay. Units: milliseconds.
         private static let longMs = 15_000
     }
 
@@ -67,7 +65,7 @@ final class NodePulse: Sendable {
         let engine: Engine
         var run: Run
         var forecast: ForecastMachine
-        /// What counts as seen before; nil: the first look at a run of an earlier process is to say.
+        /// The baseline for the run's persistent counters. If nil, a resumed run's first sample sets it.
         var counted: RunProgress?
         var lookedAt: LoopInstant
     }
@@ -81,15 +79,15 @@ final class NodePulse: Sendable {
         /// By the id of their set in the pool.
         var loops: [Int: [LoopStatistics]] = [:]
         var totals = NodeTotals()
-        /// What runs had come to when they ended or rested, for those that go on.
+        /// The last progress of runs that have ended or paused, as the baseline if they resume.
         var before: [String: RunProgress] = [:]
-        /// Somebody was told that fetches do not go by io_uring.
+        /// Whether the fallback from io_uring has been logged.
         var hasToldDriver = false
         var looks = 0
         var histories = MetricsHistory.Range.allCases.map { MetricsHistory($0) }
     }
 
-    /// Of so many runs what they had come to is remembered.
+    /// The most entries in `before`.
     private static let beforeMax = 1_000
 
     private let state = Mutex(State())
@@ -102,7 +100,7 @@ final class NodePulse: Sendable {
         pool = loops
     }
 
-    /// All at once.
+    /// A consistent snapshot.
     struct Look: Sendable {
         var runs: [String: Run]
         var loops: [[LoopStatistics]]
@@ -161,7 +159,7 @@ final class NodePulse: Sendable {
         }
     }
 
-    /// - Parameter progress: Its last state; nil: it failed, and the last look counts.
+    /// - Parameter progress: The run's final progress. Nil if it failed; the last sample then stands.
     func ended(_ key: String, _ progress: RunProgress?) {
         state.withLock { state in
             guard let watched = state.runs.removeValue(forKey: key) else { return }
@@ -198,12 +196,12 @@ final class NodePulse: Sendable {
         }
     }
 
-    /// Looks once a second, until the task is cancelled.
+    /// Samples once a second, until the task is cancelled.
     func beat() async {
         while !Task.isCancelled {
             await look()
             recordHistory()
-            // Cancelled, it does not sleep, and the loop ends.
+            // Cancellation ends the sleep and the loop.
             try? await Task.sleep(for: .seconds(1))
         }
     }
@@ -223,13 +221,13 @@ final class NodePulse: Sendable {
     private static let looksPerCount = 10
     private static let runsPerLook = 1_000
 
-    /// Nil where the store cannot be read, which the run itself will say.
+    /// Nil if the store cannot be read, which the run itself reports.
     private static func letterCount(_ engine: Engine) async -> Int? {
         let counts = try? await engine.deadLetters { letters throws(StoreError) in try letters.counts() }
         return counts?.values.reduce(0, +)
     }
 
-    /// A limit of this machine may be behind it, which costs every fetch.
+    /// Warns once if the loops use epoll. The cause may be a limit that the operator can raise.
     private func tellDriver(_ loops: [LoopStatistics]) {
         guard let reason = loops.lazy.compactMap(\.driverReason).first else { return }
         let isNew = state.withLock { state in
@@ -271,7 +269,7 @@ final class NodePulse: Sendable {
 
     private func look(at engine: Engine, _ id: String, countsLetters: Bool) async {
         let progress = await engine.progress()
-        // It is still opening what it keeps.
+        // The run is still opening its store.
         if progress.elapsedMs == 0 { return }
         let pause = engine.pause
         let letters = countsLetters ? await Self.letterCount(engine) : nil

@@ -1,9 +1,7 @@
-// What the runs of a node came to since its process began. Must not know how it is shown.
-
 import MocraEngine
 import MocraFastPath
 
-/// Sums that only grow, made of what changed between two looks at a run.
+/// A node's counters since its process started. They are sums of the differences between samples of its runs.
 struct NodeTotals: Sendable {
     /// The loops that have the same number in their sets.
     struct Loop: Sendable {
@@ -18,12 +16,12 @@ struct NodeTotals: Sendable {
     private(set) var skips: [SkipReason: Int] = [:]
     private(set) var bytes = 0
     private(set) var wireBytes = 0
-    /// But for `queued` and `leased`, which also shrink.
+    /// Without `queued` and `leased`, which are not monotonic.
     private(set) var ledger = LedgerCounts()
     private(set) var tallies: [Tally: Int] = [:]
     /// By the modules of the run, and by sink.
     private(set) var items: [String: [String: Int]] = [:]
-    /// Pages that waited, by sink.
+    /// Pages that waited for a sink, by sink.
     private(set) var sinkWaits: [String: Int] = [:]
     private(set) var sinkCheckpoints: [String: Int] = [:]
     private(set) var phases = PhaseTimes()
@@ -35,7 +33,7 @@ struct NodeTotals: Sendable {
     private(set) var bodyCopies = 0
     private(set) var dnsCacheHits = 0
     private(set) var dnsCacheMisses = 0
-    /// Look-ups that failed since a page was answered, and when the last one was seen.
+    /// The DNS lookups that failed since the last response, and when the latest failure was seen.
     private(set) var failedLookups: (count: Int, at: LoopInstant)?
 
     /// Counts what a set of loops did between two looks.
@@ -51,9 +49,9 @@ struct NodeTotals: Sendable {
         }
     }
 
-    /// Counts what a run came to since the last look, which `run` still has.
+    /// Adds a run's progress since its previous sample, which `run` still holds.
     ///
-    /// - Parameter counted: Where the numbers stood that a run keeps over restarts; nil: that is not known.
+    /// - Parameter counted: The baseline for the counters that persist across restarts; nil if it is unknown.
     mutating func add(_ now: RunProgress, of run: NodePulse.Run, counted: RunProgress?) {
         if let counted {
             addKept(now, since: counted)

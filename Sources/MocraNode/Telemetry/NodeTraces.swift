@@ -1,19 +1,17 @@
-// Where the traces of a node go, as it is configured. Must not know what is traced.
-
 import Foundation
 import Logging
 import MocraEngine
 import Tracing
 
-/// A tracer for runs, and the task that brings its spans to a collector.
+/// A node's tracer, and the task that exports its spans to a collector.
 struct NodeTraces {
-    /// Nil where nobody wants traces.
+    /// Nil if tracing is off.
     let tracer: RunTracer?
     private let sending: Task<Void, Never>?
 
-    /// To the collector that is configured, or to the tracer that the process has.
+    /// Exports to the configured collector, or else uses the process's global tracer.
     ///
-    /// Errors: `configuration`, for an endpoint that is none.
+    /// Errors: `configuration` for an invalid endpoint.
     init(_ setup: NodeSetup, _ log: Logger) throws(NodeError) {
         guard Self.isEnabled != false else {
             (tracer, sending) = (nil, nil)
@@ -51,7 +49,7 @@ struct NodeTraces {
         return []
     }
 
-    /// Sends what is left.
+    /// Flushes the remaining spans, and stops the exporter.
     func finish() async {
         sending?.cancel()
         await sending?.value

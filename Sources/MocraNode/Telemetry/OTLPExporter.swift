@@ -1,11 +1,12 @@
-// Brings spans to a collector in batches. One that is slow or away costs spans, never the node.
-
 import Logging
 import MocraEngine
 import MocraFastPath
 import Synchronization
 import Tracing
 
+/// Exports spans to a collector in batches. A slow or unavailable collector loses spans, and never slows the
+/// node.
+///
 /// Isolation: any thread.
 ///
 /// Source: OTLP 1.3 over HTTP, in its JSON form.
@@ -26,11 +27,11 @@ final class OTLPExporter: Sendable {
         var isRetryable: Bool { status.map([429, 502, 503, 504].contains) ?? true }
     }
 
-    /// Spans that wait; more are lost.
+    /// The most spans that are buffered. Further ones are dropped.
     private static let spansMax = 8_192
     private static let batchMax = 512
     private static let everyMs = 2_000
-    /// Nor does the node's end wait longer for a collector.
+    /// The timeout of a request, and of the flush at shutdown.
     private static let timeoutMs = 5_000
     private static let attemptsMax = 5
     private static let retryAfterMsMax = 300_000
@@ -43,13 +44,13 @@ final class OTLPExporter: Sendable {
     private let fetcher: Fetcher
     private let state = Mutex(State())
 
-    /// Errors: `configuration`, for an endpoint that is none.
+    /// Errors: `configuration` for an invalid endpoint.
     init(_ configuration: EngineConfiguration, endpoint: String, node: String, _ log: Logger)
         throws(NodeError)
     {
         var fetch = FetchConfiguration()
         fetch.usesSearchDomains = true
-        // A collector is on this machine more often than not.
+        // A collector is usually on this machine.
         fetch.addressPolicy = .any
         fetch.timeoutMs = Self.timeoutMs
         self.endpoint = try OTLPEndpoint(endpoint)
@@ -63,7 +64,7 @@ final class OTLPExporter: Sendable {
         self.log = log
     }
 
-    /// Spans that nobody got.
+    /// The number of dropped spans.
     var lost: Int { state.withLock { $0.lost } }
 
     func add(_ span: OTLPSpanData) {
@@ -72,10 +73,10 @@ final class OTLPExporter: Sendable {
         }
     }
 
-    /// Sends what there is, now and then, until the task is cancelled; then once more.
+    /// Exports periodically until the task is cancelled, and then flushes.
     func run() async {
         while !Task.isCancelled {
-            // Cancelled, it does not sleep, and the loop ends.
+            // Cancellation ends the sleep and the loop.
             try? await Task.sleep(for: .milliseconds(Self.everyMs))
             while await sendBatch(), shutdownLeftMs() ?? 1 > 0 {}
         }
@@ -84,7 +85,7 @@ final class OTLPExporter: Sendable {
         await fetcher.shutdown()
     }
 
-    /// Whether there may be more to send now.
+    /// Sends one batch. Returns whether another may be ready.
     private func sendBatch() async -> Bool {
         let spans = state.withLock { state in
             let batch = Array(state.spans.prefix(Self.batchMax))

@@ -1,10 +1,8 @@
-// Spans for a collector that speaks OTLP. Must not know what is traced, nor how spans get there.
-
 import MocraFastPath
 import Synchronization
 import Tracing
 
-/// A span that is over.
+/// A finished span.
 struct OTLPSpanData: Sendable {
     var trace: TraceContext
     var parent: TraceContext?
@@ -18,7 +16,7 @@ struct OTLPSpanData: Sendable {
     var events: [SpanEvent] = []
 }
 
-/// Makes spans and hands them on when they end. W3C Trace Context goes in and out.
+/// A tracer that passes finished spans to `onEnd`, and propagates W3C Trace Context.
 struct OTLPTracer: Tracer {
     private let onEnd: @Sendable (OTLPSpanData) -> Void
 
@@ -32,7 +30,7 @@ struct OTLPTracer: Tracer {
         let parent = context.otlp
         var numbers = SystemRandomNumberGenerator()
         func next() -> UInt64 { numbers.next(upperBound: .max) + 1 }
-        // Never nought, so it is one.
+        // The ids are never zero, so the context is valid.
         guard
             let trace = TraceContext(
                 traceHigh: parent?.traceHigh ?? next(), traceLow: parent?.traceLow ?? next(), span: next(),
@@ -65,7 +63,7 @@ struct OTLPTracer: Tracer {
     }
 }
 
-/// Isolation: any thread. What comes after its end is lost.
+/// Isolation: any thread. Changes after `end` are ignored.
 final class OTLPSpan: Span {
     let context: InstrumentationContext
     private let data: Mutex<OTLPSpanData?>
@@ -105,7 +103,7 @@ final class OTLPSpan: Span {
         addEvent(SpanEvent(name: "exception", at: instant(), attributes: attributes))
     }
 
-    /// Spans of mocra have one parent and no other relations.
+    /// mocra's spans have no links.
     func addLink(_ link: SpanLink) {}
 
     func end<Instant: TracerInstant>(at instant: @autoclosure () -> Instant) {
@@ -124,7 +122,7 @@ extension InstrumentationContext {
         typealias Value = TraceContext
     }
 
-    /// The span that is the parent of what is traced next.
+    /// The parent of the next span.
     var otlp: TraceContext? {
         get { self[Key.self] }
         set { self[Key.self] = newValue }

@@ -1,9 +1,7 @@
-// What the system knows of this process.
-
 import Foundation
 import Glibc
 
-/// A look at the process.
+/// The process's CPU time, memory and open descriptors.
 struct ProcessFigures: Encodable, Sendable {
     var cpuSeconds: Double
     var residentBytes: Int?

@@ -1,5 +1,5 @@
-// Makes spans of what runs tell: one for a run, and below it one for each page that is sampled.
-// Must not know where spans go, and never slows a run: it listens, and misses what comes too fast.
+// Turns a run's events into spans: one for the run, and a child for each sampled page. It never slows the
+// run, and drops the events that it cannot keep up with.
 
 import MocraEngine
 import MocraFastPath
@@ -7,9 +7,9 @@ import Synchronization
 import Tracing
 
 final class RunTracer: Sendable {
-    /// Events that may wait for it.
+    /// The size of its event buffer.
     static let eventsMax = 4_096
-    /// Pages whose spans are open; more have none.
+    /// The most open page spans. Further pages get none.
     private static let pagesMax = 4_096
 
     private let sampler: SpanSampler
@@ -18,7 +18,7 @@ final class RunTracer: Sendable {
 
     private var tracer: any Tracer { sampler.tracer }
 
-    /// - Parameter ratio: The part of pages that has spans.
+    /// - Parameter ratio: The fraction of pages that get spans.
     init(tracer: any Tracer, ratio: Double) { sampler = SpanSampler(tracer: tracer, ratio: ratio) }
 
     var raftSpans: @Sendable (String) -> SpanSampler.End? {
@@ -87,7 +87,7 @@ final class RunTracer: Sendable {
                 attributes["mocra.pages"] = summary.pages
                 attributes["mocra.items"] = summary.items
             }
-        // The ends of these may be among what was lost.
+        // The events that would end the open spans may have been dropped.
         case .lost: pages = [:]
         case .runBegan, .items, .node, .suspended, .fieldMissing: break
         }
