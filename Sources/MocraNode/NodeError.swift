@@ -1,5 +1,3 @@
-// Everything that a node refuses, as one closed list. How the API says it is APIFault's.
-
 public import MocraEngine
 
 /// Why a node refused or failed an operation.
@@ -10,9 +8,9 @@ public enum NodeError: Error, Sendable, Equatable {
     case store(StoreError)
     /// One of its state files is damaged.
     case damaged(path: String, reason: String)
-    /// The API cannot listen there.
+    /// The API cannot listen at this address.
     case address(String, reason: String)
-    /// A key file that cannot be used.
+    /// The API key file is unreadable or invalid.
     case keys(path: String, reason: String)
     /// Module code has blocked a thread for good, so the process must exit.
     case stuck(String)

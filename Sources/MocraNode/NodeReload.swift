@@ -1,5 +1,3 @@
-// What a node takes over from changed settings while it goes on. Must not know where they are from.
-
 import MocraEngine
 
 /// The result of a configuration reload.
@@ -9,7 +7,7 @@ public struct NodeReload: Sendable, Equatable {
     /// The keys that take effect only after a restart.
     public internal(set) var needsRestart: [String] = []
 
-    /// Read once, when a node starts.
+    /// Keys that are read only when the node starts.
     private static let fixed: Set<String> = [
         "node.data_dir", "api.bind", "api.port", "api.require_client_cert", "api.tls_client_ca",
         "scheduler.misfire_tolerance_secs", "telemetry.metrics_bind", "telemetry.otlp_endpoint",
@@ -17,7 +15,7 @@ public struct NodeReload: Sendable, Equatable {
         "telemetry.metrics_enabled", "store.block_cache_mb", "store.wal_bytes_max", "api.scrape",
     ]
 
-    /// Compares, and gives `new` back what it cannot change.
+    /// Compares two setups, and resets the keys of `new` that need a restart to their old values.
     init(from old: NodeSetup, to new: inout NodeSetup) {
         keepClusterSections(of: old.configuration, in: &new.configuration)
         let isSwitched = (old.configuration.api.tlsCert == nil) != (new.configuration.api.tlsCert == nil)
@@ -81,7 +79,7 @@ public struct NodeReload: Sendable, Equatable {
 }
 
 extension NodeReload: CustomStringConvertible {
-    /// One line.
+    /// One line with the keys that were applied, and those that need a restart.
     public var description: String {
         let parts = [("applied", applied), ("restart required", needsRestart)]
             .filter { !$1.isEmpty }.map { "\($0): \($1.joined(separator: ", "))" }

@@ -1,5 +1,3 @@
-// The one file that knows all parts of a node and wires them: what starts and ends in which order.
-
 import Foundation
 import HummingbirdCore
 import Logging
@@ -35,9 +33,9 @@ public final class NodeService: Service {
         var shards: ShardHost?
         var server: APIServer?
         var certificate: APICertificate?
-        /// Where a reload that nobody brings settings for gets them.
+        /// Where `reload()` reads the settings and modules.
         var source: Source?
-        /// Whether the node takes work; nil: it has yet to say.
+        /// Whether the node accepts work; nil while it is starting.
         var isOpen: Bool?
         var waiting: [CheckedContinuation<Bool, Never>] = []
     }
@@ -57,7 +55,7 @@ public final class NodeService: Service {
 
     /// Creates a node with these settings. `modules` are added to those of the file.
     ///
-    /// - Parameter middleware: For the runs of all modules, by names under which operators find them at
+    /// - Parameter middleware: Applies to the runs of all modules. The keys are its names in
     ///   `/config/middlewares`.
     ///
     /// Errors: `FileFaults`, `NodeError.configuration`.
@@ -74,7 +72,7 @@ public final class NodeService: Service {
 
     private var configuration: EngineConfiguration { setup.configuration }
 
-    /// Where the API listens; nil before it does, and where there is none.
+    /// The API's port; nil until it listens, or if the node has no API.
     public var port: Int? { state.withLock { $0.port } }
 
     /// Returns once the node accepts work, or false if it has stopped before that.
@@ -167,7 +165,7 @@ public final class NodeService: Service {
         }
         let beat = Task { await Self.monitor(pulse, OutageLog(runtime: runtime, log: logger)) }
         let times = Task { [end] in
-            // Without its times a node seems well, and does nothing.
+            // A node whose scheduler has failed would look healthy while doing nothing.
             if let error = await schedules?.run() { end.yield(.failed(error)) }
         }
         if let warning = files.ownerWarning { logger.warning("\(warning)") }
@@ -186,7 +184,7 @@ public final class NodeService: Service {
         await handingOver
         await tasks?.close()
         await cluster?.stop()
-        // Not before the runs have drained: a sink's look-up may not heed its cancellation.
+        // Awaited only after the runs have drained, because a sink's DNS lookup may ignore cancellation.
         await opening.value
         await sinkClients.close()
         await times.value
@@ -210,7 +208,7 @@ public final class NodeService: Service {
         try SharedCache.local(configuration.cache, directory: files.sharedCache)
     }
 
-    /// Warms up and begins; then looks after what is left of that, until it is cancelled.
+    /// Warms up and starts accepting work. It then retries failed checks and watches for the idle stop.
     private func open(
         _ office: RunManager, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
     ) async {
@@ -283,7 +281,7 @@ public final class NodeService: Service {
         return result
     }
 
-    /// As above, from where `source` reads them; `POST /control/reload` does the same.
+    /// Reloads from the source that `reloads(from:)` has set, as `POST /control/reload` does.
     public func reload() async throws -> NodeReload {
         guard let source = state.withLock({ $0.source }) else {
             throw NodeError.configuration("the program that embeds this node does not support reloading")
@@ -298,7 +296,7 @@ public final class NodeService: Service {
     /// After `stop`, aborts the remaining fetches.
     public func cancel() async { await state.withLock { $0.office }?.breakOff() }
 
-    /// Where nobody can ask for a run, modules without times run once.
+    /// Without an API or a broker, nothing can dispatch runs, so each unscheduled module runs once.
     private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
         guard configuration.api.port == nil, configuration.channel.broker == nil else { return }
         for module in setup.modules where module.cron == nil && module.traits.stream == nil {
