@@ -1,4 +1,4 @@
-// The options of `mocra crawl` that concern its cache of answers.
+// The response cache options of `mocra crawl`.
 import ArgumentParser
 internal import Foundation
 internal import MocraEngine
@@ -17,20 +17,20 @@ struct CacheOptions: ParsableArguments {
             valueName: "time"))
     var cacheTtl: String?
 
-    /// What the crawl is to keep of this; nil when nothing was asked for.
+    /// The settings to store with the crawl; nil without `--cache`.
     func plan() throws -> CachePlan? {
         guard let cache else {
             if cacheTtl == nil { return nil }
             throw Ending(Ending.wrongUse, "--cache-ttl requires --cache DIR")
         }
-        // The crawl may go on from another folder.
+        // An absolute path, because the crawl may resume from another directory.
         return CachePlan(
             path: URL(fileURLWithPath: cache).path,
             ttlMs: try cacheTtl.map { try TimeSpan.milliseconds($0, flag: "--cache-ttl") })
     }
 }
 
-/// Where a crawl's answers are kept.
+/// A crawl's response cache settings.
 struct CachePlan: Codable, Equatable {
     var path: String
     var ttlMs: Int?
@@ -47,13 +47,13 @@ struct CachePlan: Codable, Equatable {
     }
 }
 
-/// Lengths of time in flags.
+/// Parses durations in flags.
 package enum TimeSpan {
     private static let units: [(Substring, Int)] = [
         ("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000), ("", 1_000),
     ]
 
-    /// Of `90`, `90s`, `5m`, `2h`; at most a year.
+    /// Parses `90` (seconds), `90s`, `5m` or `2h`, up to a year.
     package static func milliseconds(_ text: String, flag: String) throws -> Int {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         let suffix = text.dropFirst(digits.count)

@@ -1,5 +1,4 @@
-// The options of `mocra crawl` that concern cookies, and what a crawl keeps of them.
-// Must not know the rules of cookies: the engine says which ones could not be.
+// The cookie options of `mocra crawl`. The engine validates the cookies themselves.
 import ArgumentParser
 internal import Foundation
 internal import MocraEngine
@@ -25,7 +24,7 @@ struct CookieOptions: ParsableArguments {
             valueName: "file"))
     var cookieFile: [String] = []
 
-    /// What the crawl is to keep of this; nil when nothing was asked for.
+    /// The settings to store with the crawl; nil without any cookie option.
     func plan(isQuiet: Bool) throws -> CookiePlan? {
         guard cookies || !cookie.isEmpty || !cookieFile.isEmpty else { return nil }
         var plan = CookiePlan(pairs: cookie)
@@ -37,7 +36,7 @@ struct CookieOptions: ParsableArguments {
                 Terminal.printError(
                     "mocra: \(path): \(over) of \(found.count) cookies have expired and were skipped")
             }
-            // The file may be gone when the crawl goes on.
+            // Stores the contents, because the file may be gone when the crawl resumes.
             plan.saved.append(CookieFile.text(of: found))
         }
         return plan
@@ -69,11 +68,11 @@ struct CookieOptions: ParsableArguments {
     }
 }
 
-/// The cookies that a crawl began with. That there is one means that servers' cookies are followed.
+/// A crawl's initial cookies. Having a plan, even an empty one, turns on the cookie jar.
 struct CookiePlan: Codable, Equatable {
-    /// `name=value`, or several of them as they stand in a Cookie field.
+    /// Each is `name=value`, or several joined by `;` as in a Cookie header.
     var pairs: [String] = []
-    /// The texts of cookies.txt files.
+    /// Imported cookies, in the cookies.txt format.
     var saved: [String] = []
 
     func merged(over earlier: CookiePlan?) -> CookiePlan {
@@ -83,8 +82,8 @@ struct CookiePlan: Codable, Equatable {
             saved: earlier.saved + saved.filter { !earlier.saved.contains($0) })
     }
 
-    /// The cookies for a crawl with these starts. Pairs go to the starts' hosts, and over https alone where a
-    /// host is asked that way.
+    /// The initial cookies for these seeds. Each pair goes to every seed host, and is Secure if all of that
+    /// host's seeds use HTTPS.
     func cookies(_ starts: [WebURL]) throws -> [Cookie] {
         var isSecure: [Substring: Bool] = [:]
         for start in starts { isSecure[start.host] = isSecure[start.host] ?? true && start.isSecure }
@@ -93,7 +92,7 @@ struct CookiePlan: Codable, Equatable {
             for pair in text.split(separator: ";") {
                 let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
                 guard parts.count == 2 else {
-                    // The text may be a secret.
+                    // The message omits the argument, which may be a secret.
                     throw Ending(Ending.wrongUse, "--cookie: missing =; use 'name=value'")
                 }
                 let (name, value) = (Self.trimmed(parts[0]), Self.trimmed(parts[1]))

@@ -1,4 +1,4 @@
-// `mocra crawl`: flags to a configuration, a run of the site module, progress, summary, exit code.
+// `mocra crawl`: turns flags into a configuration, runs the engine and reports the result.
 package import ArgumentParser
 internal import Dispatch
 internal import Glibc
@@ -92,8 +92,8 @@ package struct CrawlCommand: AsyncParsableCommand {
         }
     }
 
-    /// The engine of a crawl that may begin. `continued` outputs go on behind those of an earlier crawl.
-    /// `held` is its state directory, if this process has that already.
+    /// Validates the crawl and builds its engine. Outputs in `continued` are appended to. `held` is the state
+    /// directory, if this process has already locked it.
     func prepare(
         continued: [String] = [], held: CrawlState? = nil
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
@@ -123,8 +123,8 @@ package struct CrawlCommand: AsyncParsableCommand {
             try engine.useDownloaders(of: plan.downloaderLayers())
             if let cache = try plan.cache?.open() { try engine.use(cache) }
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
-            // A crawl that goes on replaces nothing: a file that it knows is cut back to its commit point.
-            // One that never came to its first item has yet to begin its file.
+            // A resumed crawl truncates its files to their commit points and appends. One that has delivered
+            // nothing yet creates them.
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             let sinks = try CrawlOutputs(plan).sinks(
                 appending: isBegun ? plan.outputs : continued, capacity: configuration.channel.capacity,
@@ -141,7 +141,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         return (engine, options, plan, state)
     }
 
-    /// What the command line asks for.
+    /// The plan that the command line asks for.
     private func requestedPlan(_ named: [WebURL]) throws -> CrawlPlan {
         var plan = CrawlPlan(
             starts: named.map(\.href), output: items.output.first, depth: scope.depth,
@@ -170,12 +170,12 @@ package struct CrawlCommand: AsyncParsableCommand {
         return plan
     }
 
-    /// What is to be crawled, the directory in which it is kept, and whether a crawl goes on there.
+    /// The plan, its state directory, and whether it resumes a crawl that is stored there.
     func openState(_ named: [WebURL], held: CrawlState? = nil) throws -> (
         CrawlPlan, CrawlState?, goesOn: Bool
     ) {
         var plan = try requestedPlan(named)
-        // A crawl that goes on knows what it is.
+        // A resumed crawl's stored plan already names its module.
         let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
         if let config = settings.config, plan.module == nil, named.isEmpty, !goesOn,
             try CrawlPlan.checkedLayers(config).hasModules
@@ -199,7 +199,8 @@ package struct CrawlCommand: AsyncParsableCommand {
             throw Ending(
                 Ending.wrongUse, "no crawl is stored in \(path): \(StatePath.known); pass a URL to start one")
         }
-        // What cannot be crawled must not leave a directory behind. An earlier plan may have what is missing.
+        // Check first, so that an invalid crawl leaves no directory. On resume, the stored plan may supply
+        // what is missing.
         if storage.resume == nil { try check(plan) }
         if storage.resume == nil || storage.fresh, named.isEmpty, plan.module == nil {
             throw Ending(
@@ -294,7 +295,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             switch count {
             case 1:
                 engine.stop()
-                // Slow pages, or a reader that takes nothing, are not waited for without end.
+                // Limits the wait for slow pages, or for an output that is not being read.
                 DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.drainSeconds)) {
                     Self.breakOff(engine)
                 }
@@ -337,7 +338,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             plan.isFinished = isFinished
             plan.deadLetters = summary.ledger.dead > 0 ? summary.ledger.dead : nil
             try state.write(plan)
-            // One of a schedule's runs is kept for as long as something waits there.
+            // A finished run of a schedule no longer needs the marker that retains its directory.
             if isFinished { unsafe unlink(state.path + Scheduler.suspendedName) }
             if !reporting.quiet { await Self.showWaysOn(summary, plan, state.path) }
         }
@@ -348,7 +349,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         if code != Ending.done { throw Ending(code) }
     }
 
-    /// What can be done next with a crawl that is kept in `path`.
+    /// Prints the commands that can follow for the crawl in `path`.
     private static func showWaysOn(_ summary: RunSummary, _ plan: CrawlPlan, _ path: String) async {
         if summary.warnings.contains(where: { $0.code == AbsentShards.warningCode }) {
             Terminal.printError("import with: mocra shard import FILE --state \(path)")
@@ -390,10 +391,10 @@ package struct CrawlCommand: AsyncParsableCommand {
         return hasFailed
     }
 
-    /// How long what runs may take to finish after the first signal. Service managers wait for 90 s or 30.
+    /// The grace period after the first signal. Service managers typically kill after 30 s or 90 s.
     static let drainSeconds = 25
 
-    /// Whoever does not heed that would hold the last items for ever.
+    /// Cancels the run, and exits after two seconds in case a blocked output ignores that.
     private static func breakOff(_ engine: Engine) {
         engine.cancel()
         DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(Ending.forced) }
@@ -434,7 +435,7 @@ package struct CrawlCommand: AsyncParsableCommand {
 
     // MARK: Flags
 
-    /// Refuses what cannot be crawled, before anything is opened or dropped.
+    /// Validates a plan, before anything is opened or deleted.
     func check(_ plan: CrawlPlan) throws {
         if reporting.json && plan.outputs.contains("-") {
             throw Ending(
@@ -455,7 +456,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         _ = try maxTimeMs()
     }
 
-    /// Several patterns as their key takes them; nil where there is none.
+    /// Joins patterns with spaces, as their configuration key expects; nil without any.
     private static func joined(_ patterns: [String]) -> String? {
         patterns.isEmpty ? nil : patterns.joined(separator: " ")
     }
@@ -495,13 +496,13 @@ package struct CrawlCommand: AsyncParsableCommand {
                 throw Ending(Ending.wrongUse, error.message)
             }
         }
-        // A host may be given as many connections as it may be fetched from at a time.
+        // The pool must allow a host as many connections as it has concurrent fetches.
         let perHost = configuration.politeness.perHostConcurrency
         configuration.download.fetch.poolPerHost = max(configuration.download.fetch.poolPerHost, perHost)
         return configuration
     }
 
-    /// Keys that another flag decides, since more depends on them.
+    /// Keys that `--set` refuses, because their flags have further effects.
     private static let keysOfFlags = [
         "channel_config.backend": "--no-state", "node.data_dir": "--state",
         "download_config.user_agent": "--user-agent",
@@ -528,14 +529,14 @@ package struct CrawlCommand: AsyncParsableCommand {
 }
 
 extension RunSummary {
-    /// What the run's end is to a script.
+    /// The process's exit code for this result.
     package var exitCode: Int32 {
         switch outcome {
-        // Not one page: whoever relies on the output must know.
+        // No page succeeded, which a script that uses the output must notice.
         case .completed where statusClasses[2] + (progress.changes?.notModified ?? 0) == 0: Ending.failed
         case .completed where ledger.dead > 0 || itemsRefused > 0: Ending.deadLetters
         case .completed: warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
-        // Something is left to do, and a run that goes on does it.
+        // Work remains for a resume.
         case .suspended: Ending.limited
         case .limited: Ending.limited
         case .stopped: Ending.interrupted
@@ -577,6 +578,6 @@ extension StoreError {
 }
 
 extension FetchError {
-    /// Whether what was asked for cannot be, whatever the network does.
+    /// Whether the error is in the arguments or the configuration, rather than the network or the kernel.
     package var isWrongUse: Bool { kind == .config && code != "RING_UNAVAILABLE" }
 }

@@ -1,23 +1,21 @@
-// The directory in which a crawl keeps its state, and what it must know to go on: flags and starts.
-// Must not know what the store in it looks like.
 internal import Foundation
 internal import Glibc
 package import MocraEngine
 internal import MocraFastPath
 internal import MocraWorkers
 
-/// What a crawl was asked for, as its state directory keeps it.
+/// A crawl's flags and seeds, which are stored so that it can resume.
 ///
-/// Shape: `crawl.json` in the directory, readable by its owner alone, since header fields may be secrets.
+/// Shape: `crawl.json` in the state directory. Only its owner can read it, since headers may be secrets.
 package struct CrawlPlan: Codable, Equatable {
-    /// Of this file; another one is refused.
+    /// The file's format. Any other is refused.
     var format = 1
-    /// Of everything else here, as it is written; nil in the plans of versions without it.
+    /// A checksum of the other fields as encoded; nil in the plans of earlier versions.
     var checksum: String?
     package var isFinished = false
-    /// With how many the last crawl here ended; nil for none.
+    /// The number of dead letters when the crawl last ended; nil for none.
     var deadLetters: Int?
-    /// In canonical form.
+    /// The seed URLs, in canonical form.
     var starts: [String] = []
     /// The copies of large seed lists, whose URLs follow `starts`; nil without any.
     package var seedFiles: [SeedFile.Record]?
@@ -36,41 +34,37 @@ package struct CrawlPlan: Codable, Equatable {
     var allowPrivate = false
     var sitemap = false
     var followRel: [String]?
-    /// Nil in the plans of versions without it.
+    /// Optional, like the fields that follow, so that the plans of earlier versions still decode.
     var select: [String]?
-    /// Regular expressions with blanks between. As above.
+    /// Regular expressions, separated by spaces.
     var include: String?
-    /// As above.
+    /// Regular expressions, separated by spaces.
     var exclude: String?
-    /// As above.
+    /// The `KEY=VALUE` arguments of `--set`.
     var set: [String]?
-    /// Nil: servers' cookies are not followed.
+    /// Nil if cookies are not stored.
     var cookies: CookiePlan?
-    /// Outputs beside `output`. As above.
+    /// The outputs after `output`.
     var moreOutputs: [String]?
-    /// As above.
     var fields: String?
-    /// As above.
     var rotate: String?
-    /// As above.
     var outputSecret: String?
-    /// As above.
     var outputArray: Bool?
-    /// Nil: every page is fetched.
+    /// Nil without a response cache.
     var cache: CachePlan?
-    /// Nil: what the environment says.
+    /// Nil uses the proxy from the environment.
     var proxies: [String]?
-    /// The file with the modules to run; nil for a site.
+    /// The file with the modules to run; nil for a site crawl.
     var module: String?
     /// Set if `module` is a Python file.
     var spider: SpiderCommand?
-    /// The file with the settings; nil: that of `module`, if any.
+    /// The configuration file; nil uses that of `module`, if any.
     var config: String?
     package var content: ContentPlan?
     var render: String?
     /// The path of the identity file.
     var identity: String?
-    /// Names with spaces between.
+    /// Usage purposes, separated by spaces.
     var purposes: String?
     var files: FilePlan?
     var changes: ChangePlan?
@@ -83,15 +77,15 @@ package struct CrawlPlan: Codable, Equatable {
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
-    /// This plan, where it says nothing what `earlier` said;
-    /// starts, hosts and fields of both, each field once.
+    /// This plan, with its unset options taken from `earlier`. Seeds, hosts, headers and selected fields are
+    /// combined, and a new header or field replaces an old one of the same name.
     func merged(over earlier: CrawlPlan) -> CrawlPlan {
         var plan = self
         plan.starts = Self.union(earlier.starts, starts)
         plan.seedFiles = earlier.seedFiles
         plan.allowHost = Self.union(earlier.allowHost, allowHost)
         plan.header = earlier.header.filter { !replacesHeader($0) } + header
-        // Outputs are named together.
+        // The outputs are replaced as a set.
         if output == nil { (plan.output, plan.moreOutputs) = (earlier.output, earlier.moreOutputs) }
         plan.fields = fields ?? earlier.fields
         plan.rotate = rotate ?? earlier.rotate
@@ -127,13 +121,13 @@ package struct CrawlPlan: Codable, Equatable {
         plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
-        // What is given now counts, in whichever way it was given before.
+        // A new flag or `--set` overrides an earlier `--set` of the same key.
         let keys = Set((set ?? []).map { Self.setting($0).key } + flags.filter { $0.value != nil }.map(\.key))
         plan.set = (earlier.set ?? []).filter { !keys.contains(Self.setting($0).key) } + (set ?? [])
         return plan
     }
 
-    /// Flags that stand for a key of the configuration, with what they say.
+    /// The flags that stand for configuration keys, with their values.
     var flags: [(flag: String, key: String, value: String?)] {
         [
             ("--depth", "frontier.max_depth", depth),
@@ -154,13 +148,13 @@ package struct CrawlPlan: Codable, Equatable {
         ]
     }
 
-    /// The parts of `KEY=VALUE`; no value where there is no sign.
+    /// Splits `KEY=VALUE`. The value is nil without an `=`.
     static func setting(_ text: String) -> (key: String, value: String?) {
         let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         return (String(parts[0]), parts.count > 1 ? String(parts[1]) : nil)
     }
 
-    /// The flag by which this plan takes in more URLs than `earlier` did; nil where it does not.
+    /// The flag that may make this plan admit URLs that `earlier` refused; nil if there is none.
     func wider(than earlier: CrawlPlan) -> String? {
         for (key, value) in (earlier.set ?? []).map(Self.setting) where Self.isShareOfBudget(key) {
             let now = (set ?? []).last { Self.setting($0).key == key }.flatMap { Self.setting($0).value }
@@ -177,7 +171,7 @@ package struct CrawlPlan: Codable, Equatable {
         return robots == "ignore" && earlier.robots != "ignore" ? "--robots" : nil
     }
 
-    /// Budgets of a host or a domain end its URLs; that of the whole run leaves them queued.
+    /// Whether a key is a per-host or per-domain budget. Those filter URLs, while a run's leaves them queued.
     private static func isShareOfBudget(_ key: String) -> Bool {
         key.hasPrefix("frontier.max_") && key.contains("_per_")
     }
@@ -195,16 +189,16 @@ package struct CrawlPlan: Codable, Equatable {
     }
 }
 
-/// A state directory that this process has to itself.
+/// A crawl's state directory, which this process has locked.
 package final class CrawlState {
     let path: String
-    /// The next crawl begins anew: what the directory holds is dropped once nothing can refuse that crawl.
+    /// Set for a fresh start. The old state is deleted only in `begin`, once the new crawl is validated.
     var isReplaced = false
-    /// That crawl is the next pass of the earlier one, whose history stays.
+    /// Whether the new crawl is the next pass of the old one, and keeps its history.
     var keepsHistory = false
     private let lock: Int32
 
-    /// `.mocra/` and the first start's host, with its port where it has one of its own.
+    /// `.mocra/HOST` for the first seed, with `_PORT` for a non-default port.
     static func defaultPath(_ starts: [WebURL]) -> String? {
         guard let first = starts.first else { return nil }
         let name = first.host + (first.port.map { "_\($0)" } ?? "")
@@ -218,21 +212,21 @@ package final class CrawlState {
 
     /// The state directories in `.mocra`, by name.
     static func all() -> [String] {
-        // Where there is none, or it cannot be read, there is nothing to choose from.
+        // A missing or unreadable directory has no crawls.
         ((try? FileManager.default.contentsOfDirectory(atPath: ".mocra")) ?? []).sorted()
             .map { ".mocra/" + $0 }.filter { newest(in: $0) != nil }
     }
 
-    /// The directory itself, or that of the last run where it has those of a schedule; nil where neither is.
+    /// The directory if it holds a crawl, or else that of its schedule's latest run. Nil if there is neither.
     static func newest(in path: String) -> String? {
         if exists(path) { return path }
         let files = FileManager.default
         let runs = (try? files.contentsOfDirectory(atPath: path + "/runs/crawl")) ?? []
-        // They are named by their times.
+        // The runs are named by their times.
         return runs.sorted().last { exists("\(path)/runs/crawl/\($0)") }.map { "\(path)/runs/crawl/\($0)" }
     }
 
-    /// Makes the directory if it is missing, and takes it.
+    /// Creates the directory if necessary, and locks it.
     package init(_ path: String) throws {
         self.path = path
         let failure = Self.makeDirectory(path)
@@ -260,7 +254,7 @@ package final class CrawlState {
 
     deinit { close(lock) }
 
-    /// What was asked for here before; nil in a new directory.
+    /// The stored plan; nil in a new directory.
     package func plan() throws -> CrawlPlan? { try Self.plan(in: path) }
 
     /// Nil unless the crawl here comes from a backup.
@@ -299,10 +293,10 @@ package final class CrawlState {
         }
     }
 
-    /// Writes the plan down; on return the disk has it.
+    /// Stores the plan, which is durable on return.
     package func write(_ plan: CrawlPlan) throws {
         var plan = plan
-        // The crawl may go on from another folder.
+        // Paths become absolute, because the crawl may resume from another directory.
         let absolute = { (output: String) in
             output == "-" || ComponentRegistry.commandLine.isRemote(output)
                 ? output : URL(fileURLWithPath: output).path
@@ -337,7 +331,7 @@ package final class CrawlState {
         return String(fingerprint.high, radix: 16) + "-" + String(fingerprint.low, radix: 16)
     }
 
-    /// Writes the plan of a crawl that starts, after what an earlier one kept was dropped if it is to be.
+    /// Stores the plan of a starting crawl. With `isReplaced`, it first deletes the earlier crawl's state.
     func begin(_ plan: CrawlPlan) throws {
         if isReplaced {
             try clear()
@@ -353,8 +347,8 @@ package final class CrawlState {
         }
     }
 
-    /// Drops what an earlier crawl kept. The store goes at once and is removed afterwards, so that no process
-    /// that dies here leaves a part of it to be taken for a damaged one.
+    /// Deletes an earlier crawl's state. The store is renamed first, so that a crash cannot leave a partial
+    /// one that looks corrupt.
     private func clear() throws {
         if keepsHistory, Self.exists(path) {
             do throws(StoreError) {
@@ -384,7 +378,7 @@ package final class CrawlState {
         }
     }
 
-    /// Makes a directory and those above it; the error number, or 0.
+    /// Creates a directory and its parents. Returns 0 or an errno.
     private static func makeDirectory(_ path: String) -> Int32 {
         if unsafe mkdir(path, 0o700) == 0 { return 0 }
         let failure = errno

@@ -1,9 +1,9 @@
-// What `mocra crawl` runs: the site module with what flags say, or the modules of a file.
+// What `mocra crawl` runs: the site module as its flags configure it, or the modules of a file.
 package import MocraEngine
 internal import MocraFastPath
 
 extension CrawlCommand {
-    /// Gives the engine what the plan names.
+    /// Registers the plan's modules with the engine.
     static func register(
         _ plan: CrawlPlan, _ seedFiles: [SeedFile], pipe: PipedInputs?, state: String?, in engine: Engine
     ) throws {
@@ -45,7 +45,7 @@ extension CrawlCommand {
         try engine.register(site)
     }
 
-    /// Refuses modules that cannot be run, and flags that say the same as their file.
+    /// Refuses invalid modules, and flags that conflict with a module file.
     static func checkModules(_ plan: CrawlPlan) throws {
         guard plan.module != nil else {
             _ = try allowedHosts(plan)
@@ -103,7 +103,7 @@ extension CrawlCommand {
             do throws(FetchError) {
                 let field = try HeaderField(line: line)
                 if field.name.lowercased() == "user-agent" {
-                    // Its first word decides which rules of robots.txt count, so there is one way to give it.
+                    // The user agent also selects the robots.txt group, so only its own flag sets it.
                     throw FetchError(
                         kind: .config, code: "ARGUMENT", message: "\(line): use --user-agent instead",
                         isRetryable: false)
@@ -134,7 +134,7 @@ extension CrawlPlan {
         return try (seedFiles ?? []).map { try SeedFile($0, directory: directory) }
     }
 
-    /// The modules that the plan's file has; nil for the crawl of a site.
+    /// The modules in the plan's file; nil for a site crawl.
     package func declaredModules() throws -> [DeclaredModule]? {
         guard let module else { return nil }
         let modules = try spiderModules() ?? enabledModules(in: module)
@@ -152,7 +152,7 @@ extension CrawlPlan {
         }
     }
 
-    /// When the modules are to run, as their file says.
+    /// The `cron` expression that the file's modules share.
     func cron() throws -> String {
         let times = Set(try declaredModules()?.map(\.cron) ?? [])
         guard times.count == 1, let cron = times.first ?? nil else {
@@ -168,7 +168,7 @@ extension CrawlPlan {
         return cron
     }
 
-    /// What all fetches go through; nil: as the environment says.
+    /// The proxies from `--proxy`; nil uses the environment.
     func proxyPool() throws -> ProxyPool? {
         guard let proxies else { return nil }
         return ProxyPool(
@@ -181,7 +181,7 @@ extension CrawlPlan {
             })
     }
 
-    /// Where the crawl is kept unless somebody says otherwise; nil where there is nothing to crawl.
+    /// The default state directory; nil without a seed or a module.
     func defaultState() throws -> String? {
         if let modules = try declaredModules() { return modules.first.map { ".mocra/" + $0.name } }
         return CrawlState.defaultPath(try starts.map { try WebURL($0) })

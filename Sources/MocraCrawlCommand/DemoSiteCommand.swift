@@ -68,7 +68,7 @@ package struct DemoSiteCommand: AsyncParsableCommand {
                     Ending.failed, "\(hostsFile) cannot be written; choose another path for --hosts-file")
             }
         }
-        // Not through a buffer: whoever started the site waits for this line.
+        // Unbuffered, because the parent process waits for this line.
         try StandardOutput.write(Array("\(site.startURL)\n".utf8))
         Terminal.printError("\(site.hosts.count) hosts on port \(site.port); press Ctrl-C to stop")
         for await _ in ended.stream {}

@@ -1,15 +1,14 @@
-// Progress while a crawl runs: a live line on a terminal, plain lines every few seconds elsewhere.
 internal import MocraEngine
 
-/// Shows progress until it is ended.
+/// Prints a crawl's progress until `end`.
 final class ProgressReport: Sendable {
     /// What is shown.
     enum Form: Sendable {
-        /// A line that is written over again and again.
+        /// One line on a terminal, which is overwritten.
         case live
         /// A line every few seconds.
         case lines
-        /// Only what somebody has to see to.
+        /// Only pauses and outages.
         case faults
 
         /// Units: milliseconds.
@@ -38,7 +37,6 @@ final class ProgressReport: Sendable {
             let tickMs = min(form.interval, 1_000)
             for elapsedMs in stride(from: tickMs, to: .max, by: tickMs) {
                 do {
-                    // The interval of the display, not a wait for anything.
                     try await Task.sleep(for: .milliseconds(tickMs))
                 } catch {
                     return
@@ -91,7 +89,7 @@ final class ProgressReport: Sendable {
         }
     }
 
-    /// A line of its own when a pause begins, and when it ends, so that both can be found afterwards.
+    /// Prints a permanent line when a pause begins or ends, so that both stay in the scrollback.
     private static func tell(_ pause: IntakePause?, _ form: Form) {
         if form == .live { Terminal.clearLive() }
         let text = pause?.description ?? "the disk has free space again: resuming the crawl"

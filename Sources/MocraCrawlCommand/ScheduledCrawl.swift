@@ -1,11 +1,10 @@
-// `mocra crawl --every`: stays, and begins the crawl anew at the times of a cron expression.
-// What a crawl is, is CrawlCommand's to say; when one begins, the scheduler's.
 internal import Dispatch
 internal import Foundation
 internal import Glibc
 internal import MocraEngine
 
-/// A crawl that comes again and again, its state and that of each run below one directory.
+/// `mocra crawl --every`: repeats a crawl on a cron schedule. The schedule's state and that of each run are
+/// below one directory.
 actor ScheduledCrawl {
     /// The name of the only schedule.
     private static let name = "crawl"
@@ -14,7 +13,7 @@ actor ScheduledCrawl {
     private let command: CrawlCommand
     private let events: AsyncStream<SchedulerEvent>
     private let continuation: AsyncStream<SchedulerEvent>.Continuation
-    /// What a run holds until its end was told; the next one may have begun by then.
+    /// A run's resources, held until its end is reported. The next run may have started by then.
     private struct Held {
         var plan: CrawlPlan
         var state: CrawlState?
@@ -48,7 +47,7 @@ actor ScheduledCrawl {
             try scheduler.add(Self.name, cron: cron, options: runOptions) { run in
                 var one = command
                 (one.schedule.every, one.schedule.timeZone) = (nil, nil)
-                // Begins a crawl where there is none, and goes on with one that was broken off.
+                // `--resume` starts a new crawl in an empty directory, and resumes an interrupted one.
                 (one.storage.state, one.storage.resume) = (nil, run.directory)
                 one.items.output = command.items.output.map {
                     $0.replacing(Self.placeholder, with: run.timeText)
@@ -101,7 +100,7 @@ actor ScheduledCrawl {
         }
     }
 
-    /// Where state goes. What cannot be crawled is refused now, not at night.
+    /// Validates the crawl now, so that it does not fail at its first run. Returns the state directory.
     private func checked() throws -> String {
         guard !command.storage.noState, !command.storage.fresh else {
             throw Ending(
@@ -138,9 +137,9 @@ actor ScheduledCrawl {
 
     // MARK: Runs
 
-    /// `one` is the command of this run alone.
+    /// - Parameter one: The command with this run's directory and outputs.
     private func prepare(_ run: ScheduledRun, _ one: CrawlCommand) throws -> Engine {
-        // Those that are the same for each run.
+        // Outputs without the time placeholder are shared by all runs, and are appended to.
         let continued =
             command.items.output.isEmpty
             ? ["-"] : command.items.output.filter { !$0.contains(Self.placeholder) }
@@ -215,13 +214,13 @@ actor ScheduledCrawl {
         Terminal.printError("mocra: \(status.nextText(at: .now()))")
     }
 
-    /// The first signal lets a run finish what it fetches, the second breaks it off.
+    /// The first signal lets the run finish its fetches, and the second aborts it.
     private nonisolated func signals(_ scheduler: Scheduler) -> Signals {
         Signals { count in
             switch count {
             case 1:
                 scheduler.stop()
-                // Who takes no items would hold the last ones for ever.
+                // A blocked output could otherwise hold up the exit forever.
                 let limit = DispatchTime.now() + .seconds(CrawlCommand.drainSeconds + 2)
                 DispatchQueue.global().asyncAfter(deadline: limit) { _exit(Ending.forced) }
             case 2:

@@ -1,9 +1,9 @@
-// Signals as events. The handlers run on a queue of their own, never in signal context.
 internal import Dispatch
 internal import Glibc
 internal import Synchronization
 
-/// Calls back for each signal, SIGINT and SIGTERM unless others are named, with how many there have been.
+/// Calls a handler for each signal, by default SIGINT and SIGTERM, with the number received so far. It runs
+/// on a dispatch queue, never in signal context.
 package final class Signals: Sendable {
     private let sources: Mutex<[any DispatchSourceSignal]>
 
@@ -19,7 +19,7 @@ package final class Signals: Sendable {
             source.resume()
             return source
         }
-        // Each takes a descriptor, which a crawl must not use up before: the signal would go unheard.
+        // Registration needs a descriptor. Wait for it, or the crawl could use them all and miss signals.
         for _ in made { registered.wait() }
         sources = Mutex(made)
     }

@@ -1,4 +1,4 @@
-// Standard error as a person sees it: lines, and one live line that overwrites itself on a terminal.
+// Writes to standard error: ordinary lines, and one live line that overwrites itself on a terminal.
 internal import Glibc
 
 package enum Terminal {
@@ -11,7 +11,7 @@ package enum Terminal {
         return known ? Int(size.ws_col) : 80
     }
 
-    /// One line to standard error. What cannot be written there cannot be reported anywhere.
+    /// Writes one line to standard error.
     package static func printError(_ line: String) {
         write(line + "\n")
     }
@@ -28,7 +28,7 @@ package enum Terminal {
     private static func write(_ text: String) {
         var bytes = text
         bytes.withUTF8 { memory in
-            // What cannot be written here has no other place to go.
+            // A failed write to standard error cannot be reported anywhere.
             _ = unsafe Glibc.write(STDERR_FILENO, memory.baseAddress, memory.count)
         }
     }
