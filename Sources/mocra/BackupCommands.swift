@@ -1,4 +1,4 @@
-// `mocra backup` and `mocra restore`: copies of what a node or a crawl keeps, also while it runs.
+// `mocra backup` and `mocra restore`, for the state of a node or a crawl.
 import ArgumentParser
 internal import Foundation
 internal import Glibc
@@ -154,15 +154,15 @@ struct BackupCommand: ParsableCommand {
                     do {
                         try add(source)
                     } catch let ending as Ending {
-                        // There may be room again next time.
+                        // The error, such as a full disk, may be gone at the next interval.
                         Terminal.printError("mocra: \(ending.message ?? "")")
                     }
                     let leftMs = max(0, everyMs - startedAt.milliseconds(to: .now()))
                     try await Task.sleep(for: .milliseconds(leftMs))
                 }
             }
-            // One that is being made is finished; a second signal leaves it half done, which the next one
-            // clears away.
+            // The first signal lets the current backup finish. A second leaves a partial one, which the next
+            // backup removes.
             let signals = Signals { count in
                 if count > 1 { _exit(Ending.forced) }
                 work.cancel()
@@ -315,9 +315,9 @@ struct RestoreCommand: ParsableCommand {
     }
 }
 
-/// What long copying tells meanwhile.
+/// Shows the progress of a long copy.
 private enum BackupProgress {
-    /// A live line on a terminal, and nothing elsewhere. Errors come out as the command's.
+    /// Shows a live line if there is a terminal, and converts store errors to an `Ending`.
     static func show(
         _ body: ((Backup.Summary) -> Void) throws(StoreError) -> Backup.Summary
     ) throws(Ending) -> Backup.Summary {

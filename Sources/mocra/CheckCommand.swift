@@ -1,4 +1,4 @@
-// `mocra check`: what a file of declared modules says, or everything that is wrong with it.
+// `mocra check`: validates module files, and prints their workflows or all their errors.
 import ArgumentParser
 internal import MocraCrawlCommand
 internal import MocraEngine

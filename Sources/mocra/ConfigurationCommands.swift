@@ -1,4 +1,4 @@
-// `mocra config …`: a configuration file is checked, shown with where each value comes from, and described.
+// `mocra config …`: validates, shows, documents and migrates configuration.
 import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand

@@ -1,5 +1,5 @@
-// `mocra dlq …`: the dead letters of a kept crawl, where looking works beside the crawl and changing while
-// none runs, or by its API those of a node.
+// `mocra dlq …`: the dead letters of a persistent crawl, or of a node through its API. A crawl's can be read
+// while it runs, but changed only while it is stopped.
 import ArgumentParser
 internal import Foundation
 internal import Glibc
@@ -24,7 +24,7 @@ struct DeadLetterCommand: AsyncParsableCommand {
         defaultSubcommand: List.self)
 }
 
-/// Which crawl, and which of its letters.
+/// The options that select a crawl or a node, and filter its dead letters.
 struct DeadLetterSelection: ParsableArguments {
     @OptionGroup var crawl: KeptCrawl
     @OptionGroup(title: "Node connection") var node: NodeAddress
@@ -46,12 +46,12 @@ struct DeadLetterSelection: ParsableArguments {
             "--kind: found \(kind.debugDescription), accepted: \(known.joined(separator: ", "))")
     }
 
-    /// The node that is meant; nil: a crawl's directory is.
+    /// A client for the selected node; nil if a crawl's directory is selected.
     var letters: NodeLetterClient? {
         crawl.state == nil && node.isGiven ? NodeLetterClient(selection: self) : nil
     }
 
-    /// For commands that the API has no route for, so that they take no other crawl for the node.
+    /// Refuses a node for commands without an API route, which would otherwise act on a local crawl.
     func checkIsDirectory() throws {
         guard letters != nil else { return }
         throw Ending(
@@ -59,7 +59,7 @@ struct DeadLetterSelection: ParsableArguments {
             "export and import do not use the API: select a node's run with --state DATA_DIR/runs/ID")
     }
 
-    /// The letters that are named are the ones, or those that match.
+    /// Requires either ids, or `--all` or a filter.
     func checkChoice(_ ids: [String], all: Bool) throws {
         if ids.isEmpty {
             guard all || hasFilter else {
@@ -90,7 +90,7 @@ struct DeadLetterSelection: ParsableArguments {
         return id
     }
 
-    /// The letters that are named, or all that match when `all` or a filter asks for them.
+    /// The given ids, or those of all dead letters that match the filter.
     func chosen(_ ids: [String], all: Bool, of run: StoredRun) throws -> [UUIDv7] {
         try checkChoice(ids, all: all)
         if !ids.isEmpty { return try ids.map { try Self.identifier($0) } }
@@ -169,7 +169,7 @@ extension DeadLetterCommand {
             let path = try StatePath.find(selection.crawl.state)
             try await selection.crawl.open(changing: true) { run in
                 let ids = try selection.chosen(ids, all: all, of: run)
-                // A crawl with queued pages is not finished. Said first, so that none passes for it.
+                // Marked unfinished first, so that a crash cannot leave a finished crawl with queued pages.
                 let state = try CrawlState(path)
                 let plan = try state.plan()
                 if var open = plan {
@@ -275,7 +275,7 @@ extension DeadLetterCommand {
 }
 
 extension DeadLetter {
-    /// One line: id, kind, attempts, URL, why.
+    /// One line: id, kind, attempts, URL and error.
     func line() -> String {
         "\(id)  \(kind)  \(message.attempts)×  \(subject)  \(summary)"
     }
@@ -283,7 +283,7 @@ extension DeadLetter {
     /// The first line of the error. A traceback may follow it.
     private var summary: Substring { message.text.prefix { $0 != "\n" } }
 
-    /// What failed.
+    /// The URL or the step input that failed.
     private var subject: String {
         message.url.isEmpty ? "input to step \(carrier.node)" : message.url
     }
@@ -292,7 +292,7 @@ extension DeadLetter {
         String(decoding: record(.json), as: UTF8.self).trimmingCharacters(in: .newlines)
     }
 
-    /// Several lines for a person.
+    /// A readable report of several lines.
     func text() -> String {
         let version = carrier.moduleVersion > 0 ? " \(carrier.moduleVersion)" : ""
         var lines = [

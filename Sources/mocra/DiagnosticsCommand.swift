@@ -1,4 +1,4 @@
-// `mocra diagnostics export`: what somebody needs to know who is to help with a node, in one file.
+// `mocra diagnostics export`: collects a node's state in one file, for troubleshooting.
 import ArgumentParser
 internal import Foundation
 internal import Glibc
@@ -55,7 +55,7 @@ struct DiagnosticsCommand: AsyncParsableCommand {
                     files.append(("configuration.txt", Array((lines.joined(separator: "\n") + "\n").utf8)))
                 }
             } catch let ending as Ending {
-                // Not the faults themselves: they quote the file, which may have secrets.
+                // The errors are left out, because they quote the file, which may have secrets.
                 fault = ending
                 files.append(("configuration.txt.error", Array("invalid: run mocra config check\n".utf8)))
             }
@@ -78,7 +78,7 @@ struct DiagnosticsCommand: AsyncParsableCommand {
                 } catch let ending as Ending {
                     fault = ending
                     files.append((name + ".error", Array((ending.message ?? "").utf8)))
-                    // The others would wait for the same node.
+                    // The remaining routes would fail in the same way.
                     break
                 }
             }

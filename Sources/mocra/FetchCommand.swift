@@ -1,4 +1,4 @@
-// `mocra fetch`: one request through the real fetch core, shown as asked.
+// `mocra fetch`: sends one request with the crawler's fetch client, and prints the response.
 import ArgumentParser
 internal import Glibc
 internal import MocraCrawlCommand

@@ -1,17 +1,16 @@
-// A kept crawl that a command looks at or changes while it does not run.
 import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
 
-/// Which crawl.
+/// The option that selects a persistent crawl, for commands that read or change its state.
 struct KeptCrawl: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
     var state: String?
 
-    /// Opens the crawl and closes it after `body`; its errors come out as the command's.
+    /// Opens the crawl for the duration of `body`, and converts store errors to an `Ending`.
     func open<Result>(
         changing: Bool = false, _ body: (StoredRun) async throws -> Result
     ) async throws -> Result {

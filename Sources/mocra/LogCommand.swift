@@ -1,4 +1,4 @@
-// `mocra log`: the fetches of a kept crawl, also while it runs.
+// `mocra log`: lists the fetches of a persistent crawl, even while it runs.
 import ArgumentParser
 internal import MocraCrawlCommand
 internal import MocraEngine

@@ -1,4 +1,4 @@
-// The mocra command: arguments, signals, exit codes. What it does is in MocraEngine and MocraFastPath.
+// The mocra command, which handles arguments, signals and exit codes. The work is done in the libraries.
 import ArgumentParser
 internal import MocraBrowser
 internal import MocraConnectors

@@ -1,4 +1,4 @@
-// `mocra new`: a package with a module and its test, to begin with.
+// `mocra new`: creates a starter project with a spider and its test.
 import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
@@ -57,7 +57,7 @@ struct NewCommand: ParsableCommand {
         print("created \(name): cd \(name) && swift test && swift run")
     }
 
-    /// Keywords, and modules that the package has.
+    /// Names that a package cannot have: Swift keywords, and the modules that it uses.
     private static let taken: Set<String> = [
         "actor", "as", "break", "case", "catch", "class", "continue", "default", "defer", "do", "else",
         "enum", "extension", "fallthrough", "false", "for", "func", "guard", "if", "import", "in", "init",
@@ -66,7 +66,7 @@ struct NewCommand: ParsableCommand {
         "try", "typealias", "var", "where", "while",
     ]
 
-    // MARK: Texts
+    // MARK: Templates
 
     private var files: [String: String] {
         [

@@ -1,4 +1,4 @@
-// A node's API as the commands ask it: through the project's own fetch core.
+// The commands' client for a node's API.
 import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
@@ -6,7 +6,7 @@ internal import MocraEngine
 internal import MocraFastPath
 internal import MocraNode
 
-/// Which node, and with which key.
+/// The options that select a node and authenticate with it.
 struct NodeAddress: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -29,10 +29,10 @@ struct NodeAddress: ParsableArguments {
         help: ArgumentHelp("PEM key for --client-cert (default: $MOCRA_API_CLIENT_KEY).", valueName: "file"))
     var clientKey: String?
 
-    /// Whether a node is meant, and not a directory.
+    /// Whether a node is selected, by `--api` or `MOCRA_API`.
     var isGiven: Bool { api != nil || ProcessInfo.processInfo.environment["MOCRA_API"] != nil }
 
-    /// Asks one thing. An answer that is an error comes out as the command's.
+    /// Sends one request. An error response is thrown as an `Ending`.
     func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false)
         async throws -> NodeAnswer
     {
@@ -55,7 +55,7 @@ struct NodeAddress: ParsableArguments {
                 + (hint.map { $0.isEmpty ? "" : ": \($0)" } ?? ""))
     }
 
-    /// As above, whatever the answer is.
+    /// Sends one request, and returns the response whatever its status.
     ///
     /// - Parameter isSlow: The node may take minutes to respond, with a large body.
     func answer(
@@ -122,7 +122,7 @@ struct NodeAddress: ParsableArguments {
             request.headers.append(HeaderField("Content-Type", "application/json"))
             request.body = Array(try JSONSerialization.data(withJSONObject: body))
         }
-        // A command may ask more often than `api.rate_limit` allows; what is refused so was not done.
+        // A command may exceed `api.rate_limit`. A refused request had no effect, so it is safe to retry.
         var waitsLeft = 10
         while true {
             let answer = try await fetch(request, base, environment, isSlow: isSlow)
@@ -155,7 +155,7 @@ struct NodeAddress: ParsableArguments {
             (configuration.timeoutMs, configuration.firstByteTimeoutMs) = (330_000, 330_000)
             configuration.maxResponseSizeBytes = 64 << 20
         }
-        // A node is on this machine more often than not.
+        // A node is usually on this machine.
         configuration.addressPolicy = .any
         configuration.caFile = caFile ?? environment["MOCRA_API_CA_FILE"]
         configuration.clientCert = clientCert ?? environment["MOCRA_API_CLIENT_CERT"]
@@ -191,7 +191,7 @@ struct NodeAddress: ParsableArguments {
     }
 }
 
-/// The same, for commands whose answer programs may read.
+/// `NodeAddress` with a `--json` flag.
 struct NodeOptions: ParsableArguments {
     @OptionGroup var address: NodeAddress
     @Flag(help: "Print the API's JSON response.")
@@ -204,7 +204,7 @@ struct NodeOptions: ParsableArguments {
     }
 }
 
-/// A value of an answer, for those who show it.
+/// A JSON value from an API response, with lenient accessors for display.
 struct NodeAnswer {
     private let value: Any?
     let bytes: [UInt8]
@@ -224,20 +224,20 @@ struct NodeAnswer {
     var isObject: Bool { value is [String: Any] }
     var names: [String] { (value as? [String: Any])?.keys.sorted() ?? [] }
     var list: [NodeAnswer] { (value as? [Any])?.map { NodeAnswer($0) } ?? [] }
-    /// As a terminal may have it: whatever a site or a caller wrote.
+    /// The string with control characters escaped, since it may come from a site or a caller.
     var text: String? { (value as? String).map { HumanText.printable($0) } }
     var number: Double { (value as? NSNumber)?.doubleValue ?? 0 }
     var count: Int { (value as? NSNumber)?.intValue ?? 0 }
 
-    /// A text of several lines.
+    /// The lines of a string, escaped like `text`.
     var lines: [String]? {
         (value as? String)?.split(separator: "\n").map { HumanText.printable(String($0)) }
     }
 
-    /// Of an array of texts.
+    /// The strings of an array.
     var texts: [String] { list.compactMap(\.text) }
 
-    /// As the node sent it; a part of an answer in one line.
+    /// Prints a whole response as the node sent it, or a nested value as one line of JSON.
     func printRaw() {
         let part = value.flatMap { try? JSONSerialization.data(withJSONObject: $0, options: .sortedKeys) }
         print(String(decoding: bytes.isEmpty ? part.map(Array.init) ?? [] : bytes, as: UTF8.self))

@@ -1,4 +1,4 @@
-// `mocra status`, `modules`, `runs`, `dispatch`, `pause`, `resume` and `top`: a node, asked by its API.
+// `mocra status`, `modules`, `runs`, `dispatch`, `pause`, `resume` and `top`, which call a node's API.
 import ArgumentParser
 internal import Foundation
 internal import Glibc
@@ -17,7 +17,7 @@ struct StatusCommand: AsyncParsableCommand {
         if node.json { return answer.printRaw() }
         let (name, machine) = (answer["name"].text ?? "", answer["node_id"].text ?? "")
         print("\(name) on \(machine), mocra \(answer["version"].text ?? "")")
-        // Both answer 503 with what is wrong.
+        // Both routes put their details in a 503 response, which `ask` would throw.
         let ready = NodeAnswer(bytes: try await node.address.answer("/ready").bytes)
         let health = NodeAnswer(bytes: try await node.address.answer("/health").bytes)
         print("state    \(ready["status"].text ?? ""), \(health["status"].text ?? "")")
@@ -226,7 +226,6 @@ struct TopCommand: AsyncParsableCommand {
             let view = try await node.ask("/observability/engine")
             if node.json { view.printRaw() } else { show(view) }
             if once { return }
-            // The interval of the display.
             try await Task.sleep(for: .seconds(1))
         }
     }
@@ -251,7 +250,7 @@ struct TopCommand: AsyncParsableCommand {
         for host in view["slowest_hosts"].list.prefix(5) {
             lines.append("  \(host["mean_ms"].count) ms  \(host["host"].text ?? "")")
         }
-        // The screen from its top, cleared below.
+        // Moves the cursor home and clears the screen.
         let start = isatty(STDOUT_FILENO) == 1 && !once ? "\u{1b}[H\u{1b}[J" : ""
         print(start + lines.joined(separator: "\n"))
         fflush(nil)

@@ -1,9 +1,8 @@
-// Dead letters of a node, by its API, for `mocra dlq`.
 internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraFastPath
 
-/// What `mocra dlq` does where a node is named.
+/// Implements `mocra dlq` through a node's API.
 struct NodeLetterClient {
     let selection: DeadLetterSelection
 
@@ -59,7 +58,7 @@ struct NodeLetterClient {
         try await selection.node.ask(path, method: method)
     }
 
-    /// Those that match, the newest first.
+    /// The matching dead letters, newest first.
     private func all() async throws -> [NodeAnswer] {
         let most = selection.limit ?? .max
         var letters: [NodeAnswer] = []

@@ -1,10 +1,9 @@
-// One page for commands that look at it: fetched as a crawl would, redirects followed.
 import ArgumentParser
 internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
-/// How a command gets its page.
+/// The options of commands that fetch a single page.
 struct PageOptions: ParsableArguments {
     @Option(
         name: .long, parsing: .unconditionalSingleValue,
@@ -44,9 +43,9 @@ struct PageOptions: ParsableArguments {
         }
     }
 
-    /// The page behind a URL, with the URL that it was found at. robots.txt is not asked.
+    /// Fetches a page and follows its redirects, without checking robots.txt. The result has the final URL.
     ///
-    /// - Parameter home: Whose `--header` fields these are: they go to no other origin. Nil: the URL's own.
+    /// - Parameter home: The only origin that gets the `--header` fields. Nil for the URL's own.
     func page(_ text: String, _ fetcher: Fetcher, home: String? = nil) async throws -> FixturePage {
         let url: WebURL
         do throws(URLError) {
@@ -57,7 +56,7 @@ struct PageOptions: ParsableArguments {
         return try await page(Request(url), fetcher, home: home)
     }
 
-    /// As above, with what a module sends.
+    /// The same for a module's request.
     ///
     /// - Parameter module: The module's file, and the `render` key of its step.
     func page(
@@ -94,7 +93,7 @@ struct PageOptions: ParsableArguments {
             }
             guard var target = Response(page).redirectTarget else { return page }
             if mode != nil || module != nil { target = Response(page).routed(target) }
-            // What a module sends to one site is not for another.
+            // A module's headers and body must not follow a redirect to another origin.
             if target.origin == url.origin {
                 request.url = target
             } else {

@@ -1,4 +1,4 @@
-// `mocra replay`: the pages of an archive become items again, without the network.
+// `mocra replay`: extracts items from WARC files, without fetching their pages.
 import ArgumentParser
 internal import MocraCrawlCommand
 internal import MocraEngine
@@ -65,7 +65,7 @@ struct ReplayCommand: AsyncParsableCommand {
             var replay = try replay(plan, features)
             replay.usage = try CrawlPlan.usage(in: module)
             let paths = try RemoteArchives.localPaths(warc)
-            // Before an output is emptied for it.
+            // Check the archives before an output is truncated.
             for path in paths { try ArchiveReplay.check(path) }
             let sinks = try outputs.sinks(appending: [], capacity: 1_024, directory: nil)
             // A replay closes its sinks only if it reaches the end.

@@ -1,5 +1,4 @@
-// `mocra run`: a node as a service. What a node does is MocraNode's; here are its flags, signals and exit
-// codes.
+// `mocra run`: the flags, signals and exit codes of a node. MocraNode implements the service.
 import ArgumentParser
 internal import Dispatch
 internal import Foundation
@@ -95,7 +94,7 @@ struct RunCommand: AsyncParsableCommand {
         if isAsked.isSet { throw Ending(Ending.interrupted) }
     }
 
-    /// What cannot be taken over changes nothing.
+    /// A failed reload is reported, and leaves the configuration unchanged.
     private static func reload(_ node: NodeService) async {
         do {
             _ = try await node.reload()
@@ -113,7 +112,7 @@ struct RunCommand: AsyncParsableCommand {
         }
     }
 
-    /// The file, and what goes before it.
+    /// Reads the configuration file, with the flags that override it.
     private func read() throws -> (ConfigurationLayers, [NodeModule]) {
         let flags = [
             ("node.data_dir", dataDir, "--data-dir"), ("crawler.node_id", nodeId, "--node-id"),
@@ -124,7 +123,7 @@ struct RunCommand: AsyncParsableCommand {
         return (node.layers, node.enabledModules)
     }
 
-    /// Whether a signal came.
+    /// Whether a signal was received.
     private final class Flag: Sendable {
         private let value = Atomic(false)
 

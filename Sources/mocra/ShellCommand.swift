@@ -1,4 +1,4 @@
-// `mocra shell`: one page, and questions about it, line by line.
+// `mocra shell`: fetches a page and runs queries on it interactively.
 import ArgumentParser
 internal import Glibc
 internal import MocraCrawlCommand
@@ -37,7 +37,7 @@ struct ShellCommand: AsyncParsableCommand {
 
     private func run(_ fetcher: Fetcher) async throws {
         var page = try await options.page(url, fetcher)
-        // Whoever it redirected to gets none of its header fields.
+        // Only this origin gets the `--header` fields, and not the target of a redirect.
         let home = try WebURL(url).origin
         Self.show(page)
         var isRight = true
@@ -68,7 +68,7 @@ struct ShellCommand: AsyncParsableCommand {
                 isRight = false
             }
         }
-        // A script is to know.
+        // A script needs the exit code to notice a failed command.
         if !isRight, !editor.isInteractive { throw Ending(Ending.failed) }
     }
 

@@ -1,4 +1,4 @@
-// `mocra suspensions …`: what of a kept crawl waits for a person.
+// `mocra suspensions …`: the inputs of a persistent crawl that wait for approval.
 import ArgumentParser
 internal import MocraCrawlCommand
 internal import MocraEngine
@@ -69,7 +69,7 @@ extension SuspensionCommand {
     }
 }
 
-/// Which inputs are decided on.
+/// The options that select the inputs to decide on.
 struct SuspensionChoice: ParsableArguments {
     @OptionGroup var crawl: KeptCrawl
     @Argument(help: "Suspension IDs, from `mocra suspensions ls`.")
@@ -98,7 +98,7 @@ struct SuspensionChoice: ParsableArguments {
 }
 
 extension Suspension {
-    /// Several lines for a person.
+    /// A readable report of several lines.
     fileprivate func text() -> String {
         var lines = ["\(id)  \(approval.reason)\(isEscalated ? "  (escalated)" : "")"]
         for (name, value) in approval.facts.sorted(by: { $0.key < $1.key }) {

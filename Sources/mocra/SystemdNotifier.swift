@@ -1,9 +1,9 @@
-// What systemd hears of a service with `Type=notify`. Source: sd_notify(3).
+// Notifies systemd for a service with `Type=notify`. Source: sd_notify(3).
 internal import Foundation
 internal import Glibc
 
 enum SystemdNotifier {
-    /// Tells systemd a state, such as `READY=1`; nothing happens where nobody listens.
+    /// Sends a state such as `READY=1`. Does nothing without `NOTIFY_SOCKET`.
     static func tell(_ state: String) {
         guard let place = ProcessInfo.processInfo.environment["NOTIFY_SOCKET"], let first = place.utf8.first
         else {
@@ -11,7 +11,7 @@ enum SystemdNotifier {
         }
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
-        // A name without a file begins with a zero, which is written as an @.
+        // A leading @ stands for the zero byte of an abstract socket name.
         let path = [first == UInt8(ascii: "@") ? 0 : first] + place.utf8.dropFirst()
         guard path.count < MemoryLayout.size(ofValue: address.sun_path) else { return }
         unsafe withUnsafeMutableBytes(of: &address.sun_path) { unsafe $0.copyBytes(from: path) }
@@ -20,7 +20,7 @@ enum SystemdNotifier {
         guard descriptor >= 0 else { return }
         defer { close(descriptor) }
         let message = Array(state.utf8)
-        // Whoever does not hear it times out, and says so.
+        // If this fails, systemd times out and reports that.
         unsafe withUnsafePointer(to: &address) { address in
             unsafe address.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in
                 _ = unsafe sendto(

@@ -1,4 +1,4 @@
-// `mocra verify`: whether a kept crawl's directory is whole.
+// `mocra verify`: checks stored state and WARC files for corruption.
 import ArgumentParser
 internal import Foundation
 internal import MocraBackup
@@ -96,7 +96,7 @@ struct VerifyCommand: AsyncParsableCommand {
         path.hasSuffix(".warc") || path.hasSuffix(".warc.gz")
     }
 
-    /// Of a node's own files, and of the archive that is named or those below the directory.
+    /// The errors in a node's own files, and in the named WARC file or those below the directory.
     private func fileFaults() -> [String] {
         let files = FileManager.default
         var (faults, completed) = ([String](), [String]())
@@ -114,7 +114,7 @@ struct VerifyCommand: AsyncParsableCommand {
             let found = WARCVerification(path: path)
             let text =
                 "\(path): \(found.records) records" + (found.isTorn ? ", followed by a truncated record" : "")
-            // A run that goes on cuts off what is torn.
+            // A torn last record is an error only if no resume will truncate it.
             let isCut = found.isTorn && (path == directory || completed.contains { path.contains($0) })
             if let fault = found.fault ?? (isCut ? text : nil) {
                 faults.append(fault)
@@ -140,10 +140,10 @@ struct VerifyCommand: AsyncParsableCommand {
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
-    /// The faults of other files come last, so that nobody takes "intact" for the verdict.
+    /// Errors in other files are printed last, so that "intact" is not mistaken for the overall result.
     private func verifyStore(isNode: Bool, beside faults: [String]) throws {
         defer { for fault in faults where !json { print("error: \(fault)") } }
-        // Messages about damage name the store itself, which lies in the crawl's directory.
+        // Corruption messages name the `store` subdirectory, so accept that path too.
         let isStore = !CrawlState.exists(directory) && directory.hasSuffix("/store")
         let isOne = isStore || FileManager.default.fileExists(atPath: directory + "/store")
         // A node that has no run yet.
@@ -156,7 +156,7 @@ struct VerifyCommand: AsyncParsableCommand {
         if !report.isWhole { throw Ending(Ending.disk) }
     }
 
-    /// Of a node, one after the other, whatever the ones before came to.
+    /// Verifies each of a node's runs, and continues after a damaged one.
     private func verify(
         _ runs: [String], in shared: SharedStoreVerification?, raft: String?, beside faults: [String]
     ) throws {
@@ -198,7 +198,7 @@ struct VerifyCommand: AsyncParsableCommand {
         return (faults.isEmpty, filesJSON(faults, path: path, raft: report))
     }
 
-    /// Those that have begun; empty where the directory is no node's.
+    /// The runs that have started; empty unless the directory is a node's.
     private static func runs(ofNode directory: String, in shared: SharedStoreVerification?) -> [String] {
         let files = FileManager.default
         return ((try? files.contentsOfDirectory(atPath: directory + "/runs")) ?? []).filter { run in

@@ -1,4 +1,4 @@
-// `mocra -V`: what somebody who reports a fault is asked for.
+// `mocra -V`: the versions that a bug report needs.
 internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath
@@ -20,7 +20,7 @@ enum VersionText {
         Swift.print(lines.joined(separator: "\n"))
     }
 
-    /// What a fetch loop finds here.
+    /// The I/O driver that an event loop gets on this machine.
     private static func driver() async -> String {
         do throws(FetchError) {
             let fetcher = try Fetcher(FetchConfiguration())

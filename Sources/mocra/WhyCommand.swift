@@ -1,4 +1,4 @@
-// `mocra why`: what a kept crawl knows of a URL, also while it runs.
+// `mocra why`: explains what happened to a URL in a persistent crawl, even while it runs.
 import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
@@ -74,7 +74,7 @@ extension WhyCommand {
     private func askNode(_ url: WebURL) async throws {
         var query = URLComponents()
         query.queryItems = [URLQueryItem(name: "url", value: url.href)]
-        // A plus stands for a space where a form is read.
+        // The server decodes a plus in a query as a space.
         let text = (query.percentEncodedQuery ?? "").replacing("+", with: "%2B")
         let answer = try await node.ask("/why?" + text)
         for run in answer["runs"].list {
