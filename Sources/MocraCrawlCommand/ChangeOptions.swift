@@ -117,7 +117,7 @@ extension CrawlPlan {
         let ignored = ChangePlan(
             ignoredSelectors: changes?.ignoredSelectors?.sorted(), ignoredPatterns: changes?.ignoredPatterns)
         if ignored != ChangePlan() { plan.changes = ignored }
-        // Texts and flags always have a JSON form.
+        // Strings and Booleans always encode.
         return String(decoding: (try? encoder.encode(plan)) ?? Data(), as: UTF8.self)
     }
 

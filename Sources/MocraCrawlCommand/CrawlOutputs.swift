@@ -1,9 +1,8 @@
-// What `-o`, `--fields` and `--rotate` come to: a sink for each output. Must not know the crawl.
 internal import MocraBrokers
 package import MocraEngine
 internal import Synchronization
 
-/// Where a crawl's items go.
+/// A crawl's sinks, as `-o`, `--fields` and `--rotate` describe them.
 package struct CrawlOutputs {
     private let outputs: [(path: String, sink: ConfiguredSink)]
     private let fields: [String]?
@@ -11,7 +10,7 @@ package struct CrawlOutputs {
     private var fieldTypes: [DeclaredFieldType] = []
     private let plan: CrawlPlan
 
-    /// Errors: `Ending`, for what cannot be meant.
+    /// Errors: `Ending` for invalid or conflicting output options.
     package init(_ plan: CrawlPlan) throws {
         self.plan = plan
         let rotateBytes = try plan.rotate.map(Self.rotateBytes)
@@ -92,7 +91,7 @@ package struct CrawlOutputs {
             "\(path) gets JSON Lines, because mocra does not write .\(suffix); use .jsonl, .csv or .warc.gz"
     }
 
-    /// Whether one gets answers instead of items.
+    /// Whether any output is a WARC file, which takes responses instead of items.
     package var hasArchive: Bool { outputs.contains { $0.sink.format == "warc" } }
 
     private static func rotateBytes(_ text: String) throws -> Int {
@@ -133,7 +132,8 @@ package struct CrawlOutputs {
         return names
     }
 
-    /// A sink for each output. What the files among `appending` hold is kept; `directory` is the crawl's own.
+    /// A sink for each output. Files in `appending` are appended to. `directory` is the crawl's state
+    /// directory.
     package func sinks(
         appending: [String], capacity: Int, directory: String?, incarnation: Incarnation? = nil
     ) throws(SinkError) -> [any Sink] {

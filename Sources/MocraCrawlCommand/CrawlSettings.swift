@@ -12,14 +12,14 @@ extension CrawlPlan {
         (self.module, self.select, self.fields) = (module, select, fields)
     }
 
-    /// What a file, if there is one, and the environment say.
+    /// Reads and validates the configuration file, if there is one, and the environment.
     package static func layers(_ file: String?) throws(FileFaults) -> ConfigurationLayers {
         let layers = ConfigurationLayers(file: file)
         _ = try layers.finish()
         return layers
     }
 
-    /// As above; errors come out as the command's.
+    /// As `layers`, but throws errors as an `Ending`.
     package static func checkedLayers(_ file: String?) throws -> ConfigurationLayers {
         do throws(FileFaults) {
             return try layers(file)
@@ -66,7 +66,7 @@ extension CrawlPlan {
         return layers
     }
 
-    /// What file and environment say of this crawl. Where its state is kept is `--state`'s to say.
+    /// The crawl's configuration from the file and the environment. Only `--state` sets its state directory.
     func settings() throws -> EngineConfiguration {
         let layers = try Self.checkedLayers(settingsFile)
         if config == nil, identity == nil { try layers.checkModuleHasNoIdentity() }

@@ -1,4 +1,4 @@
-/// How a command ends when it is not simply done.
+/// Ends a command with an exit code and an optional message.
 package struct Ending: Error {
     package static let done: Int32 = 0
     package static let failed: Int32 = 1

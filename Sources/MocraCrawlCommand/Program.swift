@@ -13,7 +13,7 @@ package enum Program {
     ) async {
         linkedTypes.withLock { $0 = (sinks, downloaders) }
         DataDirectory.defaultSettings.callback = { ConfigurationLayers(file: nil).configuration.encryption }
-        // A reader that goes away is an error to report, not a signal to die of.
+        // A closed pipe should be a write error, and not kill the process.
         signal(SIGPIPE, SIG_IGN)
         raiseDescriptorLimit()
         do {
@@ -39,7 +39,7 @@ package enum Program {
         unsafe setrlimit(resource, &limit)
     }
 
-    /// Says what went wrong in one line, and ends with the code that belongs to it.
+    /// Prints an error on one line, and exits with its code.
     private static func end(_ error: any Error, _ root: any ParsableCommand.Type) -> Never {
         switch error {
         case let ending as Ending:
@@ -60,7 +60,7 @@ package enum Program {
         }
         let code = root.exitCode(for: error)
         if code == .success {
-            // Help and version are what was asked for.
+            // Help and version output are not errors.
             print(root.fullMessage(for: error))
             exit(Ending.done)
         }

@@ -1,6 +1,6 @@
 internal import Glibc
 
-/// Bytes to standard output, all or an error.
+/// Unbuffered writes to standard output.
 package enum StandardOutput {
     package static func write(_ bytes: [UInt8]) throws(Ending) {
         var position = 0
@@ -11,7 +11,7 @@ package enum StandardOutput {
             if written >= 0 {
                 position += written
             } else if errno != EINTR {
-                // Whoever has read enough needs no message.
+                // The reader has closed the pipe, as `head` does, which needs no message.
                 if errno == EPIPE { throw Ending(Ending.failed) }
                 let code = errno == ENOSPC ? Ending.disk : Ending.failed
                 throw Ending(code, unsafe "standard output: \(String(cString: strerror(errno)))")

@@ -145,7 +145,7 @@ struct StartList {
             return
         }
         urls += listed
-        // One bad line of many must not cost the others; a list of nothing else is wrong use.
+        // Invalid lines are skipped, but a list without any valid line is a usage error.
         if urls.isEmpty, let first = reader.problems.first {
             throw Ending(Ending.wrongUse, "\(name), \(first)")
         }

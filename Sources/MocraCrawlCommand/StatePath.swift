@@ -2,10 +2,10 @@ internal import Foundation
 internal import MocraEngine
 package import MocraFastPath
 
-/// Which state directory is meant.
+/// Finds the state directory that a command refers to.
 package enum StatePath {
-    /// The one that is named; else that of one of `urls`; else the only one in `.mocra`. Of a crawl that
-    /// comes again at times, its last run.
+    /// The named directory, or else that of one of `urls`, or else the only one in `.mocra`. For a scheduled
+    /// crawl, its latest run.
     package static func find(_ named: String?, near urls: [WebURL] = []) throws -> String {
         if let named {
             if let path = CrawlState.newest(in: named) { return path }
@@ -31,7 +31,7 @@ package enum StatePath {
         throw Ending(Ending.wrongUse, "which crawl? Name its directory with --state DIR (\(known))")
     }
 
-    /// What there is to choose from.
+    /// Lists the available state directories, for an error message.
     static var known: String {
         let all = CrawlState.all()
         return all.isEmpty ? "there is none in .mocra" : ".mocra contains \(all.joined(separator: ", "))"
