@@ -149,7 +149,7 @@ final class Run: Sendable {
 
     /// Gives each module its start input, or resumes the stored work.
     private func seed() {
-        // Whoever changes an override from now on tells the lanes too.
+        // Later changes to the overrides reach the lanes through `Engine.order`.
         if let orders = options.hostOrders?.all, !orders.isEmpty { handle.apply(orders) }
         if let state { return RunResumption(state: state, lanes: lanes, context: context).begin() }
         for (index, module) in context.modules.enumerated() {

@@ -10,7 +10,7 @@ import Synchronization
 /// @main struct Main {
 ///     static func main() async throws {
 ///         Supervisor.begin()
-///         // An engine whose run is kept: `channel.backend` is `.rocksdb`.
+///         // An engine with a persistent run: `channel.backend` is `.rocksdb`.
 ///     }
 /// }
 /// ```

@@ -18,7 +18,7 @@ struct NodeFile {
     ) throws(Ending) {
         layers = ConfigurationLayers(file: file)
         do throws(ConfigurationError) {
-            // What every program with OpenTelemetry heeds, where the file does not say.
+            // The standard OpenTelemetry variables apply to keys that nothing else sets.
             for (variable, key) in [
                 ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "telemetry.otlp_endpoint"),
                 ("OTEL_EXPORTER_OTLP_ENDPOINT", "telemetry.otlp_endpoint"),

@@ -88,7 +88,7 @@ package struct FailedURLs {
 }
 
 extension DeadLetterStore {
-    /// The letters of fetches that failed for a transient reason.
+    /// The ids of the dead letters whose fetch failed for a transient reason.
     func transientIDs() throws(StoreError) -> [UUIDv7] {
         var ids: [UUIDv7] = []
         try forEach(DeadLetter.Filter()) { entry in

@@ -8,7 +8,7 @@ import MocraFastPath
 ///   discovered | done | queued | filtered | dead | duplicates |
 ///   pages | requests | retries | items | bytes | bytes on the wire | six status classes |
 ///   three times: count, per name: name, count (skip reasons, kinds of error, what modules left out) |
-///   URLs that ended with a fetch | bytes received with all answers | rendered pages, if any
+///   URLs that ended with a fetch | bytes received with all responses | rendered pages, if any
 /// ```
 /// With several partitions, the row holds one partition's share (see `PartitionRows`). A share can be
 /// negative, which is written in two's complement.

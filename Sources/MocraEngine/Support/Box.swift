@@ -1,6 +1,6 @@
-/// A result on its way from the writer's thread to whoever waits for the commit.
+/// Carries a result from a store thread to the task that waits for the commit.
 ///
-/// Guard of `@unchecked Sendable`: written before the commit is answered, read after.
+/// Guard of `@unchecked Sendable`: written before the commit completes, and read only afterwards.
 final class Box<Value: Sendable>: @unchecked Sendable {
     var value: Value?
 }

@@ -43,7 +43,7 @@ extension RunManager {
     ///
     /// Errors: `full`, if the policy or the number of waiting callers does not allow it.
     func admitWaiter(_ order: RunOrder, fullModules: [String] = []) throws(NodeError) {
-        // Each caller has one of the API's places, and whoever makes room needs one too.
+        // Each waiter holds one of the API's request slots, and a request that frees space needs one too.
         let places = order.origin == .api ? setup.configuration.api.maxConcurrency / 2 : .max
         let waits =
             table.limits.policy(whenFull: fullModules) == .queue
