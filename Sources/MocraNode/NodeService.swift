@@ -28,7 +28,7 @@ public final class NodeService: Service {
     private struct State {
         var port: Int?
         var isCancelled = false
-        var office: RunManager?
+        var manager: RunManager?
         var runIndex: RunIndex?
         var shards: ShardHost?
         var server: APIServer?
@@ -136,25 +136,25 @@ public final class NodeService: Service {
         let traces = try NodeTraces(setup, logger)
         let link = try ClusterLink(name: name, setup, logger) { [end] in end.yield(.failed($0)) }
         link?.client.raft.tracer.callback = traces.tracer?.raftSpans
-        let office = try RunManager(
+        let manager = try RunManager(
             setup, files, runtime, pulse, logger, middleware: middleware, tracer: traces.tracer,
             sharedCache: try link?.replicatedCache(configuration.cache) ?? localCache(files),
             grants: link.map { RunGrants(onChange: $0.wake) }
         ) { [end] in end.yield(.failed(.stuck($0))) }
-        state.withLock { $0.office = office }
+        state.withLock { $0.manager = manager }
         let cluster = try link.map { link in
-            try ClusterMember(name: name, link, office) { [end] in end.yield(.failed($0)) }
+            try ClusterMember(name: name, link, manager) { [end] in end.yield(.failed($0)) }
         }
         let schedules =
-            cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
-        let warmup = NodeWarmup(office, logger)
-        let gate = AccountGate(office, cluster?.control)
+            cluster == nil ? try NodeSchedules(setup.modules, manager, files.schedules, logger) : nil
+        let warmup = NodeWarmup(manager, logger)
+        let gate = AccountGate(manager, cluster?.control)
         state.withLock { ($0.runIndex, $0.shards) = (gate.runIndex, cluster?.shards) }
-        let tasks = try TaskQueue(name: name, office, gate, cluster?.shards, logger)
-        let health = NodeHealth(office, warmup, cluster, tasks)
+        let tasks = try TaskQueue(name: name, manager, gate, cluster?.shards, logger)
+        let health = NodeHealth(manager, warmup, cluster, tasks)
         var listeners: [APIListener] = []
         do {
-            try await openAPI(office, cluster, schedules, gate, health, &listeners)
+            try await openAPI(manager, cluster, schedules, gate, health, &listeners)
             try await cluster?.start(health)
         } catch {
             await tasks?.close()
@@ -169,9 +169,9 @@ public final class NodeService: Service {
             if let error = await schedules?.run() { end.yield(.failed(error)) }
         }
         if let warning = files.ownerWarning { logger.warning("\(warning)") }
-        let opening = Task { await self.open(office, cluster?.control ?? office, warmup, health) }
+        let opening = Task { await self.open(manager, cluster?.control ?? manager, warmup, health) }
         backups?.start()
-        let uploads = CancelledUploads.start(office)
+        let uploads = CancelledUploads.start(manager)
         let reason = await waitForEnd()
         opening.cancel()
         uploads.cancel()
@@ -180,7 +180,7 @@ public final class NodeService: Service {
         schedules?.stop()
         await tasks?.drain()
         async let handingOver: Void? = cluster?.shards?.handOver()
-        await office.stop()
+        await manager.stop()
         await handingOver
         await tasks?.close()
         await cluster?.stop()
@@ -193,7 +193,7 @@ public final class NodeService: Service {
         beat.cancel()
         await beat.value
         for listener in listeners { await listener.close() }
-        await office.records.flush()
+        await manager.records.flush()
         await traces.finish()
         if case .failed(let error) = reason { throw error }
     }
@@ -210,13 +210,13 @@ public final class NodeService: Service {
 
     /// Warms up and starts accepting work. It then retries failed checks and watches for the idle stop.
     private func open(
-        _ office: RunManager, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
+        _ manager: RunManager, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
     ) async {
         async let connecting: Void? = health.tasks?.warmUp()
         await warmup.warmUp()
         await connecting
         if Task.isCancelled { return }
-        await office.open()
+        await manager.open()
         do throws(NodeError) {
             try await startOnce(dispatcher)
         } catch {
@@ -229,7 +229,7 @@ public final class NodeService: Service {
         // A member is ready only once it holds its lease, which it logs itself.
         log.logger.info("the node \(name) \(dispatcher.isReplicated ? "has started" : "is ready")")
         async let trying: Void = warmup.keepTrying()
-        if await office.idlesTooLong(unless: health.expectsWork) { end.yield(.asked) }
+        if await manager.idlesTooLong(unless: health.expectsWork) { end.yield(.asked) }
         await trying
     }
 
@@ -265,18 +265,18 @@ public final class NodeService: Service {
             log.logger.warning("\(warning)")
         }
         guard
-            case (let office?, let server, let certificate) = state.withLock({
-                ($0.office, $0.server, $0.certificate)
+            case (let manager?, let server, let certificate) = state.withLock({
+                ($0.manager, $0.server, $0.certificate)
             })
         else { throw NodeError.state("the node has not started yet") }
-        try await RegionRules.checkReload(from: office.setup, to: setup, state.withLock { $0.runIndex })
+        try await RegionRules.checkReload(from: manager.setup, to: setup, state.withLock { $0.runIndex })
         try certificate?.read(again: setup.configuration.api)
-        var result = NodeReload(from: office.setup, to: &setup)
+        var result = NodeReload(from: manager.setup, to: &setup)
         if name != self.name { result.needsRestart.append("name") }
         if server?.take(keys, setup.configuration.api) == true { result.applied.append("the API's keys") }
         log.take(setup.configuration.logger)
-        await office.take(setup)
-        if !result.applied.isEmpty { await NodeStreams.restart(on: office, state.withLock { $0.shards }) }
+        await manager.take(setup)
+        if !result.applied.isEmpty { await NodeStreams.restart(on: manager, state.withLock { $0.shards }) }
         log.logger.info("configuration reloaded; \(result)")
         return result
     }
@@ -294,7 +294,7 @@ public final class NodeService: Service {
     public func reloads(from source: @escaping Source) { state.withLock { $0.source = source } }
 
     /// After `stop`, aborts the remaining fetches.
-    public func cancel() async { await state.withLock { $0.office }?.breakOff() }
+    public func cancel() async { await state.withLock { $0.manager }?.breakOff() }
 
     /// Without an API or a broker, nothing can dispatch runs, so each unscheduled module runs once.
     private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
@@ -316,15 +316,15 @@ public final class NodeService: Service {
     }
 
     private func openAPI(
-        _ office: RunManager, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ gate: AccountGate,
+        _ manager: RunManager, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ gate: AccountGate,
         _ health: NodeHealth, _ listeners: inout [APIListener]
     ) async throws {
-        let logger = office.log
+        let logger = manager.log
         let keys = try APIKeys(configuration.api)
         let certificate = try APICertificate(configuration.api)
         let meter = health.meter
         let node = NodeContext(
-            name: name, office: office, cluster: cluster, schedules: schedules, gate: gate, health: health,
+            name: name, manager: manager, cluster: cluster, schedules: schedules, gate: gate, health: health,
             log: log, certificate: certificate, backups: backups,
             startedAt: Date.now.timeIntervalSince1970,
             reload: { [weak self] in
@@ -332,7 +332,7 @@ public final class NodeService: Service {
                 return try await self.reload()
             })
         let routes = RouteTable(node)
-        let audit = AuditLog(path: office.files.audit, logger)
+        let audit = AuditLog(path: manager.files.audit, logger)
         if let text = configuration.telemetry.metricsBind {
             let (bind, port) = try NodeValidation.address(text)
             let server = APIServer(routes.probes, keys, meter, configuration.api, audit, logger)

@@ -5,7 +5,7 @@ import MocraFastPath
 /// The parts of a node that its routes read and change.
 struct NodeContext: Sendable {
     let name: String
-    let office: RunManager
+    let manager: RunManager
     /// Nil on a standalone node.
     let cluster: ClusterMember?
     /// Nil in a cluster, whose leader fires the schedules.
@@ -30,31 +30,32 @@ struct NodeContext: Sendable {
     func account(_ requested: String?, for caller: APICaller, unbound: String = "") throws(APIFault) -> String
     {
         guard let account = try caller.accounts.resolve(requested) else { return unbound }
-        if let redirect = office.setup.regions?.redirect(for: account) { throw redirect }
+        if let redirect = manager.setup.regions?.redirect(for: account) { throw redirect }
         return account
     }
 
     func pausedScopes() async -> [String] {
-        Set(await office.ownPauses.map(\.description)).union(cluster?.control.pausedScopes ?? []).sorted()
+        Set(await manager.ownPauses.map(\.description)).union(cluster?.control.pausedScopes ?? []).sorted()
     }
 
     /// Reads a run's rows, also while its engine runs. Nil if the run has not started.
     @concurrent func reading<Value: Sendable>(
         _ id: String, _ body: @Sendable (StoredRun) async throws -> Value
     ) async throws -> Value? {
-        let (directory, store) = (office.files.directory(of: id), office.runtime.store)
+        let (directory, store) = (manager.files.directory(of: id), manager.runtime.store)
         return try await StoredRun.with(
             { () throws(StoreError) in try StoredRun(reading: directory, in: store) }, body)
     }
 
     /// The counts of the node's own runs and of sharded ones together.
     func runCounts(_ look: NodePulse.Look) async -> ShardedRunCounts.Reading {
-        await runCounts(look, on: office)
+        await runCounts(look, on: manager)
     }
 
-    private func runCounts(_ look: NodePulse.Look, on office: isolated RunManager) -> ShardedRunCounts.Reading
+    private func runCounts(_ look: NodePulse.Look, on manager: isolated RunManager)
+        -> ShardedRunCounts.Reading
     {
-        let table = office.table
+        let table = manager.table
         var counts = cluster?.shards?.context.runCounts.read() ?? ShardedRunCounts.Reading()
         counts.failures += table.failedCount
         for record in table.runs.values {
@@ -63,12 +64,12 @@ struct NodeContext: Sendable {
             counts.deadLetters[record.modules.joined(separator: "+"), default: 0] +=
                 look.runs[record.id]?.deadLetters ?? record.deadLetters
         }
-        for (group, usage) in office.archive.totals {
+        for (group, usage) in manager.archive.totals {
             counts.states[group.state, default: 0] += usage.runs[group.state.rawValue] ?? 0
             counts.deadLetters[group.modules.joined(separator: "+"), default: 0] += usage.deadLetters
         }
         // A count that appears with its first letters is no rise to Prometheus.
-        counts.deadLetters.merge(office.setup.modules.map { ($0.name, 0) }, uniquingKeysWith: +)
+        counts.deadLetters.merge(manager.setup.modules.map { ($0.name, 0) }, uniquingKeysWith: +)
         return counts
     }
 }
@@ -80,9 +81,9 @@ protocol RouteGroup: Sendable {
 }
 
 extension RouteGroup {
-    var office: RunManager { node.office }
+    var manager: RunManager { node.manager }
     var cluster: ClusterMember? { node.cluster }
     var shards: ShardHost? { node.cluster?.shards }
-    var pulse: NodePulse { node.office.pulse }
+    var pulse: NodePulse { node.manager.pulse }
     var health: NodeHealth { node.health }
 }

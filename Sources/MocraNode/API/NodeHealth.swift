@@ -67,16 +67,16 @@ final class NodeHealth: Sendable {
     /// Nil without a broker.
     let tasks: TaskQueue?
     let meter = APIMeter()
-    private let office: RunManager
+    private let manager: RunManager
     private let warmup: NodeWarmup
     private let cluster: ClusterMember?
     private let startedAt = LoopInstant.now()
     private let state = Mutex(State())
 
-    init(_ office: RunManager, _ warmup: NodeWarmup, _ cluster: ClusterMember?, _ tasks: TaskQueue?) {
+    init(_ manager: RunManager, _ warmup: NodeWarmup, _ cluster: ClusterMember?, _ tasks: TaskQueue?) {
         self.tasks = tasks
         self.cluster = cluster
-        self.office = office
+        self.manager = manager
         self.warmup = warmup
     }
 
@@ -106,24 +106,24 @@ final class NodeHealth: Sendable {
             components[name] = Component(
                 status: isDegraded ? "degraded" : "up", error: isDegraded ? error : nil)
         }
-        let look = office.pulse.last
+        let look = manager.pulse.last
         let paused = look.runs.values.count { $0.pause != nil }
         part("queue", isDegraded: paused > 0, "runs waiting for disk space: \(paused)")
         if tasks?.isConnected == false { part("queue", isDegraded: true, Self.brokerError) }
         components.merge(registeredComponents(failingSinks: look.runs.values.flatMap(\.failingSinks))) { $1 }
-        part("cache", isDegraded: office.cache.hasFailed, "the response cache is unavailable: see the log")
+        part("cache", isDegraded: manager.cache.hasFailed, "the response cache is unavailable: see the log")
         let lookups =
             look.totals.failedLookups.map { $1.milliseconds(to: .now()) < Self.lookupsMs ? $0 : 0 } ?? 0
         part(
             "dns", isDegraded: lookups >= Self.lookupsMax,
             "\(lookups) DNS lookups failed since the last response")
-        let outage = office.runtime.outage
+        let outage = manager.runtime.outage
         part("network", isDegraded: outage != nil, outage?.description ?? "")
         part(
             "api", isDegraded: meter.isNearConnectionLimit,
             "three quarters of the API's connections are in use: raise the limit of open files")
         components["raft"] = cluster?.report.health ?? Component(status: "not_configured")
-        if office.setup.configuration.cache.backend == .raftRocksDB, cluster?.raft.status.leader == nil {
+        if manager.setup.configuration.cache.backend == .raftRocksDB, cluster?.raft.status.leader == nil {
             part("cache", isDegraded: true, "the shared cache is unavailable without a Raft leader")
         }
         let states = Set(components.values.map(\.status))
@@ -134,18 +134,18 @@ final class NodeHealth: Sendable {
     }
 
     /// Why the data directory cannot be written. Nil if it can.
-    private var writeFault: String? { NodeResources.writeFault(at: office.files.path) }
+    private var writeFault: String? { NodeResources.writeFault(at: manager.files.path) }
 
     /// Why the disk counts as low. Nil if it does not.
-    var diskFault: String? { NodeResources.diskFault(at: office.files.path, office.setup.configuration) }
+    var diskFault: String? { NodeResources.diskFault(at: manager.files.path, manager.setup.configuration) }
 
     /// The state of each enabled sink, by name. A sink that is down does not make the node unready, because
     /// its items wait on disk.
     var sinkChecks: [String: Check] {
-        let (failing, unreached) = (office.pulse.failingSinks, warmup.unreached)
+        let (failing, unreached) = (manager.pulse.failingSinks, warmup.unreached)
         let isWarmingUp = state.withLock { $0.phase == .warmingUp }
         var checks: [String: Check] = [:]
-        for (name, _) in office.setup.usedSinks {
+        for (name, _) in manager.setup.usedSinks {
             let (attempts, durationMs) = (unreached[.sink(name)], warmup.durationMs(of: .sink(name)))
             let isDown = attempts != nil || failing.contains(name)
             checks[name] = Check(
@@ -172,7 +172,7 @@ final class NodeHealth: Sendable {
             return Component(status: "degraded", error: "\(effect) \(names): see the log")
         }
         var components = ["sinks": health(sinks, "cannot deliver items to")]
-        if !office.setup.checkedDownloaders.isEmpty {
+        if !manager.setup.checkedDownloaders.isEmpty {
             components["downloaders"] = health(downloaders, "cannot fetch with")
         }
         return components
@@ -181,7 +181,7 @@ final class NodeHealth: Sendable {
     /// The readiness checks, cached for `limits.readiness_cache_ms`.
     func readiness() async -> Readiness {
         let now = LoopInstant.now()
-        let cacheMs = office.setup.configuration.limits.readinessCacheMs
+        let cacheMs = manager.setup.configuration.limits.readinessCacheMs
         let (known, phase) = state.withLock { ($0.known, $0.phase) }
         if let known, known.at.milliseconds(to: now) < cacheMs { return known.readiness }
         var checks: [String: Check] = [:]
@@ -199,15 +199,15 @@ final class NodeHealth: Sendable {
             checks["warmup"]?.attempts = max(warmup.unreached.values.max() ?? 0, tasks?.failedAttempts ?? 0)
         }
         check("disk") { writeFault }
-        if let word = office.gates.all(at: .now())["disk"] {
+        if let word = manager.gates.all(at: .now())["disk"] {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
             checks["disk"]?.error = word.isReady ? nil : "operator override: \(word.reason)"
         }
         check("disk_space") { diskFault }
-        check("memory") { NodeResources.memoryFault(office.setup.configuration) }
+        check("memory") { NodeResources.memoryFault(manager.setup.configuration) }
         if let tasks { check("queue") { tasks.isConnected ? nil : Self.brokerError } }
         if let cluster { check("raft") { cluster.report.notReadyReason } }
-        let isPaused = await office.table.paused.contains(.node)
+        let isPaused = await manager.table.paused.contains(.node)
         check("pause") { isPaused ? "the node is paused: POST /control/resume" : nil }
         let status =
             switch phase {
@@ -226,12 +226,12 @@ final class NodeHealth: Sendable {
 
     /// Whether the cluster may place runs on this node.
     func acceptsRuns() async -> Bool {
-        guard state.withLock({ $0.phase == .open }), await !office.ownPauses.contains(.node),
-            await !office.table.isBackingOff(at: .now())
+        guard state.withLock({ $0.phase == .open }), await !manager.ownPauses.contains(.node),
+            await !manager.table.isBackingOff(at: .now())
         else {
             return false
         }
-        return diskFault == nil && writeFault == nil && office.gates.refusal(of: [], at: .now()) == nil
+        return diskFault == nil && writeFault == nil && manager.gates.refusal(of: [], at: .now()) == nil
     }
 
     /// Whether the broker or a sharded run may still bring work to a node that has none.
@@ -244,7 +244,7 @@ final class NodeHealth: Sendable {
 
     /// Why new runs of these modules are refused, if they are. A pause only keeps runs queued.
     func refusal(of modules: [String]) async -> String? {
-        if let reason = office.gates.refusal(of: modules, at: .now()) { return reason }
+        if let reason = manager.gates.refusal(of: modules, at: .now()) { return reason }
         let checks = await readiness().checks
         // The first warm-up attempt is brief, so a run is accepted and waits for it.
         if let warmup = checks["warmup"], warmup.attempts ?? 0 > 0 { return warmup.error }
@@ -254,8 +254,8 @@ final class NodeHealth: Sendable {
     /// Every check, with the modules that depend on it.
     func components() async -> [String: ComponentView] {
         let now = WallClockInstant.now()
-        let words = office.gates.all(at: now)
-        let modules = office.setup.modules.map(\.name)
+        let words = manager.gates.all(at: now)
+        let modules = manager.setup.modules.map(\.name)
         func word(_ name: String) -> ComponentView.Word? {
             words[name].map { word in
                 .init(
@@ -270,10 +270,10 @@ final class NodeHealth: Sendable {
                 gates: ["warmup", "disk", "raft"].contains(name) ? modules : [],
                 override: word(name))
         }
-        let breakers = await office.table.breakers
+        let breakers = await manager.table.breakers
         for module in modules {
             let name = "module:" + module
-            var error = office.gates.refusal(of: [module], at: now)
+            var error = manager.gates.refusal(of: [module], at: now)
             if error == nil, let until = breakers[module]?.opensAt(after: now) {
                 error = "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
             }

@@ -19,7 +19,7 @@ struct RouteTable: Sendable {
             ItemRoutes(node: node),
             StreamRoutes(node: node),
         ]
-        if node.office.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }
+        if node.manager.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }
         return groups.flatMap { $0.routes } + DashboardPage.routes
     }
 

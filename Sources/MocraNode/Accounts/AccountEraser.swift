@@ -38,7 +38,7 @@ struct AccountEraser: Sendable {
     let node: NodeContext
     let account: String
 
-    private var office: RunManager { node.office }
+    private var manager: RunManager { node.manager }
     private var scope: AccountScope { AccountScope(names: [account]) }
 
     func erase(_ call: APICall) async throws -> APIAnswer {
@@ -61,7 +61,7 @@ struct AccountEraser: Sendable {
                 hint: "delete them or move them out of node.data_dir, and repeat the request")
         }
         let count = Set(ids + reports.flatMap { $0.erased ?? [] }).count
-        office.log.info("erased the data of account \(account.debugDescription): \(count) runs")
+        manager.log.info("erased the data of account \(account.debugDescription): \(count) runs")
         return try .json(Result(runs: count, taskDeadLetters: taskDeadLetters))
     }
 
@@ -89,7 +89,7 @@ struct AccountEraser: Sendable {
             if let cluster = node.cluster {
                 try await cluster.control.cancel(id)
             } else {
-                try await office.cancel(id)
+                try await manager.cancel(id)
             }
         } catch NodeError.state, NodeError.noRun {
             // It has ended, or expired, in the meantime.
@@ -139,15 +139,15 @@ struct AccountEraser: Sendable {
         let report = try await eraseRuns(ids)
         try await eraseCrawlHistory()
         try await eraseCaches()
-        office.pulse.forget(account: account)
+        manager.pulse.forget(account: account)
         return report
     }
 
     /// - Parameter ids: The runs that the cluster knows. This node may also have some that it has evicted.
     private func eraseRuns(_ ids: [String]) async throws -> NodeReport {
-        let (deadline, files) = (LoopInstant.now().advanced(byMs: Self.stopMs), office.files)
-        let local = try await office.allRuns(RunQuery(accounts: scope)).map(\.id)
-        while let busy = try await Self.removeRuns(of: account, from: office) {
+        let (deadline, files) = (LoopInstant.now().advanced(byMs: Self.stopMs), manager.files)
+        let local = try await manager.allRuns(RunQuery(accounts: scope)).map(\.id)
+        while let busy = try await Self.removeRuns(of: account, from: manager) {
             try await wait(until: deadline, for: busy)
         }
         let found: (own: [String], unlabelled: [String])
@@ -164,8 +164,8 @@ struct AccountEraser: Sendable {
             }
         }
         // Each node that wrote items has a directory. The shards drop the rows of forgotten runs.
-        for id in sharded { office.records.remove(id) }
-        await office.records.flush()
+        for id in sharded { manager.records.remove(id) }
+        await manager.records.flush()
         let erased = sharded.union(ids + local).sorted()
         for id in erased where FileManager.default.fileExists(atPath: files.directory(of: id)) {
             throw Self.incomplete("the directory of run \(id) could not be removed; see the node's log")
@@ -174,24 +174,24 @@ struct AccountEraser: Sendable {
             !sharded.contains(id) && node.cluster?.control.client.replica.read { $0.runs[id] } == nil
         }
         return NodeReport(
-            erased: erased, remaining: unknown.sorted().map { "runs/\($0) on node \(office.setup.nodeID)" })
+            erased: erased, remaining: unknown.sorted().map { "runs/\($0) on node \(manager.setup.nodeID)" })
     }
 
     private func eraseCaches() async throws {
-        try await office.cache.erase(account: account)
+        try await manager.cache.erase(account: account)
         guard
-            office.setup.configuration.cache.backend != .local
-                || SharedCache.exists(dataDirectory: office.files.path)
+            manager.setup.configuration.cache.backend != .local
+                || SharedCache.exists(dataDirectory: manager.files.path)
         else { return }
         do {
-            try await office.sharedCache.erase(account: account)
+            try await manager.sharedCache.erase(account: account)
         } catch {
             throw Self.incomplete("\(error)")
         }
     }
 
     private func eraseCrawlHistory() async throws {
-        var stores: [any RunStoreHost] = [office.runtime.store]
+        var stores: [any RunStoreHost] = [manager.runtime.store]
         if let shards = node.cluster?.shards {
             guard await shards.unavailableCount == 0 else { throw Self.incomplete("a shard is unavailable") }
             for shard in await shards.openShards { stores.append(shard.store) }
@@ -204,19 +204,19 @@ struct AccountEraser: Sendable {
     }
 
     /// Removes the account's runs with their rows and directories. Returns one that is still in use.
-    private static func removeRuns(of account: String, from office: isolated RunManager) throws -> String? {
+    private static func removeRuns(of account: String, from manager: isolated RunManager) throws -> String? {
         let query = RunQuery(accounts: AccountScope(names: [account]))
-        try RunRetention.recall(office.archive.ids(query, limit: .max), on: office)
+        try RunRetention.recall(manager.archive.ids(query, limit: .max), on: manager)
         var busy: String?
-        for id in office.table.runs.values.filter({ $0.account == account }).map(\.id) {
-            guard office.table.hold(id) else {
+        for id in manager.table.runs.values.filter({ $0.account == account }).map(\.id) {
+            guard manager.table.hold(id) else {
                 busy = id
                 continue
             }
-            office.table.forget(id, dropped: nil)
-            office.remove(id)
+            manager.table.forget(id, dropped: nil)
+            manager.remove(id)
         }
-        office.dropUnusedBreakers()
+        manager.dropUnusedBreakers()
         return busy
     }
 

@@ -19,26 +19,26 @@ final class AccountGate: Sendable {
     private static let retryAfterS: Int = 10
 
     let runIndex: RunIndex
-    private let office: RunManager
+    private let manager: RunManager
     private let control: ClusterControl?
     private let state = Mutex(State())
 
-    init(_ office: RunManager, _ control: ClusterControl?) {
-        (self.office, self.control) = (office, control)
-        runIndex = RunIndex(office, control?.client)
+    init(_ manager: RunManager, _ control: ClusterControl?) {
+        (self.manager, self.control) = (manager, control)
+        runIndex = RunIndex(manager, control?.client)
     }
 
-    var dispatcher: any RunDispatcher { control ?? office }
+    var dispatcher: any RunDispatcher { control ?? manager }
 
     /// The run that an earlier request with the same id, or the same account and idempotency key, created.
     func knownRun(_ order: RunOrder) async -> RunRecord? {
         if let control { return control.knownRun(order) }
-        return await office.acceptedRun(order.scopedKey, id: order.id?.description)
+        return await manager.acceptedRun(order.scopedKey, id: order.id?.description)
     }
 
     /// Errors: `APIFault` 429 or 403 at a limit, and those of `RunDispatcher.dispatch`.
     func dispatch(_ requested: RunOrder) async throws -> RunRecord {
-        let limits = office.setup.configuration.limits
+        let limits = manager.setup.configuration.limits
         let limit = limits.accounts.first { $0.matches(requested.account) }
         if let most = limit?.retainedBytesMax, !requested.isStream, await knownRun(requested) == nil {
             try await checkRetainedBytes(of: requested.account, most: most)

@@ -26,34 +26,34 @@ final class RunIndex: Sendable {
         func includes(_ id: String) -> Bool { ids?.contains(id) ?? true }
     }
 
-    private let office: RunManager
+    private let manager: RunManager
     private let client: ControlClient?
     /// By run id, so that a cluster's record is decoded only when it has changed.
     private let decoded = Mutex<[String: (source: ControlRun, run: Run)]>([:])
 
-    init(_ office: RunManager, _ client: ControlClient?) { (self.office, self.client) = (office, client) }
+    init(_ manager: RunManager, _ client: ControlClient?) { (self.manager, self.client) = (manager, client) }
 
     /// Nil if the run is unknown.
     func account(of id: String) async -> String? {
-        guard let client else { return try? await office.record(id)?.account }
+        guard let client else { return try? await manager.record(id)?.account }
         return client.replica.read { $0.runs[id] }.flatMap { decode($0) }?.account
     }
 
     /// The totals of these accounts' retained runs, by account.
     func usage(in accounts: AccountScope) async -> [String: Usage] {
-        guard client != nil else { return await Self.usage(in: accounts, on: office) }
+        guard client != nil else { return await Self.usage(in: accounts, on: manager) }
         return Self.usage(of: await recentRuns(in: accounts))
     }
 
     /// The ids of all retained runs of these accounts.
     func ids(in accounts: AccountScope) async throws(NodeError) -> [String] {
-        guard client != nil else { return try await office.allRuns(RunQuery(accounts: accounts)).map(\.id) }
+        guard client != nil else { return try await manager.allRuns(RunQuery(accounts: accounts)).map(\.id) }
         return await recentRuns(in: accounts).map(\.id)
     }
 
     /// The runs of these accounts that are not archived, in no particular order. A cluster archives none.
     func recentRuns(in accounts: AccountScope) async -> [Run] {
-        guard let client else { return await Self.runs(in: office) { accounts.includes($0.account) } }
+        guard let client else { return await Self.runs(in: manager) { accounts.includes($0.account) } }
         let all = client.replica.read { $0.runs.all }
         decoded.withLock { decoded in decoded = decoded.filter { all[$0.key] != nil } }
         return all.values.compactMap { decode($0) }.filter { accounts.includes($0.account) }
@@ -62,7 +62,7 @@ final class RunIndex: Sendable {
     /// The runs that are queued or running.
     func unfinishedRuns(in accounts: AccountScope) async -> [Run] {
         guard let client else {
-            return await Self.runs(in: office) { !$0.state.isOver && accounts.includes($0.account) }
+            return await Self.runs(in: manager) { !$0.state.isOver && accounts.includes($0.account) }
         }
         return client.replica.read { $0.runs.open }.filter(\.isUnfinished).compactMap { decode($0) }
             .filter { accounts.includes($0.account) }
@@ -95,20 +95,20 @@ final class RunIndex: Sendable {
         runs.reduce(into: [:]) { $0[$1.account, default: Usage()].add($1.usage) }
     }
 
-    private static func usage(in accounts: AccountScope, on office: isolated RunManager) -> [String: Usage] {
-        var all = usage(of: runs(in: office) { accounts.includes($0.account) })
-        for (group, usage) in office.archive.totals where accounts.includes(group.account) {
+    private static func usage(in accounts: AccountScope, on manager: isolated RunManager) -> [String: Usage] {
+        var all = usage(of: runs(in: manager) { accounts.includes($0.account) })
+        for (group, usage) in manager.archive.totals where accounts.includes(group.account) {
             all[group.account, default: Usage()].add(usage)
         }
         return all
     }
 
     /// An active run has the figures of the latest sample.
-    private static func runs(in office: isolated RunManager, where isWanted: @Sendable (RunRecord) -> Bool)
+    private static func runs(in manager: isolated RunManager, where isWanted: @Sendable (RunRecord) -> Bool)
         -> [Run]
     {
-        let active = office.pulse.last.runs
-        return office.table.runs.values.filter(isWanted).map { stored in
+        let active = manager.pulse.last.runs
+        return manager.table.runs.values.filter(isWanted).map { stored in
             var record = stored
             if let sample = active[record.id], sample.progress.elapsedMs > 0 {
                 (record.figures, record.deadLetters) = (RunFigures(sample.progress), sample.deadLetters)

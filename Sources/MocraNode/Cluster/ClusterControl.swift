@@ -11,11 +11,11 @@ struct ClusterControl: RunDispatcher {
     private static let identifiers = UUIDv7Generator()
 
     let client: ControlClient
-    let office: RunManager
+    let manager: RunManager
 
-    init(_ client: ControlClient, _ office: RunManager) {
+    init(_ client: ControlClient, _ manager: RunManager) {
         self.client = client
-        self.office = office
+        self.manager = manager
     }
 
     var isReplicated: Bool { true }
@@ -23,12 +23,12 @@ struct ClusterControl: RunDispatcher {
     /// A sharded cluster knows that its name is its own once it has written to every journal.
     var mayTakeTasks: Bool {
         client.replica.read { $0.shards?.shards.allSatisfy { $0.sequence > 0 } }
-            ?? (office.setup.configuration.raft.shards == 0)
+            ?? (manager.setup.configuration.raft.shards == 0)
     }
 
     /// The modules of this node and of all others.
     var moduleNames: [String] {
-        Set(client.replica.read(\.moduleNames) + office.setup.modules.map(\.name)).sorted()
+        Set(client.replica.read(\.moduleNames) + manager.setup.modules.map(\.name)).sorted()
     }
 
     var pausedScopes: Set<String> { client.replica.read(\.paused) }
@@ -64,7 +64,7 @@ struct ClusterControl: RunDispatcher {
         guard client.raft.status.leader != nil, (try? await client.raft.readBarrier()) != nil else {
             return false
         }
-        await office.applyClusterSettings(client.replica)
+        await manager.applyClusterSettings(client.replica)
         return true
     }
 
@@ -72,15 +72,15 @@ struct ClusterControl: RunDispatcher {
 
     func dispatch(_ order: RunOrder) async throws(NodeError) -> RunRecord {
         if let known = knownRun(order) { return known }
-        let record = sharded(try await office.makeRecord(for: order, knownModules: moduleNames))
+        let record = sharded(try await manager.makeRecord(for: order, knownModules: moduleNames))
         return try await withinModuleQueues(record, order) { () throws(NodeError) in
             try await submit(record, order)
         }
     }
 
     private func submit(_ record: RunRecord, _ order: RunOrder) async throws(NodeError) -> RunRecord {
-        let limits = office.setup.configuration.limits
-        var run = ControlRun(record, office)
+        let limits = manager.setup.configuration.limits
+        var run = ControlRun(record, manager)
         // An older member that gets the repeated request looks for the key as it was given.
         if !supportsAccounts { run.idempotencyKey = record.idempotencyKey }
         let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
@@ -94,9 +94,9 @@ struct ClusterControl: RunDispatcher {
             case .unknownModule(let name):
                 throw NodeError(.unavailable("no node with module \(name) has joined the cluster yet"))
             case .queueFull, .done, .stale, .unknownRun, .acquired:
-                try await office.admitWaiter(order)
+                try await manager.admitWaiter(order)
                 let hasSpace = await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline)
-                await office.waiterLeft()
+                await manager.waiterLeft()
                 guard hasSpace else { throw .full }
             }
         }
@@ -122,13 +122,13 @@ struct ClusterControl: RunDispatcher {
     func scheduledRun(of module: String, at time: WallClockInstant?) -> ControlRun {
         var order = RunOrder(modules: [module], origin: .schedule)
         order.idempotencyKey = time.map { "schedule \(module) \(ScheduledRun.text(of: $0))" }
-        return ControlRun(sharded(RunRecord(order, id: Self.identifiers.next())), office)
+        return ControlRun(sharded(RunRecord(order, id: Self.identifiers.next())), manager)
     }
 
     /// Spreads a new run over the shards, if there are any.
     private func sharded(_ new: RunRecord) -> RunRecord {
         var record = new
-        let count = client.replica.read { $0.shards?.shards.count } ?? office.setup.configuration.raft.shards
+        let count = client.replica.read { $0.shards?.shards.count } ?? manager.setup.configuration.raft.shards
         // A job's results are read from the disk of one node.
         if count > 0, new.scrapeJob == nil { record.shards = count }
         return record
@@ -150,7 +150,7 @@ struct ClusterControl: RunDispatcher {
 
     func setPaused(_ scope: String, _ isPaused: Bool) async throws(NodeError) {
         _ = try await send(.setPaused(scope: scope, isPaused: isPaused))
-        await office.applyClusterSettings(client.replica)
+        await manager.applyClusterSettings(client.replica)
     }
 
     /// As `NodeSettings.change`, for the whole cluster.
@@ -170,7 +170,7 @@ struct ClusterControl: RunDispatcher {
             guard try await send(.replaceSettings(revision: current.revision, with: next)) == .done else {
                 continue
             }
-            await office.applyClusterSettings(client.replica)
+            await manager.applyClusterSettings(client.replica)
             return changed
         }
     }

@@ -14,32 +14,32 @@ final class ClusterMember: Sendable {
     /// Nil without `raft.shards`.
     let shards: ShardHost?
     private let link: ClusterLink
-    private let office: RunManager
+    private let manager: RunManager
     private let lease: NodeLease
     private let faults: FaultWatch
     private let synchronizer: RunSynchronizer
     private let loops = Mutex<[Task<Void, Never>]>([])
 
     init(
-        name: String, _ link: ClusterLink, _ office: RunManager,
+        name: String, _ link: ClusterLink, _ manager: RunManager,
         onFailure: @escaping @Sendable (NodeError) -> Void
     ) throws(NodeError) {
         self.link = link
-        self.office = office
-        control = ClusterControl(link.client, office)
+        self.manager = manager
+        control = ClusterControl(link.client, manager)
         schedules = ClusterSchedules(control)
         peers = ClusterPeers(link.client)
-        lease = NodeLease(link.client, office)
+        lease = NodeLease(link.client, manager)
         synchronizer = RunSynchronizer(control, lease)
-        shards = try ShardContext(name: name, link.client, office, lease, onFailure: onFailure).map(
+        shards = try ShardContext(name: name, link.client, manager, lease, onFailure: onFailure).map(
             ShardHost.init)
-        faults = FaultWatch(link.client, office, shards?.context.probe)
+        faults = FaultWatch(link.client, manager, shards?.context.probe)
     }
 
     var raft: RaftNode { link.client.raft }
 
     var report: ClusterReport {
-        ClusterReport(link.client, office.setup, hasLease: lease.isValid, fault: faults.fault)
+        ClusterReport(link.client, manager.setup, hasLease: lease.isValid, fault: faults.fault)
     }
 
     /// Returns once the member listens. It joins and acquires its lease in the background.
@@ -50,17 +50,17 @@ final class ClusterMember: Sendable {
             throw NodeError(error)
         }
         let duties = LeaderDuties(
-            link.client, schedules, office.log,
-            ownVersion: CommandVersion.allowed(by: office.setup.configuration.raft))
+            link.client, schedules, manager.log,
+            ownVersion: CommandVersion.allowed(by: manager.setup.configuration.raft))
         let started = [
             Self.repeating { [lease] in await lease.renewIfDue(acceptsRuns: await health.acceptsRuns()) },
             Self.repeating { [faults] in await faults.check(hasTaskBroker: health.tasks?.isConnected != false)
             },
             Self.repeating { await duties.perform() },
-            Self.repeating { [office, link] in
-                await office.abortIfLeaseLapsed()
+            Self.repeating { [manager, link] in
+                await manager.abortIfLeaseLapsed()
                 if let member = link.client.raft.status.memberID {
-                    await office.giveUpRunsAfterFault(as: member, link.client.replica)
+                    await manager.giveUpRunsAfterFault(as: member, link.client.replica)
                 }
                 link.wake()
             },

@@ -27,7 +27,7 @@ final class ClusterSchedules: Sendable {
 
     /// Times that this node, as the leader, let pass without a run.
     var missed: [String: Int] {
-        let scheduled = control.office.setup.modules.filter { $0.cron != nil }.map { ($0.name, 0) }
+        let scheduled = control.manager.setup.modules.filter { $0.cron != nil }.map { ($0.name, 0) }
         return misses.withLock { $0 }.merging(scheduled, uniquingKeysWith: +)
     }
 
@@ -55,7 +55,7 @@ final class ClusterSchedules: Sendable {
 
     func fireDue() async throws(ClusterError) {
         let now = WallClockInstant.now()
-        let settings = control.office.setup.configuration.scheduler
+        let settings = control.manager.setup.configuration.scheduler
         let toleranceMs = Int64(settings.misfireToleranceMs)
         let resets: [ControlCommand] = control.client.replica.read { state in
             state.moduleNames.compactMap { name in
@@ -99,13 +99,14 @@ final class ClusterSchedules: Sendable {
             let reason =
                 disabled.map { "\($0) is disabled" }
                 ?? "the previous run had not finished, or the cluster had no leader"
-            control.office.log.warning("missed the scheduled run of \(schedule.module) at \(next): \(reason)")
+            control.manager.log.warning(
+                "missed the scheduled run of \(schedule.module) at \(next): \(reason)")
         }
         return run != nil
     }
 
     private func disablingEntry(of module: String) -> String? {
-        control.office.settings.disables(.init(account: "", platform: "", modules: [module]))
+        control.manager.settings.disables(.init(account: "", platform: "", modules: [module]))
     }
 
     private func expression(_ text: String) -> CronExpression? {
@@ -114,7 +115,7 @@ final class ClusterSchedules: Sendable {
             do throws(CronError) {
                 parsed[text] = try CronExpression(text)
             } catch {
-                control.office.log.error(
+                control.manager.log.error(
                     "this node cannot fire the schedule \(text.debugDescription): \(error)")
                 parsed[text] = .some(nil)
             }

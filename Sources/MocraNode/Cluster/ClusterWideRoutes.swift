@@ -130,7 +130,7 @@ struct ClusterWideRoutes: Sendable {
     private func askAll(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
         let own = await ownAnswer(route, call)
         guard own.status != 400 else { return own }
-        var replies = [ClusterPeers.Reply(node: node.office.setup.nodeID, answer: own)]
+        var replies = [ClusterPeers.Reply(node: node.manager.setup.nodeID, answer: own)]
         if route.method == .post, let limit = try call.body?.number("limit", 1...100_000) {
             replies += try await askInTurn(route, call, limit: limit, after: own)
         } else {
@@ -199,7 +199,7 @@ struct ClusterWideRoutes: Sendable {
     }
 
     private func fault(_ error: any Error) -> APIFault {
-        APIFault(error, node.office.log, request: "API request")
+        APIFault(error, node.manager.log, request: "API request")
     }
 
     static func unreachable(_ nodes: [String]) -> APIFault {

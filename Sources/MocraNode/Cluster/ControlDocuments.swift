@@ -14,8 +14,8 @@ private func json(_ value: some Encodable) -> String {
 
 extension ControlRun {
     /// A module that this node lacks gets version 0, which asks for the newest one in the cluster.
-    init(_ record: RunRecord, _ office: RunManager) {
-        let setup = office.setup
+    init(_ record: RunRecord, _ manager: RunManager) {
+        let setup = manager.setup
         let versions = record.modules.map { name in
             (name, setup.modules.first { $0.name == name }?.version ?? 0)
         }
@@ -25,7 +25,7 @@ extension ControlRun {
         idempotencyKey = record.scopedKey
         if let seeds = record.task?.seeds, !seeds.isEmpty { seedDomains = ModuleTraits.domains(of: seeds) }
         if let job = record.scrapeJob { seedDomains = job.domains }
-        let configuration = office.settings.resolve(setup.configuration, .init(record)).configuration
+        let configuration = manager.settings.resolve(setup.configuration, .init(record)).configuration
         politenessDelayMs = Int64(configuration.politeness.delayMs)
         if let limit = configuration.limits.accounts.first(where: { $0.matches(record.account) }) {
             quotas["account \(limit.match) (limits.accounts)"] = limit.runsMax

@@ -13,12 +13,12 @@ final class FaultWatch: Sendable {
     }
 
     private let client: ControlClient
-    private let office: RunManager
+    private let manager: RunManager
     private let probe: BrokerProbe?
     private let state: Mutex<State> = Mutex(State())
 
-    init(_ client: ControlClient, _ office: RunManager, _ probe: BrokerProbe?) {
-        (self.client, self.office, self.probe) = (client, office, probe)
+    init(_ client: ControlClient, _ manager: RunManager, _ probe: BrokerProbe?) {
+        (self.client, self.manager, self.probe) = (client, manager, probe)
     }
 
     /// How long the broker may be silent. The handover then ends within two lease terms.
@@ -33,17 +33,17 @@ final class FaultWatch: Sendable {
             state.disconnectedSince = hasTaskBroker ? nil : state.disconnectedSince ?? now
             return state.disconnectedSince
         }
-        let limitMs = Self.silenceMs(leaseMs: office.setup.configuration.raft.leaseMs)
+        let limitMs = Self.silenceMs(leaseMs: manager.setup.configuration.raft.leaseMs)
         // Without shards, only a broker sink makes runs depend on the broker.
         let isCutOff =
-            probe?.isCutOff ?? (office.setup.hasBrokerSink && since?.milliseconds(to: now) ?? 0 > limitMs)
+            probe?.isCutOff ?? (manager.setup.hasBrokerSink && since?.milliseconds(to: now) ?? 0 > limitMs)
         let found: ControlNode.Fault? =
             lacksDisk(before == .disk) ? .disk : hasLongOutage ? .network : isCutOff ? .broker : nil
         state.withLock { $0.fault = found }
         if let found, found != before {
-            office.log.warning("this node \(found.effect): its work moves to nodes without that fault")
+            manager.log.warning("this node \(found.effect): its work moves to nodes without that fault")
         } else if found != before {
-            office.log.info("this node can work again")
+            manager.log.info("this node can work again")
         }
         guard let member = client.raft.status.memberID, client.raft.status.leader != nil else { return }
         let (version, known) = client.replica.read { ($0.commandVersion, $0.nodes[member]) }
@@ -55,15 +55,15 @@ final class FaultWatch: Sendable {
 
     /// A run that moves may have to begin again, so a short outage is cheaper to wait for.
     private var hasLongOutage: Bool {
-        let limitMs = office.setup.configuration.crawler.outageMaxMs
-        return limitMs > 0 && office.runtime.outage?.durationMs ?? 0 >= limitMs
+        let limitMs = manager.setup.configuration.crawler.outageMaxMs
+        return limitMs > 0 && manager.runtime.outage?.durationMs ?? 0 >= limitMs
     }
 
     /// A node needs a tenth more than its reserve to recover, or it would fail again at once.
     private func lacksDisk(_ didBefore: Bool) -> Bool {
-        let reserve = UInt64(office.setup.configuration.store.diskReserveBytes)
-        return DiskGuard.freeBytes(of: office.files.path) ?? .max < reserve + (didBefore ? reserve / 10 : 0)
-            || NodeResources.writeFault(at: office.files.path) != nil
+        let reserve = UInt64(manager.setup.configuration.store.diskReserveBytes)
+        return DiskGuard.freeBytes(of: manager.files.path) ?? .max < reserve + (didBefore ? reserve / 10 : 0)
+            || NodeResources.writeFault(at: manager.files.path) != nil
     }
 }
 

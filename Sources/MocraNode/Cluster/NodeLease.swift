@@ -14,12 +14,12 @@ final class NodeLease: Sendable {
     }
 
     private let client: ControlClient
-    private let office: RunManager
+    private let manager: RunManager
     private let state = Mutex(State())
 
-    init(_ client: ControlClient, _ office: RunManager) {
+    init(_ client: ControlClient, _ manager: RunManager) {
         self.client = client
-        self.office = office
+        self.manager = manager
     }
 
     var validUntil: LoopInstant { state.withLock { $0.validUntil } }
@@ -32,7 +32,7 @@ final class NodeLease: Sendable {
     func renewIfDue(acceptsRuns: Bool) async {
         let status = client.raft.status
         guard let member = status.memberID, status.leader != nil else { return }
-        let profile = ControlNode.Profile(office.setup, version: client.replica.read(\.commandVersion))
+        let profile = ControlNode.Profile(manager.setup, version: client.replica.read(\.commandVersion))
         let known = client.replica.read { $0.nodes[member] }
         let sentAt = LoopInstant.now()
         let ageMs = state.withLock { $0.renewedAt?.milliseconds(to: sentAt) }
@@ -50,7 +50,7 @@ final class NodeLease: Sendable {
         // The leader waits a full term from when it applied the renewal. The margin covers clock drift.
         let validUntil = sentAt.advanced(byMs: Int(profile.leaseMs * 8 / 10))
         state.withLock { $0 = State(renewedAt: sentAt, validUntil: validUntil) }
-        await office.extendLease(to: validUntil, of: member, client.replica)
+        await manager.extendLease(to: validUntil, of: member, client.replica)
     }
 
     /// Ends the lease early, so that runs which have not started move at once. No engine may be running.

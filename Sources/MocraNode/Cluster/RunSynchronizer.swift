@@ -28,7 +28,7 @@ actor RunSynchronizer {
             // Retried in the next round.
             guard (try? await importStandaloneState()) != nil else { return }
         }
-        let updates = await control.office.align(unconfirmed, as: member, client.replica)
+        let updates = await control.manager.align(unconfirmed, as: member, client.replica)
         var failed: Set<String> = []
         var commands = Self.commands(for: updates, from: member)[...]
         while !commands.isEmpty {
@@ -72,16 +72,16 @@ actor RunSynchronizer {
 
     /// Moves the module pauses and `/config` entries of a formerly standalone node into the control state.
     private func importStandaloneState() async throws {
-        let office = control.office
-        for scope in await office.ownPauses where scope != .node {
+        let manager = control.manager
+        for scope in await manager.ownPauses where scope != .node {
             try await control.setPaused(scope.description, true)
-            try await office.setPaused(scope, false)
+            try await manager.setPaused(scope, false)
         }
-        let own = try office.files.settings()
+        let own = try manager.files.settings()
         guard own.revision > 0 else { return }
         let result = try await control.client.send(.replaceSettings(revision: 0, with: ControlSettings(own)))
         if result == .stale {
-            office.log.info("the cluster has its own /config entries: this node's settings.json is not used")
+            manager.log.info("the cluster has its own /config entries: this node's settings.json is not used")
         }
     }
 }

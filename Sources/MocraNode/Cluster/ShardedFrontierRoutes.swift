@@ -58,7 +58,7 @@ struct ShardedFrontierRoutes: Sendable {
     private func askAll(_ call: APICall) async throws -> (answers: [APIAnswer], missing: [String]) {
         let wide = ClusterWideRoutes(cluster, node)
         let own = ClusterPeers.Reply(
-            node: node.office.setup.nodeID, answer: await wide.ownAnswer(route, call))
+            node: node.manager.setup.nodeID, answer: await wide.ownAnswer(route, call))
         let replies = [own] + (try await cluster.peers.ask(route.method, route.pattern, call))
         return (
             replies.compactMap(\.answer).filter { $0.status == 200 },

@@ -40,7 +40,7 @@ struct RegionRoutes: RouteGroup {
                 handle: { _ in
                     try await node.answers.answer("region") {
                         var summary = try await ownRegion()
-                        if !office.setup.configuration.telemetry.metricsEnabled { summary.totals = nil }
+                        if !manager.setup.configuration.telemetry.metricsEnabled { summary.totals = nil }
                         return try .json(summary)
                     }
                 }),
@@ -49,14 +49,14 @@ struct RegionRoutes: RouteGroup {
                 text: "List the API addresses of each region.",
                 answers: (200, .object([.init("regions", .array(Self.listing))])),
                 handle: { _ in
-                    let regions = office.setup.regions?.regions ?? []
+                    let regions = manager.setup.regions?.regions ?? []
                     return try .json(["regions": regions.map { Listing(name: $0.name, api: $0.addresses) }])
                 }),
         ]
     }
 
     private func ownRegion() async throws -> RegionSummary {
-        guard let region = office.setup.configuration.node.region else {
+        guard let region = manager.setup.configuration.node.region else {
             throw APIFault(409, "not_configured", "this node has no region", hint: "set node.region")
         }
         let members = cluster?.report.summary.nodes
@@ -68,7 +68,7 @@ struct RegionRoutes: RouteGroup {
 
     private func allRegions() async throws -> Federation {
         let own = try await ownRegion()
-        let others = (office.setup.regions?.regions ?? []).filter { $0.name != own.region }
+        let others = (manager.setup.regions?.regions ?? []).filter { $0.name != own.region }
         let regions = await withTaskGroup(of: RegionSummary.self) { group in
             for region in others { group.addTask { await RegionClient(region: region).summary() } }
             var found = [own]

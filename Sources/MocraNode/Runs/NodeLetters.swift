@@ -6,7 +6,7 @@ import MocraFastPath
 ///
 /// Isolation: any thread. Disk reads run on the global executor.
 struct NodeLetters: Sendable {
-    let office: RunManager
+    let manager: RunManager
     let shards: ShardHost?
     /// The runs of other accounts are left out.
     let accounts: AccountScope
@@ -118,9 +118,9 @@ struct NodeLetters: Sendable {
         _ run: String, goesOn: Bool, live: @Sendable (Engine) async throws(StoreError) -> DeadLetterChange?,
         kept: @escaping @Sendable (StoredRun) async throws(StoreError) -> (DeadLetterChange, hasMore: Bool)
     ) async throws -> DeadLetterChange {
-        if let engine = await office.engine(of: run), let change = try await live(engine) { return change }
-        return try await office.withDirectory(of: run, goesOn: goesOn) { directory in
-            let run = try StoredRun(changing: directory, in: office.runtime.store)
+        if let engine = await manager.engine(of: run), let change = try await live(engine) { return change }
+        return try await manager.withDirectory(of: run, goesOn: goesOn) { directory in
+            let run = try StoredRun(changing: directory, in: manager.runtime.store)
             do {
                 let result = try await kept(run)
                 await run.close()
@@ -136,7 +136,7 @@ struct NodeLetters: Sendable {
 
     /// The runs that may have dead letters, newest first.
     private func runs(_ only: String?) async throws -> [RunRecord] {
-        let own = try await office.allRuns(RunQuery(id: only, accounts: accounts, mayHaveDeadLetters: true))
+        let own = try await manager.allRuns(RunQuery(id: only, accounts: accounts, mayHaveDeadLetters: true))
         return await (own + (shards?.runsWithLetters(only: only) ?? []))
             .filter { accounts.includes($0.account) }.sorted { $0.id > $1.id }
     }
@@ -148,7 +148,7 @@ struct NodeLetters: Sendable {
         do {
             return try await read(run, body)
         } catch let error as StoreError where !isOne {
-            await office.leftOut(run, error)
+            await manager.leftOut(run, error)
             return []
         }
     }
@@ -157,12 +157,12 @@ struct NodeLetters: Sendable {
         _ run: String, _ body: @Sendable (DeadLetterStore) throws(StoreError) -> [Value]
     ) async throws -> [Value] {
         if let shards = shards(of: run) { return try await shards.reading(run) { try body($0.letters) } }
-        if let engine = await office.engine(of: run), let found = try await engine.deadLetters(body) {
+        if let engine = await manager.engine(of: run), let found = try await engine.deadLetters(body) {
             return found
         }
         let kept: StoredRun
         do throws(StoreError) {
-            kept = try StoredRun(reading: office.files.directory(of: run), in: office.runtime.store)
+            kept = try StoredRun(reading: manager.files.directory(of: run), in: manager.runtime.store)
         } catch {
             // A run that has not started has no store yet.
             if case .foreign = error { return [] }

@@ -16,13 +16,13 @@ final class NodeSchedules: Sendable {
     /// Nil if no module has a schedule.
     ///
     /// Errors: `configuration` for an invalid cron expression.
-    init?(_ modules: [NodeModule], _ office: RunManager, _ path: String, _ log: Logger) throws(NodeError) {
+    init?(_ modules: [NodeModule], _ manager: RunManager, _ path: String, _ log: Logger) throws(NodeError) {
         let timed = modules.filter { $0.cron != nil }
         guard !timed.isEmpty else { return nil }
         self.log = log
         var options = Scheduler.Options()
-        options.misfireToleranceMs = office.setup.configuration.scheduler.misfireToleranceMs
-        options.concurrency = office.setup.configuration.scheduler.concurrency
+        options.misfireToleranceMs = manager.setup.configuration.scheduler.misfireToleranceMs
+        options.concurrency = manager.setup.configuration.scheduler.concurrency
         options.waitsForDisk = true
         scheduler = Scheduler(dataDirectory: path, options: options) { [misses] event in
             let (name, time, reason): (String, WallClockInstant, String)
@@ -37,11 +37,11 @@ final class NodeSchedules: Sendable {
         for module in timed {
             // Prometheus sees no increase in a counter that first appears with a value of 1.
             misses.counts.withLock { $0[module.name] = 0 }
-            try add(module, office)
+            try add(module, manager)
         }
     }
 
-    private func add(_ module: NodeModule, _ office: RunManager) throws(NodeError) {
+    private func add(_ module: NodeModule, _ manager: RunManager) throws(NodeError) {
         guard let cron = try module.schedule() else { return }
         do {
             try scheduler.add(module.name, cron: cron) { run in
@@ -49,7 +49,7 @@ final class NodeSchedules: Sendable {
                 // After a crash the scheduler dispatches again, and the key maps that to the same run.
                 order.idempotencyKey = "schedule \(run.schedule) \(run.timeText)"
                 do throws(NodeError) {
-                    return await office.waitForEnd(try await office.dispatch(order).id) != nil
+                    return await manager.waitForEnd(try await manager.dispatch(order).id) != nil
                 } catch {
                     // The next process dispatches this time again.
                     if error == .stopping { return false }

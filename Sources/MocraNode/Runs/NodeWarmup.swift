@@ -22,14 +22,14 @@ final class NodeWarmup: Sendable {
 
     private static let pauseMsMax = 30_000
 
-    private let office: RunManager
+    private let manager: RunManager
     private let log: Logger
     private let failures = Mutex<[Component: Int]>([:])
     /// How long the latest check of each component took.
     private let checkMs = Mutex<[Component: Int]>([:])
 
-    init(_ office: RunManager, _ log: Logger) {
-        self.office = office
+    init(_ manager: RunManager, _ log: Logger) {
+        self.manager = manager
         self.log = log
     }
 
@@ -41,7 +41,7 @@ final class NodeWarmup: Sendable {
 
     /// Returns when each component has passed or used its attempts, or the task is cancelled.
     func warmUp() async {
-        let setup = office.setup
+        let setup = manager.setup
         let components =
             setup.usedSinks.map { Component.sink($0.name) } + setup.checkedDownloaders.map { .downloader($0) }
         await reach(components, isEndless: false)
@@ -65,7 +65,7 @@ final class NodeWarmup: Sendable {
 
     /// `[warmup]`, with a sink's own values.
     private func budget(of component: Component) -> WarmupConfiguration {
-        let setup = office.setup
+        let setup = manager.setup
         let sink = setup.usedSinks.first { component == .sink($0.name) }?.sink
         return sink?.common.warmup(over: setup.configuration.warmup) ?? setup.configuration.warmup
     }
@@ -96,7 +96,7 @@ final class NodeWarmup: Sendable {
 
     /// Uses the current setup, because a reload may have corrected or removed the component.
     private func check(_ component: Component, timeoutMs: Int) async -> String? {
-        let setup = office.setup
+        let setup = manager.setup
         let check = ReadinessCheck(
             timeoutMs: timeoutMs, allowsPrivate: setup.configuration.download.fetch.addressPolicy == .any
         ) { [log] in log.warning("\($0)") }

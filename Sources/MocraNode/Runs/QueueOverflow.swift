@@ -77,12 +77,12 @@ extension ClusterControl {
     func withinModuleQueues(
         _ record: RunRecord, _ order: RunOrder, submit: () async throws(NodeError) -> RunRecord
     ) async throws(NodeError) -> RunRecord {
-        let limits = RunTableMachine.Limits(office.setup)
+        let limits = RunTableMachine.Limits(manager.setup)
         let limited = record.modules.filter { limits.moduleQueues.depths[$0] != nil }
         guard !limited.isEmpty else { return try await submit() }
         let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
         while true {
-            while await !office.beginSubmission(of: limited) { try await pause(.milliseconds(2), deadline) }
+            while await !manager.beginSubmission(of: limited) { try await pause(.milliseconds(2), deadline) }
             var full: [String] = []
             let result: Result<RunRecord?, NodeError>
             do throws(NodeError) {
@@ -91,13 +91,13 @@ extension ClusterControl {
             } catch {
                 result = .failure(error)
             }
-            await office.endSubmission(of: limited)
+            await manager.endSubmission(of: limited)
             if let accepted = try result.get() { return accepted }
-            try await office.admitWaiter(order, fullModules: full)
+            try await manager.admitWaiter(order, fullModules: full)
             while !fullModules(for: record, limits).isEmpty,
                 (try? await pause(ClusterMember.tick, deadline)) != nil
             {}
-            await office.waiterLeft()
+            await manager.waiterLeft()
             guard LoopInstant.now() < deadline, !Task.isCancelled else { throw .full }
         }
     }
@@ -131,8 +131,8 @@ extension ClusterControl {
             // Another node has dropped the same run, and takes its place.
             return full
         }
-        await office.count(.shed, of: full)
-        office.log.warning("run \(last.id) was dropped: the queue of module \(full[0]) is full")
+        await manager.count(.shed, of: full)
+        manager.log.warning("run \(last.id) was dropped: the queue of module \(full[0]) is full")
         return []
     }
 

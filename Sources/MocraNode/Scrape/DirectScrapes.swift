@@ -15,17 +15,17 @@ final class DirectScrapes: Sendable {
     private static let scrapeMs = 60_000
     private static let mapMs = 30_000
 
-    private let office: RunManager
+    private let manager: RunManager
     private let refusals = HostRefusals()
 
-    init(_ office: RunManager) { self.office = office }
+    init(_ manager: RunManager) { self.manager = manager }
 
     func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
         let slot = try acquireSlot(for: admitted)
-        defer { office.scrapes.release(slot) }
+        defer { manager.scrapes.release(slot) }
         let (module, sink) = (ScrapeModule(admitted.request, refusals: refusals), DocumentSink())
         let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
-        let run = try await office.prepare(admitted.order, module, sinks: [sink])
+        let run = try await manager.prepare(admitted.order, module, sinks: [sink])
         let summary = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
         if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
         let line = sink.lines.withLock { $0 }.dropLast()
@@ -39,7 +39,7 @@ final class DirectScrapes: Sendable {
     /// Reads the first page and the sitemaps. If those list nothing, it follows links until its time is up.
     func map(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
         let slot = try acquireSlot(for: admitted)
-        defer { office.scrapes.release(slot) }
+        defer { manager.scrapes.release(slot) }
         var request = admitted.request
         let (map, wanted, timeoutMs) = (SiteMap(request), request.sitemap, request.timeoutMs ?? Self.mapMs)
         let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
@@ -50,7 +50,7 @@ final class DirectScrapes: Sendable {
             request.sitemap = sitemap
             var module = ScrapeModule(request, refusals: refusals)
             module.map = map
-            let run = try await office.prepare(admitted.order, as: record, module, sinks: [])
+            let run = try await manager.prepare(admitted.order, as: record, module, sinks: [])
             defer { refusal = module.refusal }
             return (run.record, try await execute(run, in: slot, call, until: deadline))
         }
@@ -80,15 +80,16 @@ final class DirectScrapes: Sendable {
     }
 
     private func acquireSlot(for admitted: ScrapeRoutes.Admitted) throws(APIFault) -> Int {
-        try office.scrapes.acquire(
-            isMap: admitted.request.kind == .map, account: admitted.order.account, office.setup.configuration)
+        try manager.scrapes.acquire(
+            isMap: admitted.request.kind == .map, account: admitted.order.account, manager.setup.configuration
+        )
     }
 
     private func execute(
         _ run: RunManager.DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
     ) async throws -> RunSummary {
         let engine = run.engine
-        office.scrapes.attach(engine, to: slot)
+        manager.scrapes.attach(engine, to: slot)
         let timer = Task {
             let leftMs = max(0, LoopInstant.now().milliseconds(to: deadline))
             if (try? await Task.sleep(for: .milliseconds(leftMs))) != nil { engine.cancel() }
@@ -104,8 +105,8 @@ final class DirectScrapes: Sendable {
         } catch .fetcher(let error) {
             throw APIFault(503, "unavailable", error.message, retryAfterS: 10)
         }
-        office.pulse.count(summary.progress, module: ScrapeModule.name, account: run.record.account)
-        if summary.outcome == .cancelled, office.scrapes.isAborted { throw NodeError.stopping }
+        manager.pulse.count(summary.progress, module: ScrapeModule.name, account: run.record.account)
+        if summary.outcome == .cancelled, manager.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
         if call.disconnect?.hasHappened == true { throw APIFault(499, "disconnected", "the caller has gone") }
         return summary

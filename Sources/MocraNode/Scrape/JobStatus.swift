@@ -17,7 +17,7 @@ struct JobStatus {
 
     init(_ stored: RunRecord, _ node: NodeContext) {
         (id, limit, record) = (stored.id, stored.scrapeJob?.limit ?? .max, stored)
-        if !record.state.isOver, let run = node.office.pulse.run(id), run.progress.elapsedMs > 0 {
+        if !record.state.isOver, let run = node.manager.pulse.run(id), run.progress.elapsedMs > 0 {
             record.figures = RunFigures(run.progress)
             if let reason = run.waitsFor { warnings.append(reason) }
         }
@@ -30,7 +30,7 @@ struct JobStatus {
             \.description)
         let createdMs = UUIDv7(id).map { Int64(clamping: $0.milliseconds) } ?? 0
         expiresAt = WallClockInstant(
-            milliseconds: createdMs + Int64(node.office.setup.configuration.store.runsKeptMs))
+            milliseconds: createdMs + Int64(node.manager.setup.configuration.store.runsKeptMs))
         if record.scrapeJob?.isSitemapOnly == true, isCompleted, record.figures.items == 1, limit > 1 {
             warnings.append(Self.nothingListed)
         }

@@ -44,8 +44,8 @@ struct ScrapeJobs: Sendable {
         if let cluster = node.cluster {
             try await cluster.control.cancel(id)
         } else {
-            try await node.office.cancel(id)
-            await node.office.records.flush()
+            try await node.manager.cancel(id)
+            await node.manager.records.flush()
         }
         return .scrapeAPI { $0.field("status", "cancelled") }
     }
@@ -66,7 +66,7 @@ struct ScrapeJobs: Sendable {
             status = JobStatus(record, node)
             let left = max(0, status.limit - cursor.documents)
             do {
-                page = try await JobResults(in: node.office.files.directory(of: record.id))
+                page = try await JobResults(in: node.manager.files.directory(of: record.id))
                     .page(at: &cursor, max: min(left, limit ?? .max))
             } catch let fault as APIFault where call.isFromPeer {
                 return fault.scrapeAnswer
@@ -141,7 +141,7 @@ struct ScrapeJobs: Sendable {
                 throw ClusterError.unavailable("the cluster has no leader, or this node cannot reach it")
             }
         } else {
-            record = try await node.office.record(id)
+            record = try await node.manager.record(id)
         }
         guard let record, record.scrapeJob?.kind == kind, call.caller.accounts.includes(record.account) else {
             let early = node.cluster == nil ? "" : ", or earlier if the cluster holds too many finished runs"

@@ -40,7 +40,7 @@ struct ScrapeRoutes: RouteGroup {
     }
 
     private var table: [APIRoute] {
-        let direct = DirectScrapes(node.office)
+        let direct = DirectScrapes(node.manager)
         return [
             APIRoute(
                 method: .post, pattern: "/v2/scrape", access: .write, scope: .accounts,
@@ -109,7 +109,7 @@ struct ScrapeRoutes: RouteGroup {
         }
         let request = try ScrapeRequest(kind, json: json)
         if request.document.render != nil {
-            let renderer = node.office.setup.downloaders[RenderJob.rendererName] as? any PageRenderer
+            let renderer = node.manager.setup.downloaders[RenderJob.rendererName] as? any PageRenderer
             if let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
                 throw APIFault(
                     422, "no_browser", "waitFor, actions and screenshots need a browser: \(reason)")

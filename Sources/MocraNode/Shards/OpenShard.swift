@@ -134,8 +134,8 @@ actor OpenShard {
     }
 
     private func start(_ run: ControlRun, _ part: inout Part) {
-        if let problem = context.client.replica.read({ context.office.setup.missingModule(for: run, in: $0) })
-        {
+        if let problem = context.client.replica.read({ context.manager.setup.missingModule(for: run, in: $0) }
+        ) {
             return postpone(run.id, problem, &part)
         }
         // Only `include` sets the totals of a part that has never started.
@@ -165,7 +165,7 @@ actor OpenShard {
         }
         (part.session, part.isClosed, part.activity) = ((session, task), false, nil)
         part.starts += 1
-        if case let changed = context.office.setup.changedModules(of: run), !changed.isEmpty {
+        if case let changed = context.manager.setup.changedModules(of: run), !changed.isEmpty {
             part.changedModules = changed
         }
     }
@@ -177,7 +177,7 @@ actor OpenShard {
         (part.session, part.activity, part.letterCount) = (nil, session.part.activity, nil)
         part.totals = result.totals ?? part.totals
         if session.isStream, let reason = result.end.failure(wasStopped: session.stop != nil) {
-            let openMs = context.office.setup.configuration.limits.breakerOpenMs
+            let openMs = context.manager.setup.configuration.limits.breakerOpenMs
             postpone(id, "\(reason): its circuit breaker is open (limits.breaker_open_ms)", &part)
             part.retryAt = LoopInstant.now().advanced(byMs: openMs)
             return
@@ -318,7 +318,7 @@ actor OpenShard {
         if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
         let isPaused = context.isPaused.load(ordering: .relaxed)
-        let pause = isPaused ? "node \(context.office.setup.nodeID) is paused" : nil
+        let pause = isPaused ? "node \(context.manager.setup.nodeID) is paused" : nil
         let refusal = part.session?.value.part.outbox?.refusal
         let interrupted = writers.interruptions(of: id).map(\.writer)
         return ShardReport.Part(

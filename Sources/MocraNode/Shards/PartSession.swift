@@ -40,7 +40,7 @@ final class PartSession: Sendable {
 
     /// As of the node's last sample.
     var totals: PartTotals? {
-        guard let run = context.office.pulse.sample(key), run.progress.elapsedMs > 0 else { return nil }
+        guard let run = context.manager.pulse.sample(key), run.progress.elapsedMs > 0 else { return nil }
         return totals(run.progress, deadLetters: run.deadLetters)
     }
 
@@ -56,7 +56,7 @@ final class PartSession: Sendable {
     @concurrent func run(in store: ShardStore, lease: LeaseDeadline, hosts: SharedHosts, isNew: Bool) async
         -> Result
     {
-        let (office, record) = (context.office, plan.record)
+        let (manager, record) = (context.manager, plan.record)
         let outputs = await context.outputs.acquire(record)
         var (end, progress): (RunTableMachine.End, RunProgress?)
         var hasSinkFailed = true
@@ -64,8 +64,8 @@ final class PartSession: Sendable {
             let sinks = try await outputs.value.makeShares()
             hasSinkFailed = false
             context.copyOverrides()
-            let engine = try plan.attach(sinks: sinks, office.factory)
-            var options = office.factory.options(for: record)
+            let engine = try plan.attach(sinks: sinks, manager.factory)
+            var options = manager.factory.options(for: record)
             (options.part, options.lease, options.sharedHosts, options.task) = (part, lease, hosts, nil)
             options.history.lostUntilMs = lostUntilMs
             let reason = state.withLock { state in
@@ -73,7 +73,7 @@ final class PartSession: Sendable {
                 return state.stop
             }
             if reason != nil { engine.cancel() }
-            office.pulse.began(
+            manager.pulse.began(
                 record, engine, key: key, isNew: isNew,
                 deadLetters: isNew ? 0 : store.letterCount(of: record.id) ?? 0)
             context.courier.add(part)
@@ -89,7 +89,7 @@ final class PartSession: Sendable {
             if case .stuck? = error as? EngineError { context.fail(.stuck("run \(record.id): \(error)")) }
         }
         context.courier.remove(part)
-        office.pulse.ended(key, progress)
+        manager.pulse.ended(key, progress)
         let closing = await context.outputs.release(outputs, of: record.id, hasFailed: hasSinkFailed)
         if let error = closing.error, case .outcome(let outcome) = end, outcome != .cancelled {
             end = .waits("\(error)")

@@ -10,7 +10,7 @@ import Synchronization
 final class ShardContext: Sendable {
     let count: Int
     let client: ControlClient
-    let office: RunManager
+    let manager: RunManager
     let lease: NodeLease
     /// The node's copies of shards.
     let cache: any Store
@@ -39,10 +39,10 @@ final class ShardContext: Sendable {
 
     /// Nil without `raft.shards`.
     init?(
-        name: String, _ client: ControlClient, _ office: RunManager, _ lease: NodeLease,
+        name: String, _ client: ControlClient, _ manager: RunManager, _ lease: NodeLease,
         onFailure: @escaping @Sendable (NodeError) -> Void
     ) throws(NodeError) {
-        let configuration = office.setup.configuration
+        let configuration = manager.setup.configuration
         do throws(BrokerError) {
             guard configuration.raft.shards > 0, let broker = try JournalBroker(configuration, name: name)
             else { return nil }
@@ -51,23 +51,23 @@ final class ShardContext: Sendable {
             throw .configuration("\(error)")
         }
         do throws(StoreError) {
-            disk = try Incarnation.identity(of: office.files.path)
+            disk = try Incarnation.identity(of: manager.files.path)
             cache = try ShardStore.openCache(configuration)
         } catch {
             throw .store(error)
         }
-        (count, self.client, self.office, self.lease) = (configuration.raft.shards, client, office, lease)
+        (count, self.client, self.manager, self.lease) = (configuration.raft.shards, client, manager, lease)
         probe = BrokerProbe(broker, shards: count, leaseMs: configuration.raft.leaseMs)
-        outputs = ShardOutputs(office, client)
+        outputs = ShardOutputs(manager, client)
         courier = LinkCourier(client)
         poller = ShardPoller(client)
         shares = LimitShares(client)
-        addressShares = AddressShares(client, office.runtime.addresses)
+        addressShares = AddressShares(client, manager.runtime.addresses)
         runCounts = ShardedRunCounts(client, courier)
         fail = onFailure
     }
 
-    var log: Logger { office.log }
+    var log: Logger { manager.log }
 
     /// Nil until the cluster has this node's number of shards.
     var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
@@ -76,10 +76,10 @@ final class ShardContext: Sendable {
 
     /// Nil if no sink keeps output on this node's disk.
     private var outputWriter: OutputWriter? {
-        let sinks = office.setup.usedSinks.map(\.sink).filter { $0.isLocal || $0.format == "warc" }
+        let sinks = manager.setup.usedSinks.map(\.sink).filter { $0.isLocal || $0.format == "warc" }
         guard !sinks.isEmpty else { return nil }
         return OutputWriter(
-            node: office.setup.nodeID, disk: disk, hasItemFiles: sinks.contains { $0.format != "warc" })
+            node: manager.setup.nodeID, disk: disk, hasItemFiles: sinks.contains { $0.format != "warc" })
     }
 
     /// Records this node as the writer of a shard's output.
@@ -132,11 +132,11 @@ final class ShardContext: Sendable {
     /// Gives this node the cluster's host overrides, which engines read when they start.
     func copyOverrides() {
         changedHosts.withLock { changed in
-            guard let wanted = table?.overrides, case let own = office.orders.all, own != wanted else {
+            guard let wanted = table?.overrides, case let own = manager.orders.all, own != wanted else {
                 return
             }
             for host in Set(own.keys).union(wanted.keys) where own[host] != wanted[host] {
-                office.orders.set(host, wanted[host])
+                manager.orders.set(host, wanted[host])
                 changed.insert(host)
             }
         }

@@ -36,7 +36,7 @@ actor ShardHost {
             Task.detached { await self.context.addressShares.run() },
             Task { await self.reportProgress() }, Task { await self.context.outputs.recover() },
         ]
-        let setup = context.office.setup
+        let setup = context.manager.setup
         if setup.configuration.cache.backend == .local, setup.modules.contains(where: { !$0.isDeclared }) {
             context.log.warning(
                 "each node of a sharded run has its own context.cache: set cache.backend = \"raft_rocksdb\""
@@ -91,7 +91,7 @@ actor ShardHost {
         else { return }
         if let table = context.table { context.probe.tick(table, warn: context.warnOnce) }
         await applyOverrides()
-        context.isPaused.store(await context.office.ownPauses.contains(.node), ordering: .relaxed)
+        context.isPaused.store(await context.manager.ownPauses.contains(.node), ordering: .relaxed)
         let active = context.client.replica.read {
             $0.runs.open.filter { $0.isSharded == true && $0.phase == .active }
         }
@@ -150,7 +150,7 @@ actor ShardHost {
     private func hasTable() async -> Bool {
         guard let count = context.client.replica.read({ $0.shards?.shards.count }) else {
             let key = (0..<32).map { _ in UInt8.random(in: 0...255) }
-            let own = context.office.orders.all
+            let own = context.manager.orders.all
             // The next tick tries again.
             guard (try? await context.client.send(.shards(.create(count: context.count, key: key)))) == .done
             else { return false }
@@ -208,8 +208,8 @@ actor ShardHost {
         context.copyOverrides()
         let hosts = context.takeChangedHosts()
         guard !hosts.isEmpty else { return }
-        for engine in await engines.map(\.engine) + context.office.engines.values {
-            for host in hosts { await engine.order(changed: host, in: context.office.orders) }
+        for engine in await engines.map(\.engine) + context.manager.engines.values {
+            for host in hosts { await engine.order(changed: host, in: context.manager.orders) }
         }
     }
 

@@ -19,14 +19,14 @@ actor ShardOutputs {
     private static let unclosed: [UInt8] = Array("unclosed".utf8)
     private static let recoveryInterval: Duration = .seconds(2)
 
-    private let office: RunManager
+    private let manager: RunManager
     private let client: ControlClient
     private var open: [String: (handle: Handle, users: Int)] = [:]
     private var closing: [String: Task<Closing, Never>] = [:]
     /// The runs whose sinks failed to close since `recover` last looked.
     private var failedToClose: Set<String> = []
 
-    init(_ office: RunManager, _ client: ControlClient) { (self.office, self.client) = (office, client) }
+    init(_ manager: RunManager, _ client: ControlClient) { (self.manager, self.client) = (manager, client) }
 
     /// The caller awaits the handle, and passes it to `release` in any case.
     func acquire(_ record: RunRecord) -> Handle {
@@ -61,7 +61,7 @@ actor ShardOutputs {
 
     /// Lists the parts that all nodes have uploaded for a completed run. Returns why that failed, or nil.
     func writeManifests(of record: RunRecord) async -> String? {
-        guard office.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
+        guard manager.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
         let warnings = (record.figures.warnings ?? []).filter { $0.code == CrawlWarning.outputMissingCode }
         // A node may have returned since the run ended.
         let disks = await ShardPeers(client: client).missingDisks(among: Set(warnings.map(\.example)))
@@ -74,7 +74,7 @@ actor ShardOutputs {
     /// cancelled.
     func recover() async {
         // Before the first run, there is no directory.
-        let ids = (try? FileManager.default.contentsOfDirectory(atPath: office.files.path + "/runs")) ?? []
+        let ids = (try? FileManager.default.contentsOfDirectory(atPath: manager.files.path + "/runs")) ?? []
         var pending = Set(ids.filter { (try? OwnedFile.read(markerPath(of: $0))) == Self.unclosed })
         var closed: Set<String> = []
         var problems: [String: String] = [:]
@@ -101,7 +101,7 @@ actor ShardOutputs {
                 if problem == nil, hasCompleted { problem = await writeManifests(of: record) }
                 if problem == nil, run.phase == .ended { pending.remove(id) }
                 if let problem, problems.updateValue(problem, forKey: id) != problem {
-                    office.log.error("run \(id): cannot finish this node's output, retrying: \(problem)")
+                    manager.log.error("run \(id): cannot finish this node's output, retrying: \(problem)")
                 }
             }
             guard (try? await Task.sleep(for: Self.recoveryInterval)) != nil else { return }
@@ -128,47 +128,48 @@ actor ShardOutputs {
 
     /// Removes the directories of runs that the cluster has forgotten, after the retention time.
     func removeExpired(isKnown: @Sendable (String) -> Bool) {
-        let (files, manager) = (office.files, FileManager.default)
-        let limit = Date.now - Double(office.setup.configuration.store.runsKeptMs) / 1_000
+        let (files, fileManager) = (manager.files, FileManager.default)
+        let limit = Date.now - Double(manager.setup.configuration.store.runsKeptMs) / 1_000
         // Whatever cannot be listed or removed now is tried again at the next call.
-        for id in (try? manager.contentsOfDirectory(atPath: files.path + "/runs")) ?? [] where !isKnown(id) {
-            let marker = try? manager.attributesOfItem(atPath: markerPath(of: id))
+        for id in (try? fileManager.contentsOfDirectory(atPath: files.path + "/runs")) ?? []
+        where !isKnown(id) {
+            let marker = try? fileManager.attributesOfItem(atPath: markerPath(of: id))
             guard open[id] == nil, let usedAt = marker?[.modificationDate] as? Date, usedAt < limit else {
                 continue
             }
-            try? manager.removeItem(atPath: files.directory(of: id))
+            try? fileManager.removeItem(atPath: files.directory(of: id))
         }
     }
 
     private func markerPath(of id: String) -> String {
-        RunDirectory(office.files.directory(of: id)).shardedMarkerPath
+        RunDirectory(manager.files.directory(of: id)).shardedMarkerPath
     }
 
     private func markUsed(_ id: String, isClosed: Bool) throws(StoreError) {
         // This needs no sync, because a lost truncation only makes the next start close the sinks again.
         if isClosed, unsafe truncate(markerPath(of: id), 0) == 0 { return }
-        try OwnedFile.makeDirectory(office.files.directory(of: id))
+        try OwnedFile.makeDirectory(manager.files.directory(of: id))
         try OwnedFile.replace(markerPath(of: id), isClosed ? [] : Self.unclosed)
     }
 
     private func openSinks(of record: RunRecord) async throws -> SharedSinks {
         guard let run = record.identifier else { throw NodeError.noRun(record.id) }
         do throws(StoreError) {
-            try RunOwners(files: office.files).record(record)
+            try RunOwners(files: manager.files).record(record)
             try markUsed(record.id, isClosed: false)
         } catch {
             throw NodeError.store(error)
         }
-        let configuration = office.factory.configuration(of: record)
-        let sinks = try office.factory.openSinks(of: record, configuration, appending: true) {
+        let configuration = manager.factory.configuration(of: record)
+        let sinks = try manager.factory.openSinks(of: record, configuration, appending: true) {
             [client, id = record.id] in
             client.replica.read { $0.runs[id]?.cancellation != nil || $0.runs[id]?.phase == .ended }
         }
         do throws(SinkError) {
             return try await SharedSinks(
-                sinks, run: run, directory: office.files.directory(of: record.id),
+                sinks, run: run, directory: manager.files.directory(of: record.id),
                 escapesFormulas: configuration.csv.escapeFormulas
-            ) { [log = office.log] in log.warning("run \(record.id): \($0)") }
+            ) { [log = manager.log] in log.warning("run \(record.id): \($0)") }
         } catch {
             // The first error is the one to report.
             for (_, sink) in sinks { try? await sink.close() }

@@ -38,20 +38,20 @@ struct ShardedRun {
     init?(_ run: ControlRun, _ context: ShardContext) {
         guard var record = RunRecord(run), let owner = run.owner, let epoch = run.epoch else { return nil }
         (record.state, record.endedAt, record.reason) = (.running, nil, nil)
-        (record.node, record.epoch) = (context.office.setup.nodeID, epoch)
+        (record.node, record.epoch) = (context.manager.setup.nodeID, epoch)
         record.startedAt = record.startedAt ?? WallClockInstant.now().description
         record.starts += 1
         // The hook must see the work that an operator added while it ran.
         if run.isReopened == true { record.isInPostProcess = nil }
         (self.context, member, self.epoch, self.record) = (context, owner, epoch, record)
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
-        let modules = context.office.setup.modules.filter { [record] in record.modules.contains($0.name) }
+        let modules = context.manager.setup.modules.filter { [record] in record.modules.contains($0.name) }
         sweep = ShardSweep(tracksChanges: modules.contains(where: \.traits.tracksChanges))
         totals = Array(repeating: nil, count: context.count)
         letterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
         earlierMs = record.figures.durationMs
-        let configuration = context.office.factory.configuration(of: record)
+        let configuration = context.manager.factory.configuration(of: record)
         let frontier = (record.isStream == true ? configuration.withoutBudgets : configuration).frontier
         pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
         bytesMax = frontier.maxBytes
@@ -120,7 +120,7 @@ struct ShardedRun {
 
     /// Calls the modules' hook at most once, since it may crash the node. False if the task is cancelled.
     private mutating func postProcess(_ end: PartEnd) async -> Bool {
-        guard context.office.factory.hasCode(record) else { return true }
+        guard context.manager.factory.hasCode(record) else { return true }
         defer { context.forgetPlans { $0 == record.id } }
         guard record.isInPostProcess != true else {
             record.figures.notices.append("module: a node was lost during postProcess, which is not repeated")
@@ -130,7 +130,7 @@ struct ShardedRun {
         guard await insist(on: .active) else { return false }
         var ended = record
         (ended.state, ended.reason) = (end.state, end.reason)
-        record.figures.notices += await context.office.factory.postProcess(
+        record.figures.notices += await context.manager.factory.postProcess(
             ended, after: context.plan(of: ended.id) { ended }?.preparation ?? RunPreparation())
         return true
     }

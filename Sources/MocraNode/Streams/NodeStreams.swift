@@ -39,7 +39,7 @@ struct NodeStreams: Sendable {
     /// How long a batch waits for a run that is starting or ending.
     private static let waitMs: Int = 5_000
 
-    let office: RunManager
+    let manager: RunManager
     let gate: AccountGate
     /// Nil on a standalone node.
     let shards: ShardHost?
@@ -48,7 +48,7 @@ struct NodeStreams: Sendable {
 
     /// Errors: `noModule`, and `state` for a module that takes no stream.
     func options(of module: String) throws(NodeError) -> TaskStreamOptions {
-        let modules = office.modulesByName
+        let modules = manager.modulesByName
         guard let known = modules[module] else {
             throw .noModule(module, nearest: EditDistance.nearest(to: module, among: modules.keys.sorted()))
         }
@@ -67,7 +67,7 @@ struct NodeStreams: Sendable {
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
         var pauseMs = 1
         while .now() < deadline {
-            switch await Self.target(name, on: office) {
+            switch await Self.target(name, on: manager) {
             case .running(let id, let engine):
                 switch try await engine.add(tasks, reportsRefusals: reportsRefusals) {
                 case .verdicts(let verdicts)?: return Receipt(run: id, verdicts: verdicts)
@@ -77,7 +77,7 @@ struct NodeStreams: Sendable {
             case .absent: _ = try await gate.dispatch(name.order)
             case .ended(let id):
                 do {
-                    try await office.withDirectory(of: id, goesOn: true) { _ in ((), hasMore: true) }
+                    try await manager.withDirectory(of: id, goesOn: true) { _ in ((), hasMore: true) }
                 } catch NodeError.state, NodeError.noRun {
                     // Another batch is resuming it, or it has just been cancelled or removed.
                 }
@@ -94,8 +94,8 @@ struct NodeStreams: Sendable {
     func result(of id: String, in name: Name) async throws -> [UInt8]? {
         let options = try options(of: name.module)
         if let sharded { return try await sharded.result(of: id, in: name) }
-        guard let run = await office.read({ $0.standingRun(name)?.id }) else { return nil }
-        let (directory, shared) = (RunDirectory(office.files.directory(of: run)), office.runtime.store)
+        guard let run = await manager.read({ $0.standingRun(name)?.id }) else { return nil }
+        let (directory, shared) = (RunDirectory(manager.files.directory(of: run)), manager.runtime.store)
         return try await BlockingPool.disk.run {
             do throws(StoreError) {
                 let store = try directory.openForReading(in: shared)
@@ -110,9 +110,9 @@ struct NodeStreams: Sendable {
     }
 
     /// Lets the standing runs finish their fetches and resume, so that they use the node's current setup.
-    static func restart(on office: isolated RunManager, _ shards: ShardHost?) async {
-        for id in office.table.restartStandingRuns() { office.engines[id]?.stop() }
-        office.beginNext()
+    static func restart(on manager: isolated RunManager, _ shards: ShardHost?) async {
+        for id in manager.table.restartStandingRuns() { manager.engines[id]?.stop() }
+        manager.beginNext()
         // The shards share their sinks, which are opened again only after the last engine has ended.
         let open = await shards?.openShards ?? []
         var engines: [Task<Void, Never>] = []
@@ -123,20 +123,20 @@ struct NodeStreams: Sendable {
         }
     }
 
-    private static func target(_ name: Name, on office: isolated RunManager) -> Target {
-        guard let record = office.table.standingRun(name) else { return .absent }
-        if let entry = office.settings.disables(NodeSettings.Subject(record)) {
+    private static func target(_ name: Name, on manager: isolated RunManager) -> Target {
+        guard let record = manager.table.standingRun(name) else { return .absent }
+        if let entry = manager.settings.disables(NodeSettings.Subject(record)) {
             return .blocked(reason: "\(entry) is disabled")
         }
-        if let engine = office.engines[record.id] { return .running(id: record.id, engine) }
+        if let engine = manager.engines[record.id] { return .running(id: record.id, engine) }
         if record.state.isOver { return .ended(id: record.id) }
         guard record.state == .queued else { return .changing }
-        if let scope = office.table.pause(of: record) { return .blocked(reason: "\(scope) is paused") }
-        if let reason = office.holdUp(of: record, office.table) { return .blocked(reason: reason) }
-        if office.table.runningCount >= office.table.limits.runningMax {
+        if let scope = manager.table.pause(of: record) { return .blocked(reason: "\(scope) is paused") }
+        if let reason = manager.holdUp(of: record, manager.table) { return .blocked(reason: reason) }
+        if manager.table.runningCount >= manager.table.limits.runningMax {
             return .blocked(reason: "its run waits for a slot (crawler.task_concurrency)")
         }
-        guard office.table.isBackingOff(at: .now()) else { return .changing }
+        guard manager.table.isBackingOff(at: .now()) else { return .changing }
         return .blocked(reason: "the node starts no runs for a moment, after a failure: see its log")
     }
 

@@ -99,7 +99,7 @@ struct ShardedStreams: Sendable {
                     throw NodeStreams.unavailable("\(scope) is paused")
                 }
                 let subject = NodeSettings.Subject(RunRecord(name.order, id: UUIDv7(high: 0, low: 0)))
-                if let entry = context.office.settings.disables(subject) {
+                if let entry = context.manager.settings.disables(subject) {
                     throw NodeStreams.unavailable("\(entry) is disabled")
                 }
                 if run.phase == .active { return run.id }
@@ -174,7 +174,7 @@ extension ShardHost {
             let module = context.client.replica.read({ $0.runs[call.run]?.versions.keys.first })
         else { return [] }
         guard let view = shard.store.view(of: call.run) else { return [1] }
-        let options = context.office.modulesByName[module]?.traits.stream ?? TaskStreamOptions()
+        let options = context.manager.modulesByName[module]?.traits.stream ?? TaskStreamOptions()
         do throws(StoreError) {
             let id = String(decoding: call.request, as: UTF8.self)
             return [1] + (try TaskResultRows.json(ofTask: id, in: view, options) ?? [])

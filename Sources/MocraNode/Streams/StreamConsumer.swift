@@ -125,7 +125,7 @@ actor StreamConsumer {
     /// Returns the messages that must be tried again.
     private func store(_ batch: [Waiting], in stream: NodeStreams.Name) async -> [Waiting] {
         guard !batch.isEmpty, isOpen() else { return batch }
-        var refusal = streams.office.setup.regions?.refusal(of: stream.account)
+        var refusal = streams.manager.setup.regions?.refusal(of: stream.account)
         do throws(NodeError) {
             _ = try streams.options(of: stream.module)
         } catch {
@@ -174,7 +174,7 @@ actor StreamConsumer {
             delivery.fail(kind, reason, atMs: UInt64(clamping: WallClockInstant.now().milliseconds))
             let letter = delivery.deadLetter(
                 id: identifiers.next(), namespace: name, topic: letters.streamTopic,
-                nodeID: streams.office.setup.nodeID)
+                nodeID: streams.manager.setup.nodeID)
             guard await letters.publishUntilStored(letter, of: delivery.place) else { return }
             if isHeld(message, epoch: epoch) { group.acknowledge(message.position) }
         }
@@ -196,7 +196,7 @@ actor StreamConsumer {
     private func tick() async {
         repeat {
             preconditionIsolated()
-            isNodePaused = await streams.office.isNodePaused
+            isNodePaused = await streams.manager.isNodePaused
             updatePause()
             for (run, entry) in stored where entry.checkAt <= .now() { await acknowledgeDelivered(in: run) }
         } while (try? await Ticks.next(every: .milliseconds(Self.tickMs))) != nil
@@ -204,7 +204,7 @@ actor StreamConsumer {
 
     private func acknowledgeDelivered(in run: String) async {
         let before = stored[run]?.messages.count
-        let (engine, state) = await Self.look(at: run, on: streams.office)
+        let (engine, state) = await Self.look(at: run, on: streams.manager)
         guard var entry = stored.removeValue(forKey: run) else { return }
         var positions: [BrokerPosition] = []
         if let progress = engine?.progress(of: entry.messages.unfinishedKeys) {
@@ -224,7 +224,7 @@ actor StreamConsumer {
         if entry.messages.count > 0 { stored[run] = entry }
     }
 
-    private static func look(at run: String, on office: isolated RunManager) -> (Engine?, RunRecord.State?) {
-        (office.engines[run], office.table.runs[run]?.state)
+    private static func look(at run: String, on manager: isolated RunManager) -> (Engine?, RunRecord.State?) {
+        (manager.engines[run], manager.table.runs[run]?.state)
     }
 }

@@ -29,7 +29,7 @@ struct StreamRoutes: RouteGroup {
 
     let node: NodeContext
 
-    private var streams: NodeStreams { NodeStreams(office: office, gate: node.gate, shards: shards) }
+    private var streams: NodeStreams { NodeStreams(manager: manager, gate: node.gate, shards: shards) }
 
     var routes: [APIRoute] {
         [

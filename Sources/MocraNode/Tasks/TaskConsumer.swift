@@ -39,7 +39,7 @@ actor TaskConsumer {
         self.letters = letters
         self.log = log
         self.isOpen = isOpen
-        machine = TaskConsumerMachine(.init(runs.office.setup.configuration))
+        machine = TaskConsumerMachine(.init(runs.manager.setup.configuration))
         group.setPaused(true)
     }
 
@@ -89,7 +89,7 @@ actor TaskConsumer {
     /// Acknowledges the runs that ended while the node drained, and returns the other tasks to the group.
     /// Call it after the runs have stopped.
     func close() async {
-        let finished = await runs.office.finishedRuns(among: deliveries.values.compactMap(\.run?.id))
+        let finished = await runs.manager.finishedRuns(among: deliveries.values.compactMap(\.run?.id))
         for (ticket, delivery) in deliveries where delivery.run.map({ finished.contains($0.id) }) == true {
             handle(.finished(ticket))
         }
@@ -104,14 +104,14 @@ actor TaskConsumer {
             preconditionIsolated()
             let before = exchange(&saturated, with: group.saturatedPartitions)
             counts.enforced["max_inflight_per_partition", default: 0] += max(0, saturated - before)
-            let office = runs.office
+            let manager = runs.manager
             let started = deliveries.compactMapValues(\.run?.id)
-            let ids = started.isEmpty ? [] : await office.blockedRuns(among: Array(started.values))
+            let ids = started.isEmpty ? [] : await manager.blockedRuns(among: Array(started.values))
             let now = Set(started.filter { ids.contains($0.value) }.keys)
             for ticket in now.union(blocked).sorted() { handle(.blocked(ticket, now.contains(ticket))) }
             blocked = now
-            let isPaused = await office.isNodePaused
-            machine.reconfigure(.init(office.setup.configuration))
+            let isPaused = await manager.isNodePaused
+            machine.reconfigure(.init(manager.setup.configuration))
             handle(.accepting(isOpen() && !isPaused))
         } while (try? await Ticks.next(every: .milliseconds(Self.tickMs))) != nil
     }
@@ -122,7 +122,7 @@ actor TaskConsumer {
         if message.record.value.count > TaskDecoder.bytesMax { counts.enforced["task_size", default: 0] += 1 }
         if message.isRedelivered { counts.operations["redeliver", default: 0] += 1 }
         if delivery.task.envelope != nil,
-            EnvelopeCodec(of: message.record.value.span) != runs.office.setup.configuration.channel.codec
+            EnvelopeCodec(of: message.record.value.span) != runs.manager.setup.configuration.channel.codec
         {
             counts.codecMismatches += 1
         }
@@ -154,7 +154,7 @@ actor TaskConsumer {
             fail(ticket, .decode, delivery.task.error)
             return .invalid
         }
-        if let reason = runs.office.setup.regions?.refusal(of: order.account) {
+        if let reason = runs.manager.setup.regions?.refusal(of: order.account) {
             deliveries[ticket]?.isForeign = true
             fail(ticket, .config, reason)
             return .invalid
@@ -196,10 +196,10 @@ actor TaskConsumer {
     private func deadLetter(_ ticket: Ticket) async {
         guard let delivery = deliveries[ticket] else { return }
         let letter = delivery.deadLetter(
-            id: identifiers.next(), namespace: name, topic: "\(name).task", nodeID: runs.office.setup.nodeID)
+            id: identifiers.next(), namespace: name, topic: "\(name).task", nodeID: runs.manager.setup.nodeID)
         guard await letters.publishUntilStored(letter, of: delivery.place) else { return }
         counts.deadLettered[letter.kind, default: 0] += 1
-        let retriesMax = runs.office.setup.configuration.channel.nackMaxRetries
+        let retriesMax = runs.manager.setup.configuration.channel.nackMaxRetries
         if delivery.task.order != nil, !delivery.isForeign, delivery.attempts > retriesMax {
             counts.enforced["nack_max_retries", default: 0] += 1
         }
@@ -208,7 +208,7 @@ actor TaskConsumer {
 
     /// Producers choose module names, which must not make a metric's labels unbounded.
     private func label(of order: RunOrder) -> String {
-        let known = runs.office.setup.modules.map(\.name)
+        let known = runs.manager.setup.modules.map(\.name)
         return order.modules.first.flatMap { known.contains($0) ? $0 : nil } ?? "unknown"
     }
 

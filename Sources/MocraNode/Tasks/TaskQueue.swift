@@ -43,10 +43,10 @@ final class TaskQueue: Sendable {
     private let state = Mutex(State())
 
     /// Nil if no broker is configured.
-    init?(name: String, _ office: RunManager, _ gate: AccountGate, _ shards: ShardHost?, _ log: Logger)
+    init?(name: String, _ manager: RunManager, _ gate: AccountGate, _ shards: ShardHost?, _ log: Logger)
         throws(NodeError)
     {
-        configuration = office.setup.configuration
+        configuration = manager.setup.configuration
         do throws(BrokerError) {
             guard let broker = try Brokers.open(configuration) else { return nil }
             self.broker = broker
@@ -55,8 +55,8 @@ final class TaskQueue: Sendable {
         }
         self.name = name
         self.log = log
-        runs = TaskRuns(office: office, gate: gate)
-        streams = NodeStreams(office: office, gate: gate, shards: shards)
+        runs = TaskRuns(manager: manager, gate: gate)
+        streams = NodeStreams(manager: manager, gate: gate, shards: shards)
         letters = TaskLetters(name: name, broker, configuration.channel, log)
     }
 
@@ -156,7 +156,7 @@ final class TaskQueue: Sendable {
         }
     }
 
-    private var hasStreams: Bool { runs.office.setup.modules.contains { $0.traits.stream != nil } }
+    private var hasStreams: Bool { runs.manager.setup.modules.contains { $0.traits.stream != nil } }
 
     /// Nil if the task is cancelled first.
     private func connect() async -> (any GroupConsumer)? {

@@ -12,7 +12,7 @@ struct TaskRuns: Sendable {
         case postponed(ms: Int)
     }
 
-    let office: RunManager
+    let manager: RunManager
     let gate: AccountGate
 
     var dispatcher: any RunDispatcher { gate.dispatcher }
@@ -49,7 +49,7 @@ struct TaskRuns: Sendable {
         guard record.state == .failed else { return record }
         // The same run resumes, so that its items keep their ids.
         do {
-            try await office.withDirectory(of: record.id, goesOn: true) { _ in ((), hasMore: true) }
+            try await manager.withDirectory(of: record.id, goesOn: true) { _ in ((), hasMore: true) }
         } catch NodeError.state {
             // Another delivery or an operator is resuming it right now.
             throw NodeError.full

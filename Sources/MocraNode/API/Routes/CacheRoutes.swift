@@ -96,9 +96,9 @@ struct CacheRoutes: RouteGroup {
         _ handle: @escaping @Sendable (SharedCache, String, APIBody?) async throws -> APIAnswer
     ) -> @Sendable (APICall) async throws -> APIAnswer {
         { call in
-            let cache = office.sharedCache.scoped(
+            let cache = manager.sharedCache.scoped(
                 to: try node.account(call.query["account"], for: call.caller),
-                limits: office.setup.configuration.limits.accounts)
+                limits: manager.setup.configuration.limits.accounts)
             do {
                 return try await handle(cache, call.place["key"] ?? "", call.body)
             } catch let error as SharedCacheError {

@@ -86,7 +86,7 @@ struct ControlRoutes: RouteGroup {
 
     private func overrule(_ call: APICall) async throws -> APIAnswer {
         let name = call.place["component"] ?? ""
-        let known = ["disk"] + office.setup.modules.map { "module:" + $0.name }
+        let known = ["disk"] + manager.setup.modules.map { "module:" + $0.name }
         guard known.contains(name) else {
             throw APIFault(
                 404, "no_component", "unknown check \(name.prefix(200).debugDescription)",
@@ -99,7 +99,7 @@ struct ControlRoutes: RouteGroup {
         let seconds = try call.body?.number("ttl_secs", 1...31_536_000)
         let reason = try call.body?.text("reason") ?? ""
         let now = WallClockInstant.now()
-        try office.gates.set(
+        try manager.gates.set(
             name,
             state == "auto"
                 ? nil
@@ -108,7 +108,7 @@ struct ControlRoutes: RouteGroup {
                     untilMs: seconds.map { now.milliseconds + Int64($0) * 1_000 }))
         health.changed()
         let isWell = state == "ready" && name.hasPrefix("module:")
-        await office.reconsider(wellAgain: isWell ? String(name.dropFirst("module:".count)) : nil)
+        await manager.reconsider(wellAgain: isWell ? String(name.dropFirst("module:".count)) : nil)
         return try .json(["components": await health.components()])
     }
 
@@ -118,21 +118,21 @@ struct ControlRoutes: RouteGroup {
         -> APIAnswer
     {
         let module = call.place["module"] ?? ""
-        guard office.setup.modules.contains(where: { $0.name == module }) else {
+        guard manager.setup.modules.contains(where: { $0.name == module }) else {
             throw NodeError.noModule(module, nearest: nil)
         }
         var runs: [String: [String: Int]] = [:]
-        let records = try await office.allRuns(RunQuery(id: only, module: module))
+        let records = try await manager.allRuns(RunQuery(id: only, module: module))
         if let only, records.isEmpty { throw NodeError.noRun(only) }
         for id in records.filter({ $0.starts > 0 }).map(\.id) {
             var used: [String: Int]?
-            if let engine = await office.engine(of: id) {
+            if let engine = await manager.engine(of: id) {
                 used = try await engine.fallbackGates(of: module, resets: resets)
             } else if resets {
-                used = try await office.withDirectory(of: id, goesOn: false) { directory in
+                used = try await manager.withDirectory(of: id, goesOn: false) { directory in
                     let run: StoredRun
                     do throws(StoreError) {
-                        run = try StoredRun(changing: directory, in: office.runtime.store)
+                        run = try StoredRun(changing: directory, in: manager.runtime.store)
                     } catch {
                         // A run that never started has no store.
                         if case .foreign = error { return (nil, hasMore: false) }
@@ -175,14 +175,14 @@ struct ControlRoutes: RouteGroup {
                 400, "scope", "scope: accepted: node, namespace, or module:NAME",
                 hint: "{\"scope\": \"node\"}")
         }
-        let modules = cluster?.control.moduleNames ?? office.setup.modules.map(\.name)
+        let modules = cluster?.control.moduleNames ?? manager.setup.modules.map(\.name)
         if case .module(let name) = scope, !modules.contains(name) {
             throw NodeError.noModule(name, nearest: EditDistance.nearest(to: name, among: modules))
         }
         if let cluster, text != "node" {
             try await cluster.control.setPaused(text, isPaused)
         } else {
-            try await office.setPaused(scope, isPaused)
+            try await manager.setPaused(scope, isPaused)
         }
         health.changed()
         return try .json(["paused": await node.pausedScopes()])

@@ -153,7 +153,7 @@ struct DeadLetterRoutes: RouteGroup {
         404, "no_letter", "dead letter not found", hint: "list dead letters with GET /dlq/messages")
 
     private func letters(_ call: APICall) -> NodeLetters {
-        NodeLetters(office: office, shards: shards, accounts: call.caller.accounts)
+        NodeLetters(manager: manager, shards: shards, accounts: call.caller.accounts)
     }
 
     private func kind(_ text: String?) throws(APIFault) -> String? {
@@ -258,7 +258,7 @@ struct DeadLetterRoutes: RouteGroup {
                 _ = try await shared.requeue(Array(ids[start...].prefix(rate)))
                 try await Task.sleep(for: .seconds(1))
             } catch {
-                return office.log.warning("cannot requeue dead letters of \(shared.topic): \(error)")
+                return manager.log.warning("cannot requeue dead letters of \(shared.topic): \(error)")
             }
         }
     }
@@ -280,7 +280,7 @@ struct DeadLetterRoutes: RouteGroup {
                         _ = try await letters.requeue(part, of: run)
                     }
                 } catch {
-                    office.log.warning("cannot requeue dead letters of run \(run): \(error)")
+                    manager.log.warning("cannot requeue dead letters of run \(run): \(error)")
                     break
                 }
                 // Keeps the requested rate. This task is never cancelled.

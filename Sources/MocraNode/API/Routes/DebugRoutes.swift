@@ -36,7 +36,7 @@ struct DebugRoutes: RouteGroup {
             throw APIFault(404, "no_url", "the last path segment must be a URL, with / encoded as %2F")
         }
         let account = try call.caller.accounts.resolve(call.query["account"]) ?? ""
-        guard let answer = await office.cache.answer(of: url, account: account) else {
+        guard let answer = await manager.cache.answer(of: url, account: account) else {
             throw APIFault(
                 404, "no_answer", "no cached response for \(url)",
                 hint: "only modules with response_cache cache their responses")
@@ -105,15 +105,15 @@ struct DebugRoutes: RouteGroup {
             let name = call.place[place] ?? ""
             return name == "-" ? "" : name
         }
-        return office.settings.resolve(
-            office.setup.configuration,
+        return manager.settings.resolve(
+            manager.setup.configuration,
             .init(account: name("account"), platform: name("platform"), modules: [name("module")]))
     }
 
     private func values(_ resolution: NodeSettings.Resolution) -> [String: Value] {
         Dictionary(
             uniqueKeysWithValues: EngineConfiguration.keys.map { key in
-                let source = resolution.sources[key.name] ?? office.setup.sources[key.name] ?? "default"
+                let source = resolution.sources[key.name] ?? manager.setup.sources[key.name] ?? "default"
                 return (key.name, Value(value: key.shown(in: resolution.configuration), source: source))
             })
     }
@@ -126,7 +126,7 @@ struct DebugRoutes: RouteGroup {
 
     private func breakers() async -> [String: ShownBreaker] {
         let now = WallClockInstant.now()
-        return await office.table.breakers.mapValues { breaker in
+        return await manager.table.breakers.mapValues { breaker in
             ShownBreaker(
                 state: breaker.state(at: now).rawValue, until: breaker.opensAt(after: now)?.description,
                 probes: breaker.probes.keys.sorted())
@@ -153,7 +153,7 @@ struct DebugRoutes: RouteGroup {
 
     private func loops() async -> [ShownLoop] {
         var all: [ShownLoop] = []
-        for (run, engine) in await office.engines.sorted(by: { $0.key < $1.key }) {
+        for (run, engine) in await manager.engines.sorted(by: { $0.key < $1.key }) {
             all += await engine.loops().map { loop in
                 ShownLoop(
                     run: run, driver: loop.driver == .ioUring ? "io_uring" : "epoll", fetches: loop.fetches,

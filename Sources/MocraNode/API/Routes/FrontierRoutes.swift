@@ -139,9 +139,9 @@ struct FrontierRoutes: RouteGroup {
 
     private func shown(_ query: HostQuery, to accounts: AccountScope) async -> [FrontierHost] {
         let visible = await node.runIndex.filter(for: accounts)
-        let orders = office.orders.all
+        let orders = manager.orders.all
         var all: [String: FrontierHost] = [:]
-        for (run, engine) in await office.engines.map({ ($0, $1) }) + (shards?.engines ?? []) {
+        for (run, engine) in await manager.engines.map({ ($0, $1) }) + (shards?.engines ?? []) {
             guard visible.includes(run) else { continue }
             for look in await engine.hosts(query) {
                 all[look.host, default: FrontierHost(look.host, orders[look.host])].add(look, run: run)
@@ -204,7 +204,7 @@ struct FrontierRoutes: RouteGroup {
     private func change(_ call: APICall) async throws -> APIAnswer {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         let name = try hostName(call)
-        var order = try body.flag("reset") == true ? HostOrder() : office.orders.all[name] ?? HostOrder()
+        var order = try body.flag("reset") == true ? HostOrder() : manager.orders.all[name] ?? HostOrder()
         if let ms = try body.number("delay_ms", 0...3_600_000) { order.delayMs = ms }
         if let seconds = try body.number("block_secs", 0...Self.blockSMax) {
             order.blockedUntilMs =
@@ -219,7 +219,7 @@ struct FrontierRoutes: RouteGroup {
         guard reason.unicodeScalars.count <= APIBody.textMax else {
             throw APIFault(400, "reason", "reason: accepted: at most \(APIBody.textMax) characters")
         }
-        var order = office.orders.all[name] ?? HostOrder()
+        var order = manager.orders.all[name] ?? HostOrder()
         order.droppedFor = reason.isEmpty ? "no reason was given" : reason
         return try await take(order, for: name)
     }
@@ -228,7 +228,7 @@ struct FrontierRoutes: RouteGroup {
         if let shards {
             try await shards.setOverride(order, for: name)
         } else {
-            try await office.order(order, for: name)
+            try await manager.order(order, for: name)
         }
         var query = HostQuery()
         query.name = name
@@ -266,8 +266,8 @@ struct FrontierRoutes: RouteGroup {
         if let shards, shards.has(run: run) {
             result = try await shards.add(request, to: run)
         } else {
-            guard try await office.record(run) != nil else { throw NodeError.noRun(run) }
-            result = try await office.engine(of: run)?.add(request)
+            guard try await manager.record(run) != nil else { throw NodeError.noRun(run) }
+            result = try await manager.engine(of: run)?.add(request)
         }
         guard let added = result else {
             throw APIFault(

@@ -20,7 +20,7 @@ struct IdentityRoutes: RouteGroup {
     private func directory() throws(APIFault) -> APIAnswer {
         let signer: RequestSigner?
         do throws(IdentityError) {
-            signer = try RequestSigner.open(office.setup.configuration.identity)
+            signer = try RequestSigner.open(manager.setup.configuration.identity)
         } catch {
             // The caller needs no key, and must not learn the path.
             throw APIFault(

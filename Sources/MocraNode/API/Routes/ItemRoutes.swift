@@ -23,7 +23,7 @@ struct ItemRoutes: RouteGroup {
     private func latest(_ call: APICall) async throws -> APIAnswer {
         let (id, limit) = (try call.runID(), try call.limit())
         guard await node.runIndex.account(of: id) != nil else { throw NodeError.noRun(id) }
-        let path = office.files.directory(of: id) + "/items.jsonl"
+        let path = manager.files.directory(of: id) + "/items.jsonl"
         let lines = try await BlockingPool.disk.run { try Self.lastLines(of: path) }
         return try .json(["items": lines.suffix(limit).map { String(decoding: $0, as: UTF8.self) }])
     }

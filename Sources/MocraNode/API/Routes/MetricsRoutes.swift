@@ -66,13 +66,13 @@ struct MetricsRoutes: RouteGroup {
     }
 
     func requireMetrics() throws(APIFault) {
-        guard office.setup.configuration.telemetry.metricsEnabled else {
+        guard manager.setup.configuration.telemetry.metricsEnabled else {
             throw APIFault(404, "metrics", "telemetry.metrics_enabled is false")
         }
     }
 
     private func metrics() async -> NodeMetrics {
-        let (table, overflow) = (await office.table, await office.overflow)
+        let (table, overflow) = (await manager.table, await manager.overflow)
         let runs = await node.runCounts(pulse.last)
         return NodeMetrics(
             look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
@@ -82,13 +82,14 @@ struct MetricsRoutes: RouteGroup {
             accounts: runs.accounts.count,
             breakers: table.breakers, missed: cluster?.schedules.missed ?? node.schedules?.missed ?? [:],
             api: health.meter.reading,
-            freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: node.startedAt,
+            freeBytes: DiskGuard.freeBytes(of: manager.files.path), startedAt: node.startedAt,
             cluster: cluster?.report, tasks: await health.tasks?.figures(),
             unavailableShards: await shards?.unavailableCount ?? 0,
             certificates: (node.certificate?.expiries ?? []) + (cluster?.raft.certificateExpiries ?? []),
             sinksUp: health.sinkChecks.mapValues { $0.status == "ok" ? 1 : 0 },
-            moduleQueues: moduleQueues(table, overflow), backups: node.backups, outage: office.runtime.outage,
-            streams: StreamMetrics(office.setup.modules, table, pulse.last, at: .now()))
+            moduleQueues: moduleQueues(table, overflow), backups: node.backups,
+            outage: manager.runtime.outage,
+            streams: StreamMetrics(manager.setup.modules, table, pulse.last, at: .now()))
     }
 
     private func moduleQueues(_ table: RunTableMachine, _ overflow: QueueOverflow) -> [NodeMetrics
@@ -97,7 +98,7 @@ struct MetricsRoutes: RouteGroup {
         let waiting =
             cluster?.control.waitingByModule
             ?? Dictionary(table.waiting.flatMap(\.modules).map { ($0, 1) }, uniquingKeysWith: +)
-        return office.setup.modules.map { module in
+        return manager.setup.modules.map { module in
             NodeMetrics.ModuleQueue(
                 module: module.name, depth: waiting[module.name] ?? 0,
                 enforced: module.traits.maxQueueDepth == nil ? nil : overflow.byModule[module.name] ?? [:])

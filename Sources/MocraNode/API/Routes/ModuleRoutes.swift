@@ -68,10 +68,10 @@ struct ModuleRoutes: RouteGroup {
     }
 
     private func modules(_ call: APICall) async throws -> APIAnswer {
-        let (table, schedules) = (await office.table, shownSchedules)
+        let (table, schedules) = (await manager.table, shownSchedules)
         let accounts = call.caller.accounts
         let own = accounts.isBound ? await node.runIndex.unfinishedRuns(in: accounts) : nil
-        let modules = office.setup.modules.map { module in
+        let modules = manager.setup.modules.map { module in
             let activeRuns: Int =
                 if let own {
                     own.count { $0.modules.contains(module.name) }

@@ -172,12 +172,12 @@ struct ObservationRoutes: RouteGroup {
 
     private func system() -> System {
         System(
-            process: .now(), diskFreeBytes: DiskGuard.freeBytes(of: office.files.path),
+            process: .now(), diskFreeBytes: DiskGuard.freeBytes(of: manager.files.path),
             uptimeSeconds: Int(Date.now.timeIntervalSince1970 - node.startedAt))
     }
 
     private func status() async -> Status {
-        var counts = await office.counts
+        var counts = await manager.counts
         if let sharded = shards?.context.runCounts.read().states {
             counts.running += sharded[.running] ?? 0
             counts.waiting += sharded[.queued] ?? 0
@@ -185,7 +185,7 @@ struct ObservationRoutes: RouteGroup {
         let runs = pulse.last.runs.values
         let raft = cluster?.report.summary
         return Status(
-            nodeId: office.setup.nodeID, name: node.name, role: raft?.role ?? "single",
+            nodeId: manager.setup.nodeID, name: node.name, role: raft?.role ?? "single",
             version: Engine.version,
             uptimeSeconds: Int(Date.now.timeIntervalSince1970 - node.startedAt),
             paused: await node.pausedScopes(), running: counts.running,
@@ -240,7 +240,7 @@ struct ObservationRoutes: RouteGroup {
     private func view(of accounts: AccountScope) async -> View {
         var look = pulse.last
         let totals = await totals(of: accounts, &look)
-        let waiting = accounts.isBound ? totals.usage.runs["queued"] ?? 0 : await office.counts.waiting
+        let waiting = accounts.isBound ? totals.usage.runs["queued"] ?? 0 : await manager.counts.waiting
         let runs = look.runs.sorted { $0.key > $1.key }.map { id, run in
             ShownRun(
                 id: id, modules: run.modules, account: run.account, pages: run.progress.counters.pages,
@@ -281,7 +281,7 @@ struct ObservationRoutes: RouteGroup {
         return [
             ShownQueue(
                 name: "runs", unit: "runs", depth: waitingRuns,
-                watermark: office.setup.configuration.limits.maxQueueDepth),
+                watermark: manager.setup.configuration.limits.maxQueueDepth),
             ShownQueue(name: "frontier", unit: "URLs", depth: urls),
         ]
             + outbox.sorted { $0.key < $1.key }.map {
@@ -292,7 +292,7 @@ struct ObservationRoutes: RouteGroup {
 
     /// Streams server-sent events until the client disconnects or the node stops.
     private func events(of accounts: AccountScope) throws(APIFault) -> APIAnswer {
-        let bus = office.setup.configuration.eventBus
+        let bus = manager.setup.configuration.eventBus
         guard health.meter.beginStream(max: bus.concurrency) else {
             throw APIFault(
                 429, "busy", "\(bus.concurrency) event streams are already open (event_bus.concurrency)",

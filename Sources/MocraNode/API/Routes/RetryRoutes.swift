@@ -23,10 +23,10 @@ struct RetryRoutes: RouteGroup {
 
     private func retry(_ id: String) async throws -> Int {
         if let shards, shards.has(run: id) { return try await shards.retryFailed(of: id) }
-        if let count = try await office.engine(of: id)?.retryFailed() { return count }
-        return try await office.withDirectory(of: id, goesOn: true) { [office] directory in
+        if let count = try await manager.engine(of: id)?.retryFailed() { return count }
+        return try await manager.withDirectory(of: id, goesOn: true) { [manager] directory in
             let count = try await StoredRun.with(
-                { () throws(StoreError) in try StoredRun(changing: directory, in: office.runtime.store) },
+                { () throws(StoreError) in try StoredRun(changing: directory, in: manager.runtime.store) },
                 { try await $0.retryFailed() })
             return (count ?? 0, hasMore: count ?? 0 > 0)
         }

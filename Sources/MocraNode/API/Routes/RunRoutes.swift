@@ -44,15 +44,15 @@ struct RunRoutes: RouteGroup {
             record.deadLetters = run.deadLetters
         }
         let paused = record.state.isOver ? nil : table.pause(of: record)
-        let waitsFor = record.state == .queued ? office.holdUp(of: record, table) : run?.waitsFor
+        let waitsFor = record.state == .queued ? manager.holdUp(of: record, table) : run?.waitsFor
         return RunView(
             record: record, paused: paused?.description, waitsFor: waitsFor,
             forecast: run?.waitsFor == nil ? run?.forecast : nil)
     }
 
-    private func views(_ query: RunQuery, limit: Int, on office: isolated RunManager) throws -> [RunView] {
+    private func views(_ query: RunQuery, limit: Int, on manager: isolated RunManager) throws -> [RunView] {
         let samples = query.id.map { id in pulse.run(id).map { [id: $0] } ?? [:] } ?? pulse.last.runs
-        return try office.runs(query, limit: limit).map { shown($0, office.table, samples[$0.id]) }
+        return try manager.runs(query, limit: limit).map { shown($0, manager.table, samples[$0.id]) }
     }
 
     private static let counts: APISchema = .map(.integer(nil))
@@ -115,7 +115,7 @@ struct RunRoutes: RouteGroup {
                 others: [(404, "Run not found.")], answers: (200, Self.run),
                 handle: { call in
                     let id = call.place["id"] ?? ""
-                    guard let view = try await views(RunQuery(id: id), limit: 1, on: office).first else {
+                    guard let view = try await views(RunQuery(id: id), limit: 1, on: manager).first else {
                         throw NodeError.noRun(id)
                     }
                     return try .json(view)
@@ -133,8 +133,8 @@ struct RunRoutes: RouteGroup {
                 others: [(404, "Run not found."), (409, "The run has already ended.")],
                 answers: (200, .done),
                 handle: { call in
-                    try await office.cancel(call.place["id"] ?? "")
-                    await office.records.flush()
+                    try await manager.cancel(call.place["id"] ?? "")
+                    await manager.records.flush()
                     return .done
                 }),
             APIRoute(
@@ -193,7 +193,7 @@ struct RunRoutes: RouteGroup {
         let query = RunQuery(
             before: before, state: state, module: call.query["module"], accounts: try Self.accountFilter(call)
         )
-        let found = try await views(query, limit: limit + 1, on: office)
+        let found = try await views(query, limit: limit + 1, on: manager)
         let page = Array(found.prefix(limit))
         return try .json(RunPage(runs: page, next: found.count > limit ? page.last?.record.id : nil))
     }
@@ -218,7 +218,7 @@ struct RunRoutes: RouteGroup {
         if let shards, shards.has(run: id) {
             rows = try await shards.reading(id, latest).sorted { $0.at < $1.at }.suffix(limit)
         } else {
-            guard try await office.record(id) != nil else { throw NodeError.noRun(id) }
+            guard try await manager.record(id) != nil else { throw NodeError.noRun(id) }
             rows = try await node.reading(id, latest) ?? []
         }
         var writer = JSONWriter()
@@ -240,11 +240,11 @@ struct RunRoutes: RouteGroup {
         let shard = await shards?.shard(of: url)
         let sharded = Set(shard?.store.runs.filter { (call.query["run"] ?? $0) == $0 } ?? [])
         let query = RunQuery(id: call.query["run"], accounts: call.caller.accounts, hasStarted: true)
-        let whole = try await office.runs(query, limit: Self.runsSearchedMax)
+        let whole = try await manager.runs(query, limit: Self.runsSearchedMax)
         let visible = await node.runIndex.filter(for: call.caller.accounts, including: whole.map(\.id))
         let ids = sharded.union(whole.map(\.id)).filter { visible.includes($0) }.sorted(by: >)
         var runs: [String: [URLHistory]] = [:]
-        let rules = office.setup.configuration.frontier.canonicalization
+        let rules = manager.setup.configuration.frontier.canonicalization
         @Sendable func search(_ run: StoredRun) throws -> [URLHistory] {
             // As a link, or else as the target of a redirect.
             let found = try run.history(of: url.canonicalized(rules))
@@ -256,7 +256,7 @@ struct RunRoutes: RouteGroup {
                 histories =
                     try await sharded.contains(id) ? shard?.reading(id, search) : node.reading(id, search)
             } catch let error as StoreError where call.query["run"] == nil {
-                await office.leftOut(id, error)
+                await manager.leftOut(id, error)
                 continue
             }
             if histories?.isEmpty == false { runs[id] = histories }

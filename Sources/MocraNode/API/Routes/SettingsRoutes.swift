@@ -98,7 +98,7 @@ struct SettingsRoutes: RouteGroup {
                 headers: [Self.version], others: changes, answers: (200, .done),
                 handle: { call in
                     let name = call.place["name"] ?? ""
-                    guard office.settings.all(kind)[name] != nil else { throw Self.noEntry(kind) }
+                    guard manager.settings.all(kind)[name] != nil else { throw Self.noEntry(kind) }
                     _ = try await change(kind, name, call, to: nil)
                     return .done
                 }),
@@ -117,9 +117,9 @@ struct SettingsRoutes: RouteGroup {
 
     /// The entries, sorted by name. Compiled-in middleware is listed even without a stored entry.
     private func entries(_ kind: NodeSettings.Kind) -> [ShownEntry] {
-        var all = office.settings.all(kind)
+        var all = manager.settings.all(kind)
         if kind == .middlewares {
-            for (name, middleware) in office.middleware where all[name] == nil {
+            for (name, middleware) in manager.middleware where all[name] == nil {
                 all[name] = NodeSettings.Entry(weight: middleware.weight)
             }
         }
@@ -133,7 +133,7 @@ struct SettingsRoutes: RouteGroup {
         guard name.utf8.count <= 255 else {
             throw APIFault(404, "name", "the name is longer than 255 bytes")
         }
-        if kind == .middlewares, office.middleware[name] == nil { throw Self.noEntry(kind) }
+        if kind == .middlewares, manager.middleware[name] == nil { throw Self.noEntry(kind) }
         var entry = NodeSettings.Entry()
         entry.enabled = try body.flag("enabled") ?? true
         entry.settings = try Self.checked(try body.members("settings"))
@@ -206,8 +206,8 @@ struct SettingsRoutes: RouteGroup {
             if let cluster {
                 return try await cluster.control.changeSetting(kind, name, from: known, to: entry)
             }
-            let version = try office.settings.change(kind, name, from: known, to: entry)
-            await office.reconsider()
+            let version = try manager.settings.change(kind, name, from: known, to: entry)
+            await manager.reconsider()
             return version
         } catch let error as NodeSettings.Conflict {
             guard text != nil else {

@@ -60,10 +60,10 @@ struct SuspensionRoutes: RouteGroup {
             (record.state == .running || record.state == .suspended) && accounts.includes(record.account)
         }
         var all: [ShownSuspension] = []
-        let records = await office.table.runs.values.filter(isListed)
+        let records = await manager.table.runs.values.filter(isListed)
         for record in records.sorted(by: { $0.id < $1.id }) {
             let found: [Suspension]
-            if let engine = await office.engine(of: record.id) {
+            if let engine = await manager.engine(of: record.id) {
                 found = await engine.suspensions()
             } else {
                 found =
@@ -95,11 +95,11 @@ struct SuspensionRoutes: RouteGroup {
             guard try await shards.decide(number, decision, in: run) else { throw Self.notSuspended }
             return .done
         }
-        if let engine = await office.engine(of: run), await engine.decide(number, decision) {
+        if let engine = await manager.engine(of: run), await engine.decide(number, decision) {
             return .done
         }
-        let isFound = try await office.withDirectory(of: run, goesOn: true) { directory in
-            let run = try StoredRun(changing: directory, in: office.runtime.store)
+        let isFound = try await manager.withDirectory(of: run, goesOn: true) { directory in
+            let run = try StoredRun(changing: directory, in: manager.runtime.store)
             do {
                 let found = try await !run.decide([number], decision).isEmpty
                 await run.close()
