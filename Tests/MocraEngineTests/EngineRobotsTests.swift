@@ -59,7 +59,7 @@ struct EngineRobotsTests {
         #expect(visit.request.timeoutMs == 9_000)
         _ = try await crawl(site, from: ["http://a.test/"])
         let second = try #require(site.visits.last { $0.url == "http://a.test/robots.txt" })
-        #expect(second.request.timeoutMs == RobotsErrandMachine.timeoutMs)
+        #expect(second.request.timeoutMs == RobotsQueueMachine.timeoutMs)
     }
 
     @Test(arguments: [(429, 0), (500, 0), (503, 0), (999, 0), (404, 1), (403, 1), (401, 1), (410, 1)])

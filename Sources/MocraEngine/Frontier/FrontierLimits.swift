@@ -21,7 +21,7 @@ struct FrontierLimits: Sendable, Equatable {
     /// Whether a host's queued URLs fail with its robots.txt, or after three response timeouts in a row.
     var failsHostsEarly: Bool = false
     /// The total timeout of a fetch of robots.txt. Units: milliseconds.
-    var robotsTimeoutMs = RobotsErrandMachine.timeoutMs
+    var robotsTimeoutMs = RobotsQueueMachine.timeoutMs
     var guardsTraps = true
     var filter = URLFilter()
     /// The loop's connections, which size the working set; nil schedules all hosts round robin.

@@ -65,6 +65,6 @@ extension FrontierMachine {
 
     private mutating func endLookup(_ host: Int) {
         if hosts[host].address.isLookingUp { lookups.ended() }
-        if exchange(&hosts[host].address.isErrand, with: false) { errands.ended() }
+        if exchange(&hosts[host].address.holdsRobotsSlot, with: false) { robotsQueue.ended() }
     }
 }

@@ -23,7 +23,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var table = RequestTable<Payload>()
     private var ready = ReadyHosts()
     /// Schedules robots.txt fetches, separately from pages.
-    var errands: RobotsErrandMachine
+    var robotsQueue: RobotsQueueMachine
     var lookups: LookupQueue = LookupQueue()
     /// Maps a fingerprint to a slot of `table`, or to a value of `Seen`.
     var seen: [URLFingerprint: UInt32] = [:]
@@ -56,7 +56,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         self.seenElsewhere = seenElsewhere
         admission = AdmissionRules(limits, domains: domains)
         hosts = HostTable(limits, domains: domains, restartedAt: restartedAt)
-        errands = RobotsErrandMachine(
+        robotsQueue = RobotsQueueMachine(
             runningMax: limits.robotsFetchesMax, borrowedMax: limits.robotsBorrowedMax)
         workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare)
         idleHosts = IdleHostsMachine(bytesMax: idleBytesMax)
@@ -208,13 +208,14 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 reschedule(host)
             }
             if let host = lookups.next() { return lookup(host) }
-            if !errands.isBorrowing || ready.first.map({ $0.at > now }) != false,
+            if !robotsQueue.isBorrowing || ready.first.map({ $0.at > now }) != false,
                 let action = nextRobots(at: now)
             {
                 return action
             }
             guard let (host, at) = ready.first, at <= now else {
-                if !lookups.isBackedUp, let host = workingSet.admit(at: now, canFetchRobots: errands.hasRoom)
+                if !lookups.isBackedUp,
+                    let host = workingSet.admit(at: now, canFetchRobots: robotsQueue.hasRoom)
                 {
                     reschedule(host)
                     continue
@@ -298,7 +299,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     }
 
     private mutating func nextRobots(at now: LoopInstant) -> FrontierAction? {
-        while let host = errands.next(at: now) {
+        while let host = robotsQueue.next(at: now) {
             if let id = hosts[host].nextOverBudget(at: now, table) {
                 reschedule(host)
                 lease(id)
@@ -308,13 +309,17 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             case .begins: break
             case .lookup(let action):
                 // The lookup takes a robots.txt slot, so that slow DNS cannot occupy all workers either.
-                errands.began(host)
-                hosts[host].address.isErrand = true
+                robotsQueue.began(host)
+                hosts[host].address.holdsRobotsSlot = true
                 return action
             case .waits: continue
             }
             let ticket = hosts[host].nextRobots(at: now, table)
-            if ticket != nil { errands.began(host) } else if places != nil { hosts[host].address.keepPlace() }
+            if ticket != nil {
+                robotsQueue.began(host)
+            } else if places != nil {
+                hosts[host].address.keepPlace()
+            }
             reschedule(host)
             if let ticket { return .fetchRobots(ticket) }
         }
@@ -324,9 +329,9 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// When `next` has work; nil if only an event can create any. Complexity: O(1).
     var readyAt: LoopInstant? {
         if !served.isEmpty || lookups.isReady { return LoopInstant(nanoseconds: 0) }
-        var earliest = lookups.isBackedUp ? nil : workingSet.readyAt(canFetchRobots: errands.hasRoom)
+        var earliest = lookups.isBackedUp ? nil : workingSet.readyAt(canFetchRobots: robotsQueue.hasRoom)
         if let page = ready.first?.at { earliest = min(earliest ?? page, page) }
-        if let robots = errands.readyAt { earliest = min(earliest ?? robots, robots) }
+        if let robots = robotsQueue.readyAt { earliest = min(earliest ?? robots, robots) }
         return earliest
     }
 
@@ -358,7 +363,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// Ends a robots.txt fetch. `sentAt` is as in `fetchEnded`; `isSpared` if the host was not contacted.
     mutating func robotsFetchEnded(_ ticket: RobotsTicket, sentAt: LoopInstant?, isSpared: Bool = false) {
-        errands.ended()
+        robotsQueue.ended()
         let host = hostIndex(of: ticket.url)
         endAtAddress(host)
         hosts[host].robotsEnded(ticket.home, sentAt: sentAt, isSpared: isSpared)
@@ -414,10 +419,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
         let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, turnAt) } : nil
         ready.set(host, at: page)
-        if limits.obeysRobots { errands.want(host, at: robots) }
+        if limits.obeysRobots { robotsQueue.want(host, at: robots) }
         // A host keeps its slot at the address only if it can use it now.
         guard hosts[host].address.hasPlace else { return }
-        let isReady = [page, errands.hasRoom ? robots : nil].contains { at in
+        let isReady = [page, robotsQueue.hasRoom ? robots : nil].contains { at in
             at.map { $0 <= max(latest, turnAt) } ?? false
         }
         if !isReady, let next = hosts[host].address.passPlaceOn() { give(next) }

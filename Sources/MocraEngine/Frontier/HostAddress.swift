@@ -27,7 +27,7 @@ struct HostAddress: Sendable {
     /// When its last fetch began.
     private var begunAt = LoopInstant(nanoseconds: 0)
     /// Whether its lookup is for a robots.txt, and holds one of the lane's robots.txt slots.
-    var isErrand = false
+    var holdsRobotsSlot = false
     /// Whether it holds a slot that no fetch uses yet.
     private(set) var hasPlace = false
     /// The start time that it has reserved at the address, if any. It holds a slot until then.

@@ -1,4 +1,4 @@
-// Schedules the robots.txt fetches of a host's origins. `RobotsErrandMachine` limits their concurrency.
+// Schedules the robots.txt fetches of a host's origins. `RobotsQueueMachine` limits their concurrency.
 
 import MocraFastPath
 
@@ -27,7 +27,7 @@ extension HostMachine {
         }
         politeness.started(at: now)
         if politeness.isPaced {
-            errandsHolding.append(ticket.home)
+            unsentRobots.append(ticket.home)
         } else {
             politeness.ended(sentAt: nil, hadLeft: false)
         }
@@ -36,22 +36,22 @@ extension HostMachine {
 
     /// Records that a request was sent for the robots.txt at `home`, or for one of its redirects.
     mutating func robotsLeft(_ home: WebURL, at now: LoopInstant) {
-        guard let index = errandsHolding.firstIndex(of: home) else {
+        guard let index = unsentRobots.firstIndex(of: home) else {
             return politeness.left(at: now, isFirst: false)
         }
-        errandsHolding.remove(at: index)
+        unsentRobots.remove(at: index)
         politeness.left(at: now, isFirst: true)
         politeness.ended(sentAt: nil, hadLeft: true)
     }
 
     /// Ends a robots.txt fetch. The parameters are those of `FrontierMachine.robotsFetchEnded`.
     mutating func robotsEnded(_ home: WebURL, sentAt: LoopInstant?, isSpared: Bool) {
-        guard let index = errandsHolding.firstIndex(of: home) else {
+        guard let index = unsentRobots.firstIndex(of: home) else {
             // A host without a delay is not told when the request leaves, but the file may set a Crawl-delay.
             if let sentAt, !isSpared { politeness.left(at: sentAt, isFirst: false) }
             return
         }
-        errandsHolding.remove(at: index)
+        unsentRobots.remove(at: index)
         if isSpared { politeness.spared() } else { politeness.ended(sentAt: sentAt, hadLeft: false) }
     }
 

@@ -18,7 +18,7 @@ struct HostMachine: Sendable {
     var origins: [OriginQueue] = []
     var tickets: [(ticket: RobotsTicket, notBefore: LoopInstant)] = []
     /// The `home` URLs of robots.txt fetches whose request is not sent yet. Each holds a slot of the host.
-    var errandsHolding: [WebURL] = []
+    var unsentRobots: [WebURL] = []
     /// Requests that are postponed, by due time.
     var delayed = MinHeap<DelayedRecord>()
     var budget: HostBudget

@@ -36,7 +36,7 @@ final class RunLimits: Sendable {
             obeysRobots: obeysRobots, robotsTtlMs: politeness.robotsTtlMs,
             robotsFetchesMax: max(1, workersMax / 4), robotsBorrowedMax: workersMax / 2,
             failsHostsEarly: failsHostsEarly,
-            robotsTimeoutMs: min(RobotsErrandMachine.timeoutMs, configuration.download.fetch.timeoutMs),
+            robotsTimeoutMs: min(RobotsQueueMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             guardsTraps: limits.trapGuard,
             filter: URLFilter(include: limits.include, exclude: limits.exclude),
             poolSize: poolSize, loopShare: share)

@@ -6,14 +6,14 @@ import Testing
 
 @testable import MocraEngine
 
-@Suite("Errands for robots.txt")
-struct RobotsErrandTests {
+@Suite("The queue of robots.txt fetches")
+struct RobotsQueueTests {
     private func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
 
     // MARK: The machine
 
     @Test func `places are limited, and a free one goes to whoever is due first`() {
-        var machine = RobotsErrandMachine(runningMax: 2)
+        var machine = RobotsQueueMachine(runningMax: 2)
         #expect(machine.readyAt == nil && machine.next(at: at(9)) == nil)
         for host in 0..<3 { machine.want(host, at: at(3 - host)) }
         #expect(machine.readyAt == at(1))
@@ -30,8 +30,8 @@ struct RobotsErrandTests {
         #expect(machine.running == 1)
     }
 
-    @Test func `a host with many errands does not keep others from theirs`() {
-        var machine = RobotsErrandMachine(runningMax: 9)
+    @Test func `a host with many fetches does not keep others from theirs`() {
+        var machine = RobotsQueueMachine(runningMax: 9)
         machine.want(0, at: at(0))
         machine.want(1, at: at(0))
         machine.began(0)
@@ -39,7 +39,7 @@ struct RobotsErrandTests {
     }
 
     @Test func `a host that wants nothing any more is forgotten`() {
-        var machine = RobotsErrandMachine(runningMax: 1)
+        var machine = RobotsQueueMachine(runningMax: 1)
         machine.want(0, at: at(0))
         machine.want(0, at: nil)
         #expect(machine.next(at: at(9)) == nil && machine.readyAt == nil)

@@ -1,10 +1,10 @@
 import MocraFastPath
 
-/// Schedules the robots.txt fetches (*errands*) of one lane.
+/// Schedules the robots.txt fetches of one lane.
 ///
 /// They have their own queue and concurrency limit. Slow robots.txt responses therefore cannot take all
 /// workers from the hosts and origins whose rules are already known.
-struct RobotsErrandMachine: Sendable {
+struct RobotsQueueMachine: Sendable {
     /// The total timeout of one fetch. Units: milliseconds.
     ///
     /// It is shorter than a page's, because a working server delivers 500 KiB, the size limit, in less.
