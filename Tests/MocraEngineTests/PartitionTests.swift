@@ -168,7 +168,7 @@ import Testing
         let frontier = try await open()
         let links = try (0..<4).map { try link("http://a.test/\($0)", refusal: $0 == 2 ? .depth : nil) }
         let part = JoinPart(node: 1, from: 0, rule: .all, senders: [0, 2], key: "k", value: [1], depth: 1)
-        let task = StoredTask(node: 1, depth: 1, parent: nil, input: [0xc0])
+        let task = StoredStepInput(node: 1, depth: 1, parent: nil, input: [0xc0])
         var random = RandomSource(seed: 1)
         var refused = 0
         for content in [Transfer.Content.links(links), .steps(StepInputs(parts: [part], followers: [task]))] {
@@ -190,8 +190,8 @@ import Testing
 
     @Test(arguments: [[5, 1, 1], [1, 5, 1], [1, 1, 5], [0, 1, 1], [2, 0, 0]])
     func `the halves of step inputs have each entry once and in order`(counts: [Int]) {
-        func task(_ depth: Int) -> StoredTask {
-            StoredTask(node: 1, depth: depth, parent: nil, input: [0xc0])
+        func task(_ depth: Int) -> StoredStepInput {
+            StoredStepInput(node: 1, depth: depth, parent: nil, input: [0xc0])
         }
         func entries(_ content: Transfer.Content) -> [Int] {
             guard case .steps(let steps) = content else { return [] }

@@ -138,7 +138,7 @@ struct WorkflowTableTests {
             steps += 1
             if steps < 600, random.next() % 3 == 0 {
                 let timeout: Duration? = random.next() % 2 == 0 ? .seconds(1) : nil
-                let task = StoredTask(node: pending.count, depth: 0, parent: nil, input: [])
+                let task = StoredStepInput(node: pending.count, depth: 0, parent: nil, input: [])
                 let approval = Approval("?", facts: ["a": "b"], timeout: timeout, timeoutDecision: .approve)
                 try workflow.change(&batch) { rows throws(StoreError) in
                     try rows.hold(HeldInput(task, approval, since: now))

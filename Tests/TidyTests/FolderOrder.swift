@@ -13,9 +13,9 @@ enum FolderOrder {
 
     /// The upward references that remain, as "File: Type". Do not add to this list.
     static let exceptions: Set = [
-        "CompiledModule: OpenJoin", "CompiledModule: StoredTask", "CrawlEvent: Approval",
+        "CompiledModule: OpenJoin", "CompiledModule: StoredStepInput", "CrawlEvent: Approval",
         "ResponseCache: EngineError", "RunCounters: FetchRecord", "RunCounters: StoredCounts",
-        "RunCounters: Tally", "SiteSitemaps: FetchRecord", "TaskStart: StoredTask",
+        "RunCounters: Tally", "SiteSitemaps: FetchRecord", "TaskStart: StoredStepInput",
     ]
 
     private static let keywords: Set = [

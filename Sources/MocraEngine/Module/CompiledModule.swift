@@ -144,7 +144,7 @@ package struct CompiledModule: Sendable {
     }
     /// The step that a run starts with, and its input.
     private(set) var start: (node: Int, input: any Codable & Sendable, bytes: [UInt8]) = (
-        0, NoInput(), StoredTask.noInput
+        0, NoInput(), StoredStepInput.noInput
     )
     /// The step that a task starts the workflow at. Nil without a task.
     private(set) var taskStep: Int?

@@ -88,7 +88,7 @@ struct TaskStart: Sendable {
             guard text == nil else {
                 throw TaskError("step \"\(node.key)\" takes no input: remove it, or name another step")
             }
-            return (NoInput(), StoredTask.noInput)
+            return (NoInput(), StoredStepInput.noInput)
         }
         guard let text else { throw TaskError("step \"\(node.key)\" needs an input or seeds") }
         guard text.utf8.count <= TaskInput.inputBytesMax else {

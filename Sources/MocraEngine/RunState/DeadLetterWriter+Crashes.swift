@@ -53,7 +53,7 @@ extension DeadLetterWriter {
         guard var task = try frontier.task(sequence) else { return }
         task.deaths += 1
         guard task.deaths >= RunOpening.deathsMax else {
-            return batch.put(.tasks, StoredTask.key(sequence), task.value)
+            return batch.put(.tasks, StoredStepInput.key(sequence), task.value)
         }
         let text = "the process died \(task.deaths) times while module code handled this input"
         try bury(task, sequence, .poison, text, at: moment, &batch)

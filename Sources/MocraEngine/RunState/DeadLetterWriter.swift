@@ -117,7 +117,7 @@ struct DeadLetterWriter {
     }
 
     func bury(
-        _ task: StoredTask, _ sequence: UInt64, _ kind: ErrorKind, _ text: String,
+        _ task: StoredStepInput, _ sequence: UInt64, _ kind: ErrorKind, _ text: String,
         at moment: WallClockInstant,
         _ batch: inout StoreBatch
     ) throws(StoreError) {
@@ -136,7 +136,7 @@ struct DeadLetterWriter {
         letter.carrier.moduleVersion = frontier.modules.version(of: work.module)
         (letter.carrier.profileVersion, letter.carrier.configurationVersion) = frontier.settingsVersions
         DeadLetterStore.add(try frontier.letters.row(letter), to: &batch)
-        batch.delete(.tasks, StoredTask.key(sequence))
+        batch.delete(.tasks, StoredStepInput.key(sequence))
     }
 
     /// The earlier attempts that are still in the log, oldest first.
@@ -156,7 +156,7 @@ struct DeadLetterWriter {
     /// What requeuing a dead letter has queued.
     enum Requeued: Sendable {
         case request(FrontierRow, FrontierKey)
-        case input(StoredTask, StoredTask.Place)
+        case input(StoredStepInput, StoredStepInput.Place)
         /// Nothing: the URL is already queued.
         case known
     }
@@ -213,7 +213,7 @@ struct DeadLetterWriter {
         let parent = try input.parent.flatMap { parent throws(StoreError) in
             try URLLookup(frontier).seenRows(of: parent, module: input.module).first?.row
         }
-        var task = StoredTask(node: node, depth: input.depth, parent: input.parent, input: input.input)
+        var task = StoredStepInput(node: node, depth: input.depth, parent: input.parent, input: input.input)
         task.lineage = lineage
         let place = frontier.putTask(task, parentLog: parent?.lastLog ?? 0, &batch)
         frontier.count(RunCounters(), &batch)

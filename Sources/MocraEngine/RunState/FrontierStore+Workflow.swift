@@ -9,7 +9,7 @@ extension FrontierStore {
     /// are released without checking for theirs.
     func release(
         _ choice: HeldChoice, isOffline: Bool = false, _ batch: inout StoreBatch
-    ) throws(StoreError) -> (HeldRelease, [(StoredTask, StoredTask.Place)]) {
+    ) throws(StoreError) -> (HeldRelease, [(StoredStepInput, StoredStepInput.Place)]) {
         let release: HeldRelease
         // An input may be for a step that no longer exists, so the next start must check again.
         if isOffline { batch.delete(.meta, LostNodes.key) }
@@ -75,7 +75,7 @@ extension FrontierStore {
     /// failed inputs are only dropped, since the refetch produces them again. Returns nil if the fallback is
     /// used up or there is no such page.
     func fallBack(
-        from place: StoredTask.Place, _ batch: inout StoreBatch
+        from place: StoredStepInput.Place, _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission? {
         guard let task = try task(place.sequence), !task.origin.isEmpty else { return nil }
         var page: Candidate
@@ -95,7 +95,7 @@ extension FrontierStore {
             try rows.fallBack(task.node, identity, from: place.sequence, now: sequences.lastFrontier + 1)
         }
         if step == .isOver { return nil }
-        batch.delete(.tasks, StoredTask.key(place.sequence))
+        batch.delete(.tasks, StoredStepInput.key(place.sequence))
         if step == .comesAgain { return Admission() }
         page.payload = page.payload.askedAgain(for: node)
         page.identity = nil

@@ -24,7 +24,7 @@ final class FrontierStore: @unchecked Sendable {
         /// Seeds that were refused, to be reported to the user.
         var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
         /// The inputs that completed joins and follower steps have queued.
-        var started: [(task: StoredTask, place: StoredTask.Place)] = []
+        var started: [(task: StoredStepInput, place: StoredStepInput.Place)] = []
         /// Inputs that now wait for approval.
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.
@@ -432,12 +432,14 @@ final class FrontierStore: @unchecked Sendable {
     }
 
     /// Queues a step's input, from which its `generate` will make requests.
-    func putTask(_ task: StoredTask, parentLog: UInt64, _ batch: inout StoreBatch) -> StoredTask.Place {
+    func putTask(_ task: StoredStepInput, parentLog: UInt64, _ batch: inout StoreBatch)
+        -> StoredStepInput.Place
+    {
         let sequence = sequences.nextFrontier(&counts)
         var task = task
         task.parentLog = parentLog
-        batch.put(.tasks, StoredTask.key(sequence), task.value)
-        return StoredTask.Place(sequence: sequence, parentLog: parentLog)
+        batch.put(.tasks, StoredStepInput.key(sequence), task.value)
+        return StoredStepInput.Place(sequence: sequence, parentLog: parentLog)
     }
 
     /// Adds origins that a module's credentials are for, as one row each.
@@ -482,10 +484,10 @@ final class FrontierStore: @unchecked Sendable {
     func queuedRow(_ key: FrontierKey) throws(StoreError) -> FrontierRow? { try table.row(key) }
 
     /// An input that waits; nil where there is none.
-    func task(_ sequence: UInt64) throws(StoreError) -> StoredTask? {
-        guard let value = try store.value(.tasks, StoredTask.key(sequence)) else { return nil }
+    func task(_ sequence: UInt64) throws(StoreError) -> StoredStepInput? {
+        guard let value = try store.value(.tasks, StoredStepInput.key(sequence)) else { return nil }
         do throws(RowError) {
-            return unsafe try StoredTask(value.span.bytes)
+            return unsafe try StoredStepInput(value.span.bytes)
         } catch {
             throw .corrupt(path: store.path, reason: "a queued step input: \(error)")
         }

@@ -9,7 +9,7 @@ import MocraFastPath
 /// ```
 /// Times are milliseconds since 1970.
 struct HeldInput: Sendable, Equatable {
-    var task: StoredTask
+    var task: StoredStepInput
     var approval: Approval
     var since: WallClockInstant
     var until: WallClockInstant?
@@ -21,7 +21,7 @@ struct HeldInput: Sendable, Equatable {
     private static let decisions: [Decision] = [.approve, .reject, .escalate]
 
     /// Starts the approval's timeout at `since`.
-    init(_ task: StoredTask, _ approval: Approval, since: WallClockInstant) {
+    init(_ task: StoredStepInput, _ approval: Approval, since: WallClockInstant) {
         self.task = task
         self.approval = approval
         self.since = since
@@ -46,7 +46,7 @@ struct HeldInput: Sendable, Equatable {
             approval.facts[name] = try reader.text()
         }
         let task = try reader.blob()
-        self.task = unsafe try StoredTask(task.span.bytes)
+        self.task = unsafe try StoredStepInput(task.span.bytes)
         try reader.finish()
         if until != 0 {
             self.until = WallClockInstant(milliseconds: until)
@@ -92,7 +92,7 @@ enum HeldChoice: Sendable {
 /// The result of deciding on waiting inputs.
 struct HeldRelease: Sendable {
     /// The approved inputs.
-    var tasks: [StoredTask] = []
+    var tasks: [StoredStepInput] = []
     var rejected = 0
     /// Whether any selected input was waiting.
     var isFound = false

@@ -73,12 +73,12 @@ package struct LostNodes {
     }
 
     private func buryTasks(_ batch: inout StoreBatch) throws(StoreError) {
-        var found: [(UInt64, StoredTask)] = []
+        var found: [(UInt64, StoredStepInput)] = []
         try frontier.store.scan(.tasks, from: [], below: nil, reversed: false) {
             key, value throws(StoreError) in
             do throws(RowError) {
                 var reader = RowReader(key)
-                let task = try StoredTask(value)
+                let task = try StoredStepInput(value)
                 if nodes.contains(task.node) { found.append((try reader.sortable64(), task)) }
             } catch {
                 throw .corrupt(path: frontier.store.path, reason: "table tasks: \(error)")

@@ -123,12 +123,12 @@ package struct RunOpening {
     func prepare(
         _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool,
         waits: Bool = true
-    ) async throws(StoreError) -> [(place: StoredTask.Place, task: StoredTask)] {
+    ) async throws(StoreError) -> [(place: StoredStepInput.Place, task: StoredStepInput)] {
         let isStarter = frontier.outbox.remote?.map.isHome ?? true
         let begun = !isStarter ? [] : startsAgain ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
             let start = registered[module].start
-            var task = StoredTask(
+            var task = StoredStepInput(
                 node: modules.number(module: module, node: start.node), depth: 0, parent: nil,
                 input: start.bytes)
             task.lineage = .root
@@ -164,13 +164,13 @@ package struct RunOpening {
     }
 
     /// The queued step inputs.
-    func tasks() throws(StoreError) -> [(place: StoredTask.Place, task: StoredTask)] {
-        var tasks: [(StoredTask.Place, StoredTask)] = []
-        try scan(.tasks) { key, value throws(RowError) -> (UInt64, StoredTask) in
+    func tasks() throws(StoreError) -> [(place: StoredStepInput.Place, task: StoredStepInput)] {
+        var tasks: [(StoredStepInput.Place, StoredStepInput)] = []
+        try scan(.tasks) { key, value throws(RowError) -> (UInt64, StoredStepInput) in
             var reader = RowReader(key)
-            return (try reader.sortable64(), try StoredTask(value))
+            return (try reader.sortable64(), try StoredStepInput(value))
         } visit: { sequence, task throws(StoreError) in
-            tasks.append((StoredTask.Place(sequence: sequence, parentLog: task.parentLog), task))
+            tasks.append((StoredStepInput.Place(sequence: sequence, parentLog: task.parentLog), task))
         }
         return tasks
     }

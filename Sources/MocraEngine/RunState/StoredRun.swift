@@ -319,7 +319,7 @@ package final class StoredRun: Sendable {
                 }
                 return fault { () throws(RowError) in _ = try TransferRow(value) }
             },
-            .tasks: { _, value in fault { () throws(RowError) in _ = try StoredTask(value) } },
+            .tasks: { _, value in fault { () throws(RowError) in _ = try StoredStepInput(value) } },
             .hosts: { _, value in fault { () throws(RowError) in _ = try StoredHost(value) } },
             .log: { _, value in fault { () throws(RowError) in _ = try LogRow(value) } },
             .outbox: { _, value in fault { () throws(RowError) in _ = try OutboxRow.items(value) } },

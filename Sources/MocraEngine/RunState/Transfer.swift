@@ -3,7 +3,7 @@ import MocraFastPath
 /// What a page sends to joins, to steps that start once, and to approvals. Partition 0 owns their rows.
 struct StepInputs: Sendable {
     var parts: [JoinPart] = []
-    var followers: [StoredTask] = []
+    var followers: [StoredStepInput] = []
     var held: [HeldInput] = []
 
     var isEmpty: Bool { parts.isEmpty && followers.isEmpty && held.isEmpty }
@@ -57,7 +57,7 @@ struct Transfer: Sendable {
 ///   1, link:     refusal (text, or empty) | a `FrontierRow` (bytes)
 ///   2, sibling:  refusal | URL | fingerprint (16 bytes); otherwise like the link before it
 ///   3, part:     step | sender | rule | senders | key | value | depth | parent | laps | lineage
-///   4, follower: a `StoredTask` (bytes)
+///   4, follower: a `StoredStepInput` (bytes)
 ///   5, held:     a `HeldInput` (bytes)
 /// ```
 struct TransferRow {
@@ -160,7 +160,7 @@ struct TransferRow {
                 row.identity = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
                 links.append((row, refusal))
             case .part: steps.parts.append(try Self.part(&reader))
-            case .follower: steps.followers.append(try StoredTask(try reader.part(try reader.count())))
+            case .follower: steps.followers.append(try StoredStepInput(try reader.part(try reader.count())))
             case .held: steps.held.append(try HeldInput(try reader.part(try reader.count())))
             case nil: throw RowError(reason: "an unknown kind of entry", offset: reader.offset - 1)
             }

@@ -3,7 +3,7 @@ import Synchronization
 
 /// The result of adding join parts and followers to a `WorkflowTable`: the step inputs that start now.
 struct WorkflowStart: Sendable {
-    var tasks: [StoredTask] = []
+    var tasks: [StoredStepInput] = []
     /// Parts that arrived after their join had started.
     var late = 0
 }
@@ -11,7 +11,7 @@ struct WorkflowStart: Sendable {
 extension WorkflowTable {
     /// Adds join parts, and starts the followers (steps without input) that have not started in this run.
     mutating func take(
-        _ parts: [JoinPart], _ followers: [StoredTask]
+        _ parts: [JoinPart], _ followers: [StoredStepInput]
     ) throws(StoreError) -> WorkflowStart {
         var result = WorkflowStart()
         for part in parts {
@@ -27,18 +27,20 @@ extension WorkflowTable {
 
     /// The inputs to start when the run has no other work: for each module, those of the first step that has
     /// open joins or has never started. Later steps must wait, since this one may send them parts.
-    mutating func takeRest(_ joins: [OpenJoin.Place], _ rest: WorkflowRest) throws(StoreError) -> [StoredTask]
+    mutating func takeRest(_ joins: [OpenJoin.Place], _ rest: WorkflowRest) throws(StoreError)
+        -> [StoredStepInput]
     {
         // The parts of a step that is no longer registered stay in the table.
         let places = Dictionary(grouping: joins, by: \.node)
-        var tasks: [StoredTask] = []
+        var tasks: [StoredStepInput] = []
         for module in rest.modules {
             let count = tasks.count
             for node in module where tasks.count == count {
                 guard let rule = node.join else {
                     guard try start(node.number) else { continue }
                     tasks.append(
-                        StoredTask(node: node.number, depth: 0, parent: nil, input: StoredTask.noInput))
+                        StoredStepInput(
+                            node: node.number, depth: 0, parent: nil, input: StoredStepInput.noInput))
                     continue
                 }
                 for place in places[node.number] ?? [] {
@@ -92,7 +94,7 @@ final class WorkflowKeeper: Sendable {
     let suspensions = SuspensionMeter()
     private let rows = Mutex(WorkflowMemory())
 
-    func take(_ parts: [JoinPart], _ followers: [StoredTask]) -> WorkflowStart {
+    func take(_ parts: [JoinPart], _ followers: [StoredStepInput]) -> WorkflowStart {
         change { rows throws(StoreError) in try rows.take(parts, followers) }
     }
 
@@ -103,7 +105,7 @@ final class WorkflowKeeper: Sendable {
     }
 
     /// Complexity: O(rows).
-    func takeRest(_ rest: WorkflowRest) -> [StoredTask] {
+    func takeRest(_ rest: WorkflowRest) -> [StoredStepInput] {
         change { rows throws(StoreError) in try rows.takeRest(rows.openJoins, rest) }
     }
 

@@ -22,7 +22,7 @@ enum JoinStep: Sendable, Equatable {
     /// The join needs more parts.
     case waits
     /// The join starts with this input.
-    case opens(StoredTask)
+    case opens(StoredStepInput)
     /// The join had started already.
     case late
 }
@@ -172,7 +172,7 @@ extension WorkflowTable {
     }
 
     /// Starts a join with the parts that it has, because no other work is left. Nil if it is not open.
-    mutating func openRest(_ place: OpenJoin.Place, _ rule: JoinRule) throws(StoreError) -> StoredTask? {
+    mutating func openRest(_ place: OpenJoin.Place, _ rule: JoinRule) throws(StoreError) -> StoredStepInput? {
         guard let join = try openJoin(place.node, place.key) else { return nil }
         if rule != .end { set(WorkflowKey.bytes(.opened, place.node, place.key), []) }
         return try open(join, place.node, place.key, isComplete: rule == .end)
@@ -189,7 +189,7 @@ extension WorkflowTable {
 
     private mutating func open(
         _ join: OpenJoin, _ node: Int, _ key: String, isComplete: Bool
-    ) throws(StoreError) -> StoredTask {
+    ) throws(StoreError) -> StoredStepInput {
         var parts: [[UInt8]] = []
         for place in 0..<join.parts {
             let partKey = WorkflowKey.bytes(.part, node, place: place, key)
@@ -201,7 +201,7 @@ extension WorkflowTable {
         }
         set(WorkflowKey.bytes(.join, node, key), nil)
         let parent = join.parent.isEmpty ? nil : try? WebURL(join.parent)
-        var task = StoredTask(
+        var task = StoredStepInput(
             node: node, depth: join.depth, parent: parent,
             input: Self.joined(parts, key: key, isComplete: isComplete))
         task.laps = join.laps

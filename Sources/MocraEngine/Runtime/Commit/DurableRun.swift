@@ -200,7 +200,8 @@ final class DurableRun: Sendable {
     /// Commits a batch of a step input's requests. With `isLast`, it also deletes the input. Returns the
     /// seeds that were refused.
     func complete(
-        _ task: StoredTask.Place, isLast: Bool, found: [FrontierStore.Found], known: Int, origins: [String],
+        _ task: StoredStepInput.Place, isLast: Bool, found: [FrontierStore.Found], known: Int,
+        origins: [String],
         module: Int, delta: RunCounters, on executor: (any TaskExecutor)?
     ) async throws(StoreError) -> [(candidate: Candidate, reason: SkipReason)] {
         // Any partition can delete the input's row. This one needs no transfer if there is only one host.
@@ -209,7 +210,7 @@ final class DurableRun: Sendable {
             frontier.outbox.share(origins: origins, module: module, &frontier.counts, &batch)
             let admission = try frontier.admit(found, known: known, parentLog: task.parentLog, &batch)
             if !origins.isEmpty { frontier.putOrigins(origins, module: module, &batch) }
-            if isLast { batch.delete(.tasks, StoredTask.key(task.sequence)) }
+            if isLast { batch.delete(.tasks, StoredStepInput.key(task.sequence)) }
             frontier.count(delta, &batch)
             return admission
         }.refusedStarts
@@ -259,7 +260,7 @@ final class DurableRun: Sendable {
     func receive(
         _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int,
         notes receiver: (any ShardNoteReceiver)?
-    ) async throws(StoreError) -> [(task: StoredTask, place: StoredTask.Place)] {
+    ) async throws(StoreError) -> [(task: StoredStepInput, place: StoredStepInput.Place)] {
         let (row, written) = (Box<(sequence: UInt64, items: ItemBatch)>(), Box<@Sendable () -> Void>())
         return try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
             var total = try frontier.receive(messages, from: sender, &batch)
@@ -295,7 +296,8 @@ final class DurableRun: Sendable {
     /// Starts the open joins and unstarted steps when the run has no other work. `begin` gets their inputs
     /// after the commit. Approvals are resolved first, because they may lead to more parts.
     func takeRest(
-        _ rest: WorkflowRest, _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
+        _ rest: WorkflowRest,
+        _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
     ) {
         // The pages of an absent shard may still send parts.
         guard frontier.absent.isEmpty else { return begin([]) }
@@ -305,7 +307,7 @@ final class DurableRun: Sendable {
                 takeRest(rest, begin)
             }
         }
-        let started = Box<[(StoredTask, StoredTask.Place)]>()
+        let started = Box<[(StoredStepInput, StoredStepInput.Place)]>()
         submit { frontier, batch throws(StoreError) in
             // No other change is in progress, so the store has all the rows.
             let joins = !rest.hasJoins ? [] : try frontier.workflow.openJoins()
@@ -323,9 +325,9 @@ final class DurableRun: Sendable {
     /// commit, or nil if the store failed, which ends the run.
     func release(
         _ choice: HeldChoice,
-        _ then: @escaping @Sendable (HeldRelease?, [(StoredTask, StoredTask.Place)]) -> Void
+        _ then: @escaping @Sendable (HeldRelease?, [(StoredStepInput, StoredStepInput.Place)]) -> Void
     ) {
-        let released = Box<(HeldRelease, [(StoredTask, StoredTask.Place)])>()
+        let released = Box<(HeldRelease, [(StoredStepInput, StoredStepInput.Place)])>()
         partitions.submit(to: 0) { frontier, batch throws(StoreError) in
             released.value = try frontier.release(choice, &batch)
         } then: { [self] error in
@@ -351,7 +353,7 @@ final class DurableRun: Sendable {
     /// Errors: for a dead letter that is unreadable, or whose step the run lacks. The earlier ones stay
     /// requeued.
     func requeue(
-        _ ids: [UUIDv7], _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
+        _ ids: [UUIDv7], _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
     ) async throws(StoreError) -> DeadLetterChange {
         var change = DeadLetterChange()
         for start in stride(from: 0, to: ids.count, by: Self.requeuedMax) {
@@ -374,7 +376,7 @@ final class DurableRun: Sendable {
 
     private func requeue(
         _ ids: [UUIDv7], on owner: Int,
-        _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
+        _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
     ) async throws(StoreError) -> [Result<DeadLetterWriter.Requeued?, StoreError>] {
         let taken = Box<[Result<DeadLetterWriter.Requeued?, StoreError>]>()
         _ = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
@@ -455,7 +457,7 @@ final class DurableRun: Sendable {
     /// Handles a failed step input without waiting: refetches the page that produced it, or else dead-letters
     /// it. In that case `isOver` is called on a store thread.
     func bury(
-        _ task: StoredTask.Place, _ kind: ErrorKind, _ text: String, delta: RunCounters,
+        _ task: StoredStepInput.Place, _ kind: ErrorKind, _ text: String, delta: RunCounters,
         isOver: @escaping @Sendable () -> Void = {}
     ) {
         let isBuried = Box<Bool>()

@@ -46,7 +46,7 @@ final class PageCommit: @unchecked Sendable {
     /// What the page's own partition has made of its links.
     var admission: FrontierStore.Admission = FrontierStore.Admission()
     /// The rows of `routed.tasks`, in order.
-    private(set) var taskPlaces: [StoredTask.Place] = []
+    private(set) var taskPlaces: [StoredStepInput.Place] = []
     /// The items that were stored, with their outbox row.
     private(set) var emitted: (sequence: UInt64, items: ItemBatch)?
     /// The same for the participant's records.

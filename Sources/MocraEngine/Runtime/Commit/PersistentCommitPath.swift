@@ -313,7 +313,7 @@ final class PersistentCommitPath: CommitPath {
         }
     }
 
-    private func row(of input: StepInput) -> StoredTask.Place {
+    private func row(of input: StepInput) -> StoredStepInput.Place {
         guard let place = input.task else { preconditionFailure("a step input without a row") }
         return place
     }

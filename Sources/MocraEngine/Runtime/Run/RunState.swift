@@ -25,7 +25,7 @@ struct RunState: Sendable {
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     /// The inputs of a new run, whose store has no other work. Nil if the store must be read.
-    let firstInputs: [(place: StoredTask.Place, task: StoredTask)]?
+    let firstInputs: [(place: StoredStepInput.Place, task: StoredStepInput)]?
 
     var writer: StoreWriter { partitions[0].writer }
     var frontier: FrontierStore { partitions[0].frontier }

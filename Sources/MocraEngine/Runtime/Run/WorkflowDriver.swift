@@ -11,7 +11,7 @@ struct WorkflowDriver: Sendable {
     var rest: WorkflowRest { WorkflowRest(context.modules) { context.steps.number(module: $0, node: $1) } }
 
     /// Counts inputs as outstanding, and sends them to their lanes.
-    func begin(_ tasks: [(StoredTask, StoredTask.Place?)]) {
+    func begin(_ tasks: [(StoredStepInput, StoredStepInput.Place?)]) {
         context.coordinator.addOutstanding(tasks.count)
         for (task, place) in tasks {
             do {
@@ -98,7 +98,7 @@ struct WorkflowDriver: Sendable {
     private func release(_ choice: HeldChoice, then: @escaping @Sendable (Bool) -> Void = { _ in }) {
         // The run must not complete between the decision and the start of its input.
         guard context.coordinator.addOutstandingFromOutside() else { return then(false) }
-        @Sendable func finish(_ release: HeldRelease?, _ tasks: [(StoredTask, StoredTask.Place?)]) {
+        @Sendable func finish(_ release: HeldRelease?, _ tasks: [(StoredStepInput, StoredStepInput.Place?)]) {
             begin(tasks)
             if let release, context.waitsForDecisions {
                 context.coordinator.removeOutstanding(release.tasks.count + release.rejected)

@@ -4,10 +4,10 @@ import MocraFastPath
 struct RoutedInputs: Sendable {
     var inputs: [StepInput] = []
     /// The encoded form of `inputs`, if the router encodes them.
-    var tasks: [StoredTask] = []
+    var tasks: [StoredStepInput] = []
     var parts: [JoinPart] = []
     /// For steps that take no input and start once.
-    var followers: [StoredTask] = []
+    var followers: [StoredStepInput] = []
     /// Inputs that wait for approval.
     var held: [HeldInput] = []
     var errors: [StepError] = []
@@ -123,7 +123,7 @@ final class StepRouter: Sendable {
             moduleIndex: pending.moduleIndex, nodeIndex: target, value: dispatch.input,
             depth: entry.depth + 1, parent: pending.request.url, laps: laps, lineage: lineage)
         if encodesInputs || dispatch.approval != nil {
-            var task = StoredTask(
+            var task = StoredStepInput(
                 node: number(target, pending), depth: input.depth, parent: input.parent,
                 input: try node.encode(dispatch.input))
             (task.laps, task.lineage) = (laps, lineage)
@@ -157,10 +157,10 @@ final class StepRouter: Sendable {
         return nil
     }
 
-    private func follower(_ node: Int, of entry: RequestEntry<PendingRequest>) -> StoredTask {
-        StoredTask(
+    private func follower(_ node: Int, of entry: RequestEntry<PendingRequest>) -> StoredStepInput {
+        StoredStepInput(
             node: number(node, entry.payload), depth: entry.depth + 1, parent: entry.payload.request.url,
-            input: StoredTask.noInput)
+            input: StoredStepInput.noInput)
     }
 
     private func number(_ node: Int, _ pending: PendingRequest) -> Int {

@@ -8,7 +8,7 @@ import MocraFastPath
 ///        input (MessagePack) | laps | the page that it came from, as a row of table `frontier`, or empty |
 ///        lineage (8 bytes), if any
 /// ```
-struct StoredTask: Sendable, Equatable {
+struct StoredStepInput: Sendable, Equatable {
     /// The row's key, and the log row of the page that produced the input.
     struct Place: Sendable, Equatable {
         var sequence: UInt64
