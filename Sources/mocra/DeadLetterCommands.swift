@@ -47,8 +47,8 @@ struct DeadLetterSelection: ParsableArguments {
     }
 
     /// A client for the selected node; nil if a crawl's directory is selected.
-    var letters: NodeLetterClient? {
-        crawl.state == nil && node.isGiven ? NodeLetterClient(selection: self) : nil
+    var letters: NodeDeadLetterClient? {
+        crawl.state == nil && node.isGiven ? NodeDeadLetterClient(selection: self) : nil
     }
 
     /// Refuses a node for commands without an API route, which would otherwise act on a local crawl.

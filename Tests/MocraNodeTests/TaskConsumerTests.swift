@@ -187,13 +187,13 @@ struct TaskConsumerTests {
 
     private func id(_ number: Int) -> UUIDv7 { UUIDv7(high: UInt64(number) << 16, low: 0) }
 
-    private func letter(_ number: Int) -> TaskLetterMachine.Record {
+    private func letter(_ number: Int) -> TaskDeadLetterMachine.Record {
         let carrier = Envelope(.deadLetter, namespace: "", module: "m", node: "", id: id(number), created: 0)
         return .letter(DeadLetter(carrier: carrier, message: DeadLetterMessage()))
     }
 
     @Test func theIndexIsBoundedAndCatchesUp() {
-        var index = TaskLetterMachine(capacity: 2)
+        var index = TaskDeadLetterMachine(capacity: 2)
         var topic = [letter(1), letter(1), .unknown, letter(2), letter(3), letter(4), letter(5)]
         func open() -> [UUIDv7] {
             repeat {

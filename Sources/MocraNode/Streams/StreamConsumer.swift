@@ -31,7 +31,7 @@ actor StreamConsumer {
     private let name: String
     private let group: any GroupConsumer
     private let streams: NodeStreams
-    private let letters: TaskLetters
+    private let letters: TaskDeadLetters
     private let log: Logger
     /// Whether the node has warmed up and is not stopping.
     private let isOpen: @Sendable () -> Bool
@@ -49,7 +49,7 @@ actor StreamConsumer {
     private var warnedAt: LoopInstant?
 
     init(
-        name: String, _ group: any GroupConsumer, _ streams: NodeStreams, _ letters: TaskLetters,
+        name: String, _ group: any GroupConsumer, _ streams: NodeStreams, _ letters: TaskDeadLetters,
         _ log: Logger,
         isOpen: @escaping @Sendable () -> Bool
     ) {

@@ -16,7 +16,7 @@ actor TaskConsumer {
     private let name: String
     private let group: any GroupConsumer
     private let runs: TaskRuns
-    private let letters: TaskLetters
+    private let letters: TaskDeadLetters
     private let log: Logger
     /// Whether the node has warmed up and is not stopping.
     private let isOpen: @Sendable () -> Bool
@@ -30,7 +30,7 @@ actor TaskConsumer {
     private var counts = TaskQueueFigures()
 
     init(
-        name: String, _ group: any GroupConsumer, _ runs: TaskRuns, _ letters: TaskLetters, _ log: Logger,
+        name: String, _ group: any GroupConsumer, _ runs: TaskRuns, _ letters: TaskDeadLetters, _ log: Logger,
         isOpen: @escaping @Sendable () -> Bool
     ) {
         self.name = name

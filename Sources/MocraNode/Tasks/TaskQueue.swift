@@ -33,7 +33,7 @@ final class TaskQueue: Sendable {
     /// A transient failure becomes an error after this time. Replacing a dead leader takes less.
     private static let electionMs: Int = 30_000
 
-    let letters: TaskLetters
+    let letters: TaskDeadLetters
     private let name: String
     private let broker: any Broker
     private let runs: TaskRuns
@@ -57,7 +57,7 @@ final class TaskQueue: Sendable {
         self.log = log
         runs = TaskRuns(manager: manager, gate: gate)
         streams = NodeStreams(manager: manager, gate: gate, shards: shards)
-        letters = TaskLetters(name: name, broker, configuration.channel, log)
+        letters = TaskDeadLetters(name: name, broker, configuration.channel, log)
     }
 
     private var topic: String { "\(name).task" }

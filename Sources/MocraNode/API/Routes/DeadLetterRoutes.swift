@@ -9,7 +9,7 @@ struct DeadLetterRoutes: RouteGroup {
     let node: NodeContext
 
     /// A dead letter's summary in a list. `/dlq/messages/{id}` has the details.
-    private struct ShownLetter: Encodable {
+    private struct ShownDeadLetter: Encodable {
         var id: String
         var run: String
         var module: String
@@ -58,8 +58,8 @@ struct DeadLetterRoutes: RouteGroup {
         }
     }
 
-    private struct LetterPage: Encodable {
-        var messages: [ShownLetter]
+    private struct DeadLetterPage: Encodable {
+        var messages: [ShownDeadLetter]
         var next: String?
     }
 
@@ -152,8 +152,8 @@ struct DeadLetterRoutes: RouteGroup {
     private static let noLetter = APIFault(
         404, "no_letter", "dead letter not found", hint: "list dead letters with GET /dlq/messages")
 
-    private func letters(_ call: APICall) -> NodeLetters {
-        NodeLetters(manager: manager, shards: shards, accounts: call.caller.accounts)
+    private func letters(_ call: APICall) -> NodeDeadLetters {
+        NodeDeadLetters(manager: manager, shards: shards, accounts: call.caller.accounts)
     }
 
     private func kind(_ text: String?) throws(APIFault) -> String? {
@@ -186,20 +186,22 @@ struct DeadLetterRoutes: RouteGroup {
         filter.limit = limit + 1
         filter.before = try call.cursor()
         let run = call.query["run"]
-        var found = try await letters(call).list(filter, run: run).map { ShownLetter($0.letter, run: $0.run) }
+        var found = try await letters(call).list(filter, run: run).map {
+            ShownDeadLetter($0.letter, run: $0.run)
+        }
         if let shared = await taskLetters(call) {
             found += await shared.list(filter, run: run, of: call.caller.accounts).map { letter in
-                ShownLetter(letter, run: letter.carrier.run?.description ?? "", topic: shared.topic)
+                ShownDeadLetter(letter, run: letter.carrier.run?.description ?? "", topic: shared.topic)
             }
             found.sort { $0.id > $1.id }
         }
         let page = found.prefix(limit)
         return try .json(
-            LetterPage(messages: Array(page), next: found.count > limit ? page.last?.id : nil))
+            DeadLetterPage(messages: Array(page), next: found.count > limit ? page.last?.id : nil))
     }
 
     /// All nodes share the tasks' dead letters, so only the node that the client called includes them.
-    private func taskLetters(_ call: APICall) async -> TaskLetters? {
+    private func taskLetters(_ call: APICall) async -> TaskDeadLetters? {
         guard !call.isFromPeer, let tasks = health.tasks else { return nil }
         // Without the broker, the last state that was read is the best answer.
         if tasks.isConnected { try? await tasks.letters.refresh() }
@@ -252,7 +254,7 @@ struct DeadLetterRoutes: RouteGroup {
         return .done
     }
 
-    private func requeue(_ ids: [UUIDv7], in shared: TaskLetters, perSecond rate: Int) async {
+    private func requeue(_ ids: [UUIDv7], in shared: TaskDeadLetters, perSecond rate: Int) async {
         for start in stride(from: 0, to: ids.count, by: rate) where !health.isStopping {
             do {
                 _ = try await shared.requeue(Array(ids[start...].prefix(rate)))
@@ -265,7 +267,7 @@ struct DeadLetterRoutes: RouteGroup {
 
     /// Requeues `rate` dead letters per second. If the node stops first, the rest stay dead letters.
     private func requeue(
-        _ found: [(run: String, ids: [UUIDv7])], in letters: NodeLetters, perSecond rate: Int
+        _ found: [(run: String, ids: [UUIDv7])], in letters: NodeDeadLetters, perSecond rate: Int
     ) async {
         for (run, ids) in found {
             for start in stride(from: 0, to: ids.count, by: rate) {

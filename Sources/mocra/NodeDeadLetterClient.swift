@@ -3,7 +3,7 @@ internal import MocraCrawlCommand
 internal import MocraFastPath
 
 /// Implements `mocra dlq` through a node's API.
-struct NodeLetterClient {
+struct NodeDeadLetterClient {
     let selection: DeadLetterSelection
 
     func list(json: Bool) async throws {

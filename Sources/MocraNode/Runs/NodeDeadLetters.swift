@@ -5,7 +5,7 @@ import MocraFastPath
 /// their stores.
 ///
 /// Isolation: any thread. Disk reads run on the global executor.
-struct NodeLetters: Sendable {
+struct NodeDeadLetters: Sendable {
     let manager: RunManager
     let shards: ShardHost?
     /// The runs of other accounts are left out.

@@ -6,7 +6,7 @@ import MocraFastPath
 /// The dead letters in `{name}.dlq`, which all nodes share.
 ///
 /// A record's key is its dead letter's id. A record without a value is a tombstone.
-actor TaskLetters {
+actor TaskDeadLetters {
     private static let pageMax = 256
     /// What a dead letter keeps of a message if the broker rejects the whole.
     private static let excerptBytes = 1_024
@@ -17,7 +17,7 @@ actor TaskLetters {
     private let broker: any Broker
     private let channel: ChannelConfiguration
     private let log: Logger
-    private(set) var index = TaskLetterMachine()
+    private(set) var index = TaskDeadLetterMachine()
     private(set) var requeuedCount = 0
     /// The last message that was read.
     private var newest: (offset: Int64, timestampMs: Int64)?
@@ -207,7 +207,7 @@ actor TaskLetters {
         let found = try? await broker.read(topic, partition: 0, from: newest.offset, limit: 1).first
         guard let found, found.position.offset == newest.offset, found.timestampMs != newest.timestampMs
         else { return }
-        (index, self.newest) = (TaskLetterMachine(), nil)
+        (index, self.newest) = (TaskDeadLetterMachine(), nil)
     }
 
     private func appendTombstones(_ ids: [UUIDv7]) async throws(BrokerError) {
@@ -255,7 +255,7 @@ actor TaskLetters {
         try? DeadLetter(record: message.record.value, limits: EnvelopeLimits(payloadBytesMax: 2 << 20))
     }
 
-    private static func record(_ message: BrokerMessage) -> TaskLetterMachine.Record {
+    private static func record(_ message: BrokerMessage) -> TaskDeadLetterMachine.Record {
         if message.record.value.isEmpty, let id = message.record.key.flatMap({ UUIDv7($0) }) {
             return .tombstone(id)
         }

@@ -6,7 +6,7 @@ import MocraFastPath
 /// The topic holds dead letters, and a tombstone for each one that was requeued or deleted. The index keeps
 /// the oldest `capacity` open dead letters. It counts the rest, and asks to read them again once it has free
 /// space.
-struct TaskLetterMachine: Sendable {
+struct TaskDeadLetterMachine: Sendable {
     struct Entry: Sendable, Equatable {
         let offset: Int64
         /// Without the task's message, which stays in the topic.
