@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "loop.h"
+#include "window.h"
 
 connection *connection_at(mocra_loop *loop, uint32_t index) {
     MOCRA_ASSERT(index < loop->connections_made);
@@ -55,7 +55,15 @@ static int bind_socket(const mocra_loop *loop, int fd, const mocra_address *addr
     return bind(fd, &from->any, from->length) == 0 ? MOCRA_OK : MOCRA_ERR_CONNECT_FAILED;
 }
 
-static int open_socket(const mocra_loop *loop, const mocra_address *address, int *out) {
+// The kernel receives up to a socket's buffer however slowly we read, so a cap needs a small buffer. Beyond
+// this size the kernel's own choice is small enough.
+static void limit_buffer(int fd, uint64_t bytes_per_s) {
+    if (bytes_per_s == 0 || bytes_per_s > 25000000) return;
+    int bytes = bytes_per_s / 10 > 8192 ? (int)(bytes_per_s / 10) : 8192;
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes));
+}
+
+int connection_open_socket(const mocra_loop *loop, const mocra_address *address, int *out) {
     int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_TCP);
     if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS) return MOCRA_ERR_DESCRIPTORS;
@@ -68,6 +76,7 @@ static int open_socket(const mocra_loop *loop, const mocra_address *address, int
     int on = 1;
     // A refusal leaves Nagle's algorithm on: slower, and still right.
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    limit_buffer(fd, loop->options.window_bytes_per_s);
     int result = bind_socket(loop, fd, address);
     if (result != MOCRA_OK) {
         close(fd);
@@ -79,7 +88,7 @@ static int open_socket(const mocra_loop *loop, const mocra_address *address, int
 
 int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address, uint32_t place) {
     int fd = -1;
-    int result = open_socket(loop, address, &fd);
+    int result = connection_open_socket(loop, address, &fd);
     if (result != MOCRA_OK) return result;
     connection *item = take_slot(loop);
     if (item == NULL) {
@@ -101,6 +110,8 @@ int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address
     item->head_partial.length = 0;
     item->head_scanned = 0;
     item->was_reset = false;
+    item->throttled = item->out_of_order = 0;
+    item->received_ns = 0;
     owner->attempts[place] = item->index;
     connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_OPEN});
     return MOCRA_OK;
@@ -421,6 +432,7 @@ static void on_connected(mocra_loop *loop, connection *item, int result) {
     if (item->machine.state != MOCRA_CONNECTION_CONNECTING) return;
     mocra_connection_event event = {.type = MOCRA_EVENT_CONNECTED};
     int error = result < 0 ? connect_error(result) : race_won(loop, item);
+    if (result >= 0 && loop->window.path != NULL) window_connected(loop, item);
     if (error != MOCRA_OK) event = (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = error};
     connection_event(loop, item, event);
 }
@@ -443,10 +455,16 @@ static void on_sent(mocra_loop *loop, connection *item, int result) {
     // the reset if it said nothing.
 }
 
+static bool wants_input(const connection *item) {
+    return !item->is_paused && item->throttled == 0 && item->machine.state != MOCRA_CONNECTION_CLOSING;
+}
+
 static void on_received(mocra_loop *loop, connection *item, const mocra_driver_event *event) {
     bool closing = item->machine.state == MOCRA_CONNECTION_CLOSING;
     if (!event->more) item->receiving = false;
     if (event->has_buffer) {
+        item->received_ns = loop->now;
+        if (loop->window.path != NULL) window_received(loop, (uint64_t)event->result);
         buffer_retain(loop, event->buffer);
         if (!closing)
             receive_bytes(loop, item, mocra_driver_buffer(loop->driver, event->buffer), (size_t)event->result,
@@ -469,17 +487,16 @@ static void on_received(mocra_loop *loop, connection *item, const mocra_driver_e
         connection_event(loop, item,
                          (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = MOCRA_ERR_RESET});
     }
-    if (!item->receiving && !item->is_paused && item->machine.state != MOCRA_CONNECTION_CLOSING)
-        start_receive(loop, item);
+    if (!item->receiving && wants_input(item)) start_receive(loop, item);
 }
 
 void connection_pause(mocra_loop *loop, connection *item, bool pauses) {
     item->is_paused = pauses;
     if (item->machine.state == MOCRA_CONNECTION_CLOSING) return;
     // Cancelled or not, the end of this receive finds out whether another is wanted.
-    if (pauses && item->receiving)
+    if (!wants_input(item) && item->receiving)
         mocra_driver_cancel(loop->driver, owner_of(item), MOCRA_OPERATION_RECEIVE);
-    else if (!pauses && !item->receiving && !item->starved)
+    else if (wants_input(item) && !item->receiving && !item->starved)
         start_receive(loop, item);
 }
 
@@ -525,7 +542,7 @@ void connection_rearm_starved(mocra_loop *loop) {
         connection *item = loop->connections[loop->starved_first];
         loop->starved_first = item->next_starved;
         item->starved = false;
-        if (item->machine.state != MOCRA_CONNECTION_CLOSING && !item->is_paused) start_receive(loop, item);
+        if (wants_input(item)) start_receive(loop, item);
         connection_settle(loop, item);
     }
 }

@@ -335,8 +335,8 @@ const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const ui
     return search->count > 0 && needs_dns(resolver, host, length, port, now) ? search : NULL;
 }
 
-// Makes `waiter` wait for a lookup of the name, which it shares with others. MOCRA_OK with *out filled if that
-// has half of its answer.
+// Makes `waiter` wait for a lookup of the name, which it shares with others. MOCRA_OK with *out filled if
+// that has half of its answer.
 static int join(mocra_resolver *resolver, const char *name, size_t length, bool is_check, uint32_t waiter,
                 uint64_t now, mocra_addresses *out) {
     uint64_t hash = hash_name(resolver, name, length);

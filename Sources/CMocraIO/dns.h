@@ -33,8 +33,8 @@ void mocra_resolver_destroy(mocra_resolver *resolver);
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
 // Tests the DNS servers, past the window, with a random name that no cache can hold. The name is a sibling of
-// `host`, or with `is_top_level` a name in its top-level domain. Results as above; ARGUMENT if `host` resolves
-// without DNS.
+// `host`, or with `is_top_level` a name in its top-level domain. Results as above; ARGUMENT if `host`
+// resolves without DNS.
 int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                          bool is_top_level, uint32_t waiter, uint64_t now, mocra_addresses *out);
 bool mocra_resolver_has_waiter(const mocra_resolver *resolver, uint32_t waiter);

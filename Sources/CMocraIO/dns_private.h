@@ -33,7 +33,7 @@ typedef struct lookup {
     uint64_t held_until;  // when it started, if the window delayed that; else 0
     uint32_t waiting_first;
     uint32_t late_first;  // waiters that have one family's addresses, and wait for the other's
-    uint32_t place;  // in `asked`; MOCRA_NONE while queued
+    uint32_t place;       // in `asked`; MOCRA_NONE while queued
     uint32_t queries[2];
     int errors[2];
     uint32_t ttl_s[2];

@@ -47,8 +47,9 @@ static file_version version_of(const struct stat *status) {
 static bool has_changed(const char *path, const file_version *known) {
     struct stat status;
     if (stat(path, &status) != 0) return false;
-    return status.st_mtim.tv_sec != known->changed.tv_sec || status.st_mtim.tv_nsec != known->changed.tv_nsec ||
-           status.st_size != known->size || status.st_ino != known->inode;
+    return status.st_mtim.tv_sec != known->changed.tv_sec ||
+           status.st_mtim.tv_nsec != known->changed.tv_nsec || status.st_size != known->size ||
+           status.st_ino != known->inode;
 }
 
 // Reads a whole file into memory of its own, followed by a NUL. 0, or a negative errno.

@@ -1,17 +1,13 @@
 // Fetch slots: from the written request to the completion. A fetch resolves its host, waits for a connection,
 // is served by it, and holds what it received until the caller releases it.
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "loop.h"
+#include "window.h"
 
 // Memory that a slot keeps for its next fetch, so that steady traffic allocates nothing.
 #define KEPT_BYTES_MAX (64u << 10)
-// When to check again on a fetch whose timeout found unread input.
-#define BACKLOG_NS 250000000u
-#define MANY_LOOKUPS "too many DNS lookups"
 
 static uint64_t token_of(const fetch *item) {
     return (uint64_t)item->generation << 32 | item->index;
@@ -70,6 +66,13 @@ int mocra_fetch_begin(mocra_loop *loop, uint32_t request_capacity, uint64_t *tok
     return MOCRA_OK;
 }
 
+void fetch_set_timer(mocra_loop *loop, fetch *item) {
+    uint64_t deadline =
+        item->phase_deadline < item->total_deadline ? item->phase_deadline : item->total_deadline;
+    mocra_timers_set(&loop->timers, item->index,
+                     item->liveness_deadline < deadline ? item->liveness_deadline : deadline);
+}
+
 void fetch_set_phase(mocra_loop *loop, fetch *item, fetch_phase phase) {
     uint64_t duration = phase == PHASE_CONNECT      ? item->connect_ns
                         : phase == PHASE_CONTINUE   ? CONTINUE_NS
@@ -83,9 +86,8 @@ void fetch_set_phase(mocra_loop *loop, fetch *item, fetch_phase phase) {
         item->slow_deadline = item->response.first_byte_ns + SLOW_GRACE_NS + earned + item->paused_ns;
         if (item->slow_deadline < item->phase_deadline) item->phase_deadline = item->slow_deadline;
     }
-    uint64_t deadline =
-        item->phase_deadline < item->total_deadline ? item->phase_deadline : item->total_deadline;
-    mocra_timers_set(&loop->timers, item->index, deadline);
+    item->liveness_deadline = phase == PHASE_FIRST_BYTE ? liveness_test_time(loop, item) : MOCRA_NEVER;
+    fetch_set_timer(loop, item);
 }
 
 void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length,
@@ -126,7 +128,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->connect_ns = options->connect_ns;
     item->first_byte_ns = options->first_byte_ns;
     item->idle_ns = options->idle_ns;
-    item->total_deadline = loop->now + options->total_ns;
+    item->total_ns = options->total_ns;
     item->addresses.count = 0;
     memset(&item->response, 0, offsetof(mocra_response, reason) + 1);
     item->response.started_ns = loop->now;
@@ -149,6 +151,15 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
         fetch_finish(loop, item, result);
         return;
     }
+    // A check must not wait for the fetches that it is to judge, and an upgraded connection has no end.
+    bool is_exempt = loop->window.path == NULL || item->check != MOCRA_CHECK_NONE || item->upgrades;
+    if (is_exempt || window_enter(loop, item)) fetch_launch(loop, item);
+}
+
+void fetch_launch(mocra_loop *loop, fetch *item) {
+    item->response.started_ns = loop->now;
+    item->total_deadline = loop->now + item->total_ns;
+    item->liveness_deadline = MOCRA_NEVER;
     // With a connection at hand no address is needed.
     uint8_t key[POOL_KEY_BYTES_MAX];
     bool may_reuse = !item->lookup_only && !item->wants_fresh;
@@ -275,6 +286,7 @@ void fetch_run_decision(mocra_loop *loop, const mocra_pool_decision *first) {
 }
 
 void fetch_try_again(mocra_loop *loop, fetch *item) {
+    if (item->throttled_ns != 0) window_unthrottle(loop, item);
     if (item->request.length == 0) {
         fetch_finish(loop, item, MOCRA_ERR_MEMORY);
         return;
@@ -319,6 +331,7 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
                  item->connection == MOCRA_NONE);
     mocra_timers_clear(&loop->timers, item->index);
     mocra_resolver_cancel(loop->resolver, item->index);
+    if (loop->window.path != NULL) window_leave(loop, item, error);
     if (error != MOCRA_OK && item->downgraded) http2_fallback_failed(loop, item, error);
     if (error == MOCRA_ERR_HEADER_TOO_LARGE)
         snprintf(item->response.reason, sizeof(item->response.reason), "%u bytes (max_header_size raises it)",
@@ -345,9 +358,9 @@ void fetch_note_requested(mocra_loop *loop, fetch *item) {
     loop->noted_first = item->index;
 }
 
-// Ends a fetch that has not finished, for whatever reason comes from outside its connection.
-static void end(mocra_loop *loop, fetch *item, uint8_t event, int error) {
+void fetch_end(mocra_loop *loop, fetch *item, uint8_t event, int error) {
     switch ((fetch_state)item->state) {
+    case FETCH_QUEUED:
     case FETCH_RESOLVING:
         fetch_finish(loop, item, error);
         return;
@@ -373,121 +386,18 @@ static void end(mocra_loop *loop, fetch *item, uint8_t event, int error) {
 }
 
 void fetch_fail(mocra_loop *loop, fetch *item, int error) {
-    end(loop, item, MOCRA_EVENT_FAILED, error);
-}
-
-static int phase_error(mocra_loop *loop, fetch *item) {
-    if (item->phase == PHASE_FIRST_BYTE) return MOCRA_ERR_FIRST_BYTE_TIMEOUT;
-    if (item->phase == PHASE_IDLE)
-        return item->slow_deadline <= loop->now ? MOCRA_ERR_SLOW : MOCRA_ERR_IDLE_TIMEOUT;
-    if (item->state == FETCH_RESOLVING) {
-        bool is_proxy = item->proxy != NULL && item->proxy->asks_host;
-        return is_proxy ? MOCRA_ERR_PROXY_TIMEOUT : MOCRA_ERR_DNS_TIMEOUT;
-    }
-    if (item->state == FETCH_ACTIVE) {
-        uint8_t state = connection_at(loop, item->connection)->machine.state;
-        if (state == MOCRA_CONNECTION_HANDSHAKING) return MOCRA_ERR_TLS_TIMEOUT;
-    }
-    return proxy_error(item, MOCRA_ERR_CONNECT_TIMEOUT);
-}
-
-static bool is_ready(const connection *item, short events) {
-    struct pollfd entry = {.fd = item->fd, .events = events};
-    return poll(&entry, 1, 0) > 0;
-}
-
-// Whether the server has responded and this loop has not got to it yet. A saturated loop can be seconds
-// behind its sockets.
-static bool has_backlog(mocra_loop *loop, const fetch *item) {
-    if (item->state == FETCH_ACTIVE) {
-        const connection *carrier = connection_at(loop, item->connection);
-        return !carrier->is_paused && is_ready(carrier, POLLIN);
-    }
-    if (item->state != FETCH_CONNECTING) return false;
-    for (uint32_t place = 0; place < MOCRA_RACE_PLACES; place++) {
-        uint32_t attempt = item->attempts[place];
-        if (attempt != MOCRA_NONE && is_ready(connection_at(loop, attempt), POLLOUT)) return true;
-    }
-    return false;
-}
-
-// Whether the DNS window has kept the fetch's look-up from having its full time.
-static bool is_held_by_window(const mocra_loop *loop, const fetch *item) {
-    if (item->state != FETCH_RESOLVING) return false;
-    uint64_t held_until = mocra_resolver_held_until(loop->resolver, item->index);
-    return held_until == MOCRA_NEVER || (held_until != 0 && loop->now < held_until + item->connect_ns);
-}
-
-// What the fetch spent its time waiting for, if that was this process and not the server; otherwise NULL.
-static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
-    if (item->state == FETCH_WAITING) return "no free connection";
-    if (is_held_by_window(loop, item)) return MANY_LOOKUPS;
-    if (item->state == FETCH_ACTIVE) {
-        const connection *carrier = connection_at(loop, item->connection);
-        if (carrier->handshakes == &loop->handshakes_waiting) return "too many TLS handshakes";
-        if (carrier->starved) return "no free receive buffer";
-    }
-    if (error != MOCRA_ERR_TOTAL_TIMEOUT) return NULL;
-    if (item->was_held) return MANY_LOOKUPS;
-    if (item->response.first_byte_ns == 0 && has_backlog(loop, item)) return "a saturated loop";
-    // Resolving, connecting and the handshake get a connect timeout each at most. The rest was queueing.
-    uint64_t started = item->response.started_ns;
-    uint64_t requested = item->response.requested_ns != 0 ? item->response.requested_ns : loop->now;
-    uint64_t before_request = requested - started;
-    bool was_queued =
-        before_request / 3 > item->connect_ns && before_request > (item->total_deadline - started) / 2;
-    return was_queued ? "no free connection" : NULL;
-}
-
-void fetch_deadline(mocra_loop *loop, fetch *item) {
-    // A stream that never became one; see http2_submit.
-    if (item->state == FETCH_ACTIVE && item->stream == 0 && item->stream_error != MOCRA_OK &&
-        connection_at(loop, item->connection)->http2 != NULL) {
-        end(loop, item, MOCRA_EVENT_FAILED, item->stream_error);
-        return;
-    }
-    if (item->phase == PHASE_CONTINUE && item->phase_deadline <= loop->now &&
-        loop->now < item->total_deadline) {
-        content_continue(loop, item);
-        return;
-    }
-    bool phase_over = item->phase_deadline <= loop->now && item->phase_deadline <= item->total_deadline;
-    if (item->state == FETCH_CONNECTING && !phase_over && loop->now < item->total_deadline) {
-        race_tick(loop, item);
-        return;
-    }
-    if (phase_over && loop->now < item->total_deadline &&
-        (has_backlog(loop, item) || is_held_by_window(loop, item))) {
-        if (is_held_by_window(loop, item)) item->was_held = true;
-        item->phase_deadline = loop->now + BACKLOG_NS;
-        bool is_last = item->total_deadline < item->phase_deadline;
-        mocra_timers_set(&loop->timers, item->index, is_last ? item->total_deadline : item->phase_deadline);
-        return;
-    }
-    // A check must say what did not respond, even if the total timeout is the shorter one.
-    bool blames_phase = phase_over || item->check != MOCRA_CHECK_NONE;
-    int error = blames_phase ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;
-    if (item->state == FETCH_WAITING && mocra_pool_waits_for_descriptors(loop->pool, item->index))
-        error = MOCRA_ERR_DESCRIPTORS;
-    // The engine looks for this prefix, and does not count such a timeout against the site.
-    const char *cause = error != MOCRA_ERR_DESCRIPTORS ? local_wait(loop, item, error) : NULL;
-    if (cause != NULL)
-        snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s", cause);
-    // The engine looks for this text too: a timeout later in the negotiation may be the site's.
-    else if (error == MOCRA_ERR_PROXY_TIMEOUT && item->state != FETCH_ACTIVE)
-        snprintf(item->response.reason, sizeof(item->response.reason), "the proxy is unreachable");
-    end(loop, item, MOCRA_EVENT_DEADLINE, error);
+    fetch_end(loop, item, MOCRA_EVENT_FAILED, error);
 }
 
 void mocra_fetch_cancel(mocra_loop *loop, uint64_t token) {
     fetch *item = fetch_of(loop, token);
     MOCRA_ASSERT(item->state != FETCH_BEGUN);
-    end(loop, item, MOCRA_EVENT_CANCEL, MOCRA_ERR_CANCELLED);
+    fetch_end(loop, item, MOCRA_EVENT_CANCEL, MOCRA_ERR_CANCELLED);
 }
 
 void mocra_loop_cancel_all(mocra_loop *loop) {
     for (uint32_t i = 0; i < loop->fetches_made; i++)
-        end(loop, fetch_at(loop, i), MOCRA_EVENT_CANCEL, MOCRA_ERR_CANCELLED);
+        fetch_end(loop, fetch_at(loop, i), MOCRA_EVENT_CANCEL, MOCRA_ERR_CANCELLED);
 }
 
 const mocra_response *mocra_fetch_response(mocra_loop *loop, uint64_t token) {
@@ -500,6 +410,7 @@ void mocra_fetch_release(mocra_loop *loop, uint64_t token) {
     fetch *item = fetch_of(loop, token);
     MOCRA_ASSERT((item->state == FETCH_FINISHED && item->notices == 0) || item->state == FETCH_BEGUN);
     fetch_reset_response(loop, item);
+    if (item->reserved_bytes > 0) window_free_memory(item);
     proxy_forget(item);
     keep_small(&item->request);
     keep_small(&item->content);

@@ -296,6 +296,13 @@ void http2_expect_late(http2_session *session) {
         session->late_bytes = HTTP2_CONNECTION_WINDOW_BYTES;
 }
 
+void http2_ping(http2_session *session) {
+    if (session->pinged_ns != 0 && session->item->received_ns <= session->pinged_ns) return;
+    if (nghttp2_submit_ping(session->nghttp2, NGHTTP2_FLAG_NONE, NULL) != 0) return;
+    session->pinged_ns = session->loop->now;
+    mark_dirty(session->loop, session->item);
+}
+
 void http2_retire(http2_session *session) {
     session->is_retired = true;
     if (session->item->pooled) mocra_pool_share(session->loop->pool, session->item->index, 0);
@@ -309,7 +316,8 @@ static bool may_try_again(const http2_session *session, const fetch *owner, int 
     if (owner->response.requested_ns == 0) return owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->refused) return owner->resends && owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->retried) return false;
-    bool is_lost = error == MOCRA_ERR_CLOSED_EARLY || error == MOCRA_ERR_RESET;
+    bool is_lost =
+        error == MOCRA_ERR_CLOSED_EARLY || error == MOCRA_ERR_RESET || error == MOCRA_ERR_CONNECTION_LOST;
     return is_lost && owner->repeatable && session->served > 0;
 }
 
@@ -392,6 +400,7 @@ void http2_open_window(mocra_loop *loop, connection *item, fetch *owner) {
 
 void http2_end(mocra_loop *loop, connection *item, fetch *owner, int error) {
     item->entered++;
+    liveness_stream_ends(loop, item, owner, error);
     http2_reset(item->http2, owner, NGHTTP2_CANCEL, error);
     item->entered--;
     connection_settle(loop, item);

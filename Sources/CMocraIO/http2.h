@@ -28,6 +28,7 @@ struct http2_session {
     uint32_t buffer;      // that the bytes being received lie in
     uint64_t idle_bytes;  // since something of use came
     uint64_t late_bytes;  // of content that may still come for streams that we have reset
+    uint64_t pinged_ns;   // 0 before the first PING
     uint32_t served;      // answers that came whole
     bool is_retired;      // takes no more streams: GOAWAY, or out of numbers
     bool is_rejected;     // the server sent GOAWAY with a protocol error
@@ -47,6 +48,8 @@ void http2_stream_failed(http2_session *session, fetch *owner, int error);
 void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error);
 // A stream was reset whose content may be on its way already: up to its window it is nobody's fault.
 void http2_expect_late(http2_session *session);
+// Sends a PING, unless one is still unanswered.
+void http2_ping(http2_session *session);
 // No new streams on this connection.
 void http2_retire(http2_session *session);
 // The stream with this number, or NULL.

@@ -6,12 +6,16 @@
 #include <string.h>
 #include <time.h>
 
-#include "loop.h"
+#include "window.h"
 
 // With many connections at work it pays to wait for a batch of completions, for at most this long.
 #define BATCH_WAIT_NS 500000u
 #define BATCH_CONNECTIONS_MIN 8u
 #define BATCH_LEAST_MAX 256u
+// How long a connection may be idle while connections are scarce. It covers the usual delay of a crawl.
+#define SCARCE_IDLE_NS 1500000000u
+// What the window reserves for a body before it has seen any.
+#define BODY_ESTIMATE_BYTES (2u << 20)
 
 static _Thread_local const void *thread_current;
 
@@ -62,6 +66,13 @@ static int create_resolver(mocra_loop *loop, char *reason) {
     return mocra_resolver_create(loop->driver, &options, &loop->resolver, reason, MOCRA_REASON_BYTES);
 }
 
+static int join_window(mocra_loop *loop) {
+    loop->window.body_estimate = BODY_ESTIMATE_BYTES;
+    loop->window.sampled_ns = loop->now;
+    loop->window.path = window_path_acquire(&loop->bind_address, loop->options.window_bytes_per_s, loop->now);
+    return loop->window.path != NULL ? MOCRA_OK : MOCRA_ERR_MEMORY;
+}
+
 static mocra_tls_options tls_options(const mocra_loop *loop) {
     return (mocra_tls_options){
         .verify = loop->options.verify_tls,
@@ -109,6 +120,7 @@ int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char 
         result = buffers_create(&loop->buffers, options->receive_buffers, options->receive_buffers);
     if (result == MOCRA_OK) result = mocra_decoders_create(&loop->decoders);
     if (result == MOCRA_OK) result = create_resolver(loop, reason);
+    if (result == MOCRA_OK && options->window_body_bytes_max > 0) result = join_window(loop);
     if (result == MOCRA_OK) {
         loop->pool = mocra_pool_create(options->connections_max, options->connections_per_origin_max);
         loop->scratch = malloc(PLAINTEXT_BYTES);
@@ -132,6 +144,10 @@ void mocra_loop_destroy(mocra_loop *loop) {
     if (loop == NULL) return;
     MOCRA_ASSERT(loop->fetches_used == 0);
     descriptors_part(loop);
+    if (loop->window.path != NULL) {
+        window_path_report(loop, 0);
+        window_path_release(loop->window.path);
+    }
     mocra_resolver_destroy(loop->resolver);
     // The driver goes first: what it still has in flight refers to the connections' memory.
     mocra_driver_destroy(loop->driver);
@@ -166,6 +182,12 @@ uint64_t mocra_loop_now(const mocra_loop *loop) {
     return loop->now;
 }
 
+static uint64_t idle_limit(const mocra_loop *loop) {
+    bool is_scarce = loop->window.path != NULL && loop->now < loop->window.path->scarce_ns;
+    return is_scarce && loop->options.pool_idle_ns > SCARCE_IDLE_NS ? SCARCE_IDLE_NS
+                                                                    : loop->options.pool_idle_ns;
+}
+
 static uint64_t next_deadline(mocra_loop *loop) {
     uint64_t next = mocra_timers_next(&loop->timers);
     uint64_t resolver = mocra_resolver_next(loop->resolver, loop->now);
@@ -177,8 +199,10 @@ static uint64_t next_deadline(mocra_loop *loop) {
     if (handshake < next) next = handshake;
     uint64_t retry = race_next_retry(loop);
     if (retry < next) next = retry;
-    if (idle_since != MOCRA_NEVER && idle_since + loop->options.pool_idle_ns < next)
-        next = idle_since + loop->options.pool_idle_ns;
+    uint64_t window = window_next(loop);
+    if (window < next) next = window;
+    if (idle_since != MOCRA_NEVER && idle_since + idle_limit(loop) < next)
+        next = idle_since + idle_limit(loop);
     return next;
 }
 
@@ -212,8 +236,8 @@ static void wait_for_events(mocra_loop *loop, uint64_t timeout_ns) {
 }
 
 static void expire_idle(mocra_loop *loop) {
-    while (loop->now >= loop->options.pool_idle_ns) {
-        uint32_t index = mocra_pool_oldest_idle(loop->pool, loop->now - loop->options.pool_idle_ns);
+    for (uint64_t limit = idle_limit(loop); loop->now >= limit;) {
+        uint32_t index = mocra_pool_oldest_idle(loop->pool, loop->now - limit);
         if (index == MOCRA_NONE) return;
         connection_event(loop, connection_at(loop, index),
                          (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
@@ -324,6 +348,10 @@ unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion
     keep_expire(loop);
     race_retry_descriptors(loop);
     handshakes_continue(loop);
+    if (loop->window.path != NULL) {
+        window_sample(loop);
+        window_continue(loop);
+    }
     connection_rearm_starved(loop);
     return hand_out(loop, completions, max);
 }
@@ -336,6 +364,10 @@ static uint32_t connections_opening(const mocra_loop *loop) {
                  state == MOCRA_CONNECTION_HANDSHAKING;
     }
     return count;
+}
+
+uint64_t mocra_loop_busy_us(const mocra_loop *loop) {
+    return loop->turn_us.sum;
 }
 
 uint32_t mocra_loop_resolver_window(const mocra_loop *loop) {

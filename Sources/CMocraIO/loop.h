@@ -1,12 +1,15 @@
 // What the files of the driver share: the loop, its fetches, connections and buffers.
 //   loop.c        the turn: events in, completions out
 //   fetch.c       fetch slots: begin, resolve, acquire, finish, release
+//   deadline.c    timeouts, and whose fault they are
 //   race.c        from a place in the pool to a connected socket: the attempts over a host's addresses
 //   proxy.c       what a fetch through a proxy needs beyond that
 //   keep.c        how long a connection is kept
 //   handshakes.c  how many TLS handshakes are under way at once
 //   connection.c  connection slots: runs the actions of the connection machine
 //   receive.c     received bytes: TLS, head, body, decoding, deadlines of a response
+//   liveness.c    pooled connections that were lost in silence
+//   window.h      how many fetches may be in flight
 //   buffers.c     who holds which buffer
 #ifndef MOCRA_LOOP_H
 #define MOCRA_LOOP_H
@@ -21,6 +24,7 @@
 #include "mocra_proxy_machine.h"
 #include "mocra_race_machine.h"
 #include "mocra_timers.h"
+#include "mocra_window_machine.h"
 #include "slabs.h"
 #include "tls.h"
 
@@ -40,6 +44,7 @@
 #define PLAINTEXT_BYTES MOCRA_RECEIVE_BUFFER_BYTES
 // A buffer number that means: the bytes are gone when the call returns.
 #define TRANSIENT MOCRA_NONE
+#define MANY_LOOKUPS "too many DNS lookups"
 
 typedef enum fetch_state {
     FETCH_FREE = 0,
@@ -49,6 +54,7 @@ typedef enum fetch_state {
     FETCH_ACTIVE,      // on a connection, or a stream of one
     FETCH_FINISHED,    // completed, held by the caller
     FETCH_CONNECTING,  // has a place in the pool, and attempts under way
+    FETCH_QUEUED,      // waits for a place in the window
 } fetch_state;
 
 // How long the content waits for 100 Continue.
@@ -151,7 +157,20 @@ typedef struct fetch {
     uint64_t paused_ns;  // in all: the reader's time does not count against the server
     uint64_t
         slow_deadline;  // when the answer is too slow unless more of it comes; MOCRA_NEVER without a minimum
+    // The window.
+    bool has_place;
+    uint8_t idle_extensions;
+    uint32_t window_next;  // among the queued or the throttled fetches
+    uint32_t window_previous;
+    uint32_t throttled_connection;
+    uint32_t throttled_generation;
+    uint64_t throttled_ns;    // since when; 0 unless it is throttled
+    uint64_t reserved_bytes;  // for its body
+    uint64_t wanted_bytes;    // what it waits to reserve; else 0
+    uint64_t progress_bytes;  // received when its total timeout was last extended
     uint64_t tag;
+    uint64_t total_ns;
+    uint64_t liveness_deadline;  // when to test its connection; else MOCRA_NEVER
     uint64_t total_deadline;
     uint64_t phase_deadline;
     uint64_t connect_ns;
@@ -204,10 +223,13 @@ struct connection {
     bool note_due;   // the fetch is to be noted as requested with the next bytes that go
     bool is_dirty;   // in the list of those whose streams have something to send
     uint32_t next_dirty;
-    http2_session *http2;  // NULL unless multiplexed
-    uint32_t tls_chatter;  // ciphertext that reading made, not asked for by a request
-    uint8_t place;         // in the race of its fetch, while connecting
-    uint32_t uses_left;    // answers that it may still bring
+    http2_session *http2;   // NULL unless multiplexed
+    uint32_t tls_chatter;   // ciphertext that reading made, not asked for by a request
+    uint8_t place;          // in the race of its fetch, while connecting
+    uint32_t uses_left;     // answers that it may still bring
+    uint32_t throttled;     // its fetches that the window has stopped; it receives nothing meanwhile
+    uint32_t out_of_order;  // packets, when last inspected
+    uint64_t received_ns;
     uint64_t opened_ns;
     uint64_t keep_ns;                // how long it may be idle by what the server said
     uint64_t keep_until;             // while idle
@@ -237,12 +259,42 @@ typedef struct buffer_table {
     uint32_t leased;
 } buffer_table;
 
+typedef struct window_path window_path;
+
+typedef struct fetch_list {
+    uint32_t count;
+    uint32_t first;
+    uint32_t last;
+} fetch_list;
+
+#define WINDOW_WITNESSES 3u
+
+// A loop's part of the window.
+typedef struct window_share {
+    window_path *path;  // NULL: the loop has no window
+    fetch_list queued;
+    fetch_list throttled;
+    uint32_t in_flight;
+    bool is_busy;     // counted in the path's `busy_loops`
+    bool is_starved;  // and in its `starved_loops`
+    bool is_probing;
+    uint64_t body_estimate;  // bytes to reserve for a fetch that starts
+    uint64_t short_of_memory_ns;
+    // Since the last sample.
+    uint64_t sampled_ns;
+    mocra_window_sample sample;
+    uint32_t unanswered;  // connection attempts
+    uint32_t witness_count;
+    mocra_address witnesses[WINDOW_WITNESSES];
+} window_share;
+
 struct mocra_loop {
     mocra_loop_options options;
     mocra_address bind_address;  // its length is 0 when there is none
     mocra_driver *driver;
     mocra_resolver *resolver;
     mocra_pool *pool;
+    window_share window;
     mocra_tls_context *tls;             // made when first needed
     handshake_list handshakes_young;    // under way, and counting
     handshake_list handshakes_waiting;  // connected; to begin when others are done
@@ -307,6 +359,10 @@ fetch *fetch_at(mocra_loop *loop, uint32_t index);
 // The fetch with this token, which must be in use.
 fetch *fetch_of(mocra_loop *loop, uint64_t token);
 void fetch_set_phase(mocra_loop *loop, fetch *item, fetch_phase phase);
+// Sets the fetch's timer to the earliest of its deadlines.
+void fetch_set_timer(mocra_loop *loop, fetch *item);
+// Starts the clock of a fetch that the window has admitted, and finds it a connection.
+void fetch_launch(mocra_loop *loop, fetch *item);
 // The fetch is over: MOCRA_OK, or why not.
 void fetch_finish(mocra_loop *loop, fetch *item, int error);
 // The request is queued; it reaches the kernel with the next wait.
@@ -314,7 +370,8 @@ void fetch_note_requested(mocra_loop *loop, fetch *item);
 static inline bool fetch_may_send(const fetch *item) {
     return item->may_send == NULL || item->may_send(item->may_send_context);
 }
-void fetch_deadline(mocra_loop *loop, fetch *item);
+// Ends a fetch that has not finished, for a reason from outside its connection.
+void fetch_end(mocra_loop *loop, fetch *item, uint8_t event, int error);
 // Ends a fetch that has not finished, for a fault of ours.
 void fetch_fail(mocra_loop *loop, fetch *item, int error);
 void fetch_resolved(void *loop, uint32_t index, int error, const mocra_addresses *addresses);
@@ -328,8 +385,13 @@ void fetch_reset_response(mocra_loop *loop, fetch *item);
 // The connection failed in a way that another one may not.
 void fetch_try_again(mocra_loop *loop, fetch *item);
 
+// deadline.c
+void fetch_deadline(mocra_loop *loop, fetch *item);
+
 // connection.c
 connection *connection_at(mocra_loop *loop, uint32_t index);
+// A socket for a connection to `address`. DESCRIPTORS, MEMORY, CONNECT_….
+int connection_open_socket(const mocra_loop *loop, const mocra_address *address, int *out);
 // Begins an attempt to connect for the fetch, in a place of its race. DESCRIPTORS, MEMORY, CONNECT_….
 int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address, uint32_t place);
 void connection_assign(mocra_loop *loop, connection *item, fetch *owner);
@@ -372,6 +434,16 @@ void http2_fallback_note(mocra_loop *loop, const fetch *item);
 void http2_fallback_apply(mocra_loop *loop, fetch *item);
 // A downgraded fetch failed. Forgets the note if the server may not support HTTP/1.1.
 void http2_fallback_failed(mocra_loop *loop, const fetch *item, int error);
+
+// liveness.c
+// When to test the connection of a request that has just been sent; MOCRA_NEVER for a new connection.
+uint64_t liveness_test_time(const mocra_loop *loop, const fetch *item);
+// That time has come. The fetch may end.
+void liveness_test(mocra_loop *loop, fetch *item);
+// The fetch has timed out. Fails its connection, and returns true, if a PING on it is still unanswered.
+bool liveness_gives_up(mocra_loop *loop, fetch *item);
+// A stream is about to be reset for a timeout or a cancellation. Retires or tests a silent connection.
+void liveness_stream_ends(mocra_loop *loop, connection *carrier, const fetch *owner, int error);
 
 // media.c
 // Whether this is a successful response with an audio, video, image, font, document or archive body.

@@ -3,7 +3,7 @@
 // copied.
 #include <string.h>
 
-#include "loop.h"
+#include "window.h"
 
 static void fail(mocra_loop *loop, connection *item, int error) {
     connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = error});
@@ -55,9 +55,8 @@ static int keep(mocra_loop *loop, fetch *item, const uint8_t *data, size_t lengt
     return MOCRA_OK;
 }
 
-int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t length, uint32_t buffer,
-                    bool *cut) {
-    if (length == 0) return MOCRA_OK;
+static int take_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t length, uint32_t buffer,
+                        bool *cut) {
     uint64_t before = item->response.body_bytes;
     if (item->decoder != NULL) {
         size_t waiting = item->body.length;
@@ -72,6 +71,14 @@ int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t l
     int result = keep(loop, item, data, *cut ? (size_t)room : length, buffer);
     if (result == MOCRA_OK && item->streams_body)
         stream_arrived(loop, item, item->response.body_bytes - before);
+    return result;
+}
+
+int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t length, uint32_t buffer,
+                    bool *cut) {
+    if (length == 0) return MOCRA_OK;
+    int result = take_payload(loop, item, data, length, buffer, cut);
+    if (item->has_place) window_body_grew(loop, item);
     return result;
 }
 

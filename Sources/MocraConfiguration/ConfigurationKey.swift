@@ -111,7 +111,12 @@ public struct ConfigurationKey: Sendable {
 
     private static func describe(_ range: ClosedRange<Int>, _ unit: NumberUnit) -> String {
         let unitText = unit.name.map { " " + $0 } ?? ""
-        let example = unit == .bytes ? ", or a size such as \"64MiB\"" : ""
+        let example =
+            switch unit {
+            case .bytes: ", or a size such as \"64MiB\""
+            case .bytesPerSecond: ", or a rate such as \"50Mbit\""
+            case .count, .milliseconds, .seconds: ""
+            }
         return "\(range.lowerBound / unit.storedPerOne) to \(range.upperBound / unit.storedPerOne)\(unitText)"
             + example
     }
@@ -121,14 +126,22 @@ public struct ConfigurationKey: Sendable {
 enum NumberUnit: Sendable {
     case count
     case bytes
+    case bytesPerSecond
     case milliseconds
     /// Counted in seconds, kept in milliseconds.
     case seconds
+
+    private static let bitSuffixes: [(String, Int)] = [
+        ("kbit", 125), ("Kbit", 125), ("kbps", 125), ("Kbps", 125),
+        ("mbit", 125_000), ("Mbit", 125_000), ("mbps", 125_000), ("Mbps", 125_000),
+        ("gbit", 125_000_000), ("Gbit", 125_000_000), ("gbps", 125_000_000), ("Gbps", 125_000_000),
+    ]
 
     var name: String? {
         switch self {
         case .count: nil
         case .bytes: "bytes"
+        case .bytesPerSecond: "bytes/s"
         case .milliseconds: "ms"
         case .seconds: "s"
         }
@@ -137,7 +150,7 @@ enum NumberUnit: Sendable {
     /// How much of what is kept makes one of what is counted.
     var storedPerOne: Int {
         switch self {
-        case .count, .bytes, .milliseconds: 1
+        case .count, .bytes, .bytesPerSecond, .milliseconds: 1
         case .seconds: 1_000
         }
     }
@@ -152,6 +165,7 @@ enum NumberUnit: Sendable {
                 ("Ki", 1 << 10), ("Mi", 1 << 20), ("Gi", 1 << 30),
                 ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30),
             ]
+        case .bytesPerSecond: (Self.bytes.suffixes + Self.bitSuffixes).flatMap { [$0, ($0.0 + "/s", $0.1)] }
         case .milliseconds, .seconds:
             [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)]
         }

@@ -66,6 +66,10 @@ extension EngineConfiguration {
             .optionalNumber(\.download.maxFileSizeBytes, 1...(1 << 50), .bytes),
             "Maximum size of a saved file. A larger one fails with too_large."),
         ConfigurationKey(
+            "download_config.max_bandwidth",
+            .optionalNumber(\.download.maxBandwidthBytesPerS, 8_000...(1 << 40), .bytesPerSecond),
+            "Maximum download rate of the process, including packet headers."),
+        ConfigurationKey(
             "download_config.max_header_size",
             .number(\.download.fetch.maxHeaderSizeBytes, 1_024...(16 << 20), .bytes),
             "Maximum size of the response headers. Larger headers fail the fetch."),

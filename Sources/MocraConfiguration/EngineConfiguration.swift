@@ -59,6 +59,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var maxRedirects = 10
     /// The largest file that is saved; nil for no limit. Units: bytes.
     public var maxFileSizeBytes: Int?
+    /// The most that the process receives per second; nil for no limit. Units: bytes.
+    public var maxBandwidthBytesPerS: Int?
     /// A URL or address under which the crawl's operator is reached; part of the default user agent.
     public var contact: String?
     /// Whether modules send cookies back to the servers that set them, unless a module overrides it.

@@ -185,6 +185,12 @@ extension CrawlCommand {
                 "Render HTML pages in Chromium: never (default), auto or always.", valueName: "mode"))
         var render: String?
         @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp(
+                "Download no faster than this, such as 50Mbit or 5MB per second (default: no limit).",
+                valueName: "rate"))
+        var maxBandwidth: String?
+        @Option(
             parsing: .unconditionalSingleValue,
             help: ArgumentHelp("Send this header, as 'Name: value'. Repeatable.", valueName: "field"))
         var header: [String] = []

@@ -74,6 +74,7 @@ package struct CrawlPlan: Codable, Equatable {
     /// Whether `seedFiles` has all inputs of a list. `starts` then only names the crawl.
     var isList: Bool?
     var saveMaxSize: String?
+    var maxBandwidth: String?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -119,6 +120,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.upsert = upsert ?? earlier.upsert
         plan.isList = isList ?? earlier.isList
         plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
+        plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
         // A new flag or `--set` overrides an earlier `--set` of the same key.
@@ -142,6 +144,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--identity", "identity.file", identity), ("--purpose", "usage.purpose", purposes),
             ("--render", "download_config.render", render),
             ("--save-max-size", "download_config.max_file_size", saveMaxSize),
+            ("--max-bandwidth", "download_config.max_bandwidth", maxBandwidth),
             ("--include", "frontier.include", include),
             ("--exclude", "frontier.exclude", exclude),
             ("--allow-private", "download_config.address_policy", allowPrivate ? "any" : nil),

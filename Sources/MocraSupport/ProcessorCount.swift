@@ -11,8 +11,7 @@ package enum ProcessorCount {
 
     /// The smallest of the online CPUs, the affinity mask and the cgroup quotas, which are rounded up.
     static func available(online: Int, read: (String) -> String?) -> Int {
-        let memberships = (read("/proc/self/cgroup") ?? "").split(separator: "\n")
-        var limits = memberships.flatMap { quotas(of: $0, read: read) }
+        var limits = ControlGroups.directories(of: "cpu", read: read).compactMap { quota(of: $0, read: read) }
         if let allowed = read("/proc/self/status").flatMap(affinity) { limits.append(allowed) }
         return max(1, limits.reduce(online, min))
     }
@@ -23,24 +22,12 @@ package enum ProcessorCount {
             .reduce(0) { $0 + ($1.hexDigitValue?.nonzeroBitCount ?? 0) }
     }
 
-    /// The quotas of a cgroup and its ancestors, for a line `id:controllers:path` (cgroups(7)). A container
-    /// may see its own cgroup mounted as the root, which the walk includes.
-    private static func quotas(of membership: Substring, read: (String) -> String?) -> [Int] {
-        let fields = membership.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-        guard fields.count == 3 else { return [] }
-        let isVersion2 = fields[1].isEmpty
-        guard isVersion2 || fields[1].split(separator: ",").contains("cpu") else { return [] }
-        let mount: Substring = isVersion2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu"
-        let files = isVersion2 ? ["cpu.max"] : ["cpu.cfs_quota_us", "cpu.cfs_period_us"]
-        let path = fields[2].split(separator: "/")
-        return (0...path.count).compactMap { depth -> Int? in
-            let directory = ([mount] + path.prefix(depth)).joined(separator: "/")
-            let words = files.compactMap { read("\(directory)/\($0)") }.joined(separator: " ")
-                .split(whereSeparator: \.isWhitespace)
-            guard words.count == 2, let quota = Int(words[0]), let period = Int(words[1]), quota > 0,
-                period > 0
-            else { return nil }
-            return (quota - 1) / period + 1
-        }
+    private static func quota(of directory: ControlGroups.Directory, read: (String) -> String?) -> Int? {
+        let files = directory.isVersion2 ? ["cpu.max"] : ["cpu.cfs_quota_us", "cpu.cfs_period_us"]
+        let words = files.compactMap { read("\(directory.path)/\($0)") }.joined(separator: " ")
+            .split(whereSeparator: \.isWhitespace)
+        guard words.count == 2, let quota = Int(words[0]), let period = Int(words[1]), quota > 0, period > 0
+        else { return nil }
+        return (quota - 1) / period + 1
     }
 }

@@ -33,7 +33,7 @@ struct ProxyPoolTests {
         machine.list([try Self.proxies("a", "b")])
         func turn(_ ms: Int, _ report: ProxyPoolMachine.Report) throws -> String {
             let next = try #require(take(&machine, "x.test", at(ms)))
-            machine.ended(next.number, report, at: at(ms))
+            machine.ended(next.number, for: "x.test", report, at: at(ms))
             return String(next.proxy.host.prefix(1))
         }
         #expect(try (0..<4).map { _ in try turn(0, .answered) }.sorted() == ["a", "a", "b", "b"])
@@ -43,7 +43,7 @@ struct ProxyPoolTests {
             let next = try #require(take(&machine, "x.test", at(1)))
             let isA = next.proxy.host.hasPrefix("a")
             failures += isA ? 1 : 0
-            machine.ended(next.number, isA ? .failed : .answered, at: at(1))
+            machine.ended(next.number, for: "x.test", isA ? .failed : .answered, at: at(1))
         }
         #expect(failures == 2 && machine.wellShare(at: at(1)) == 0.5)
         #expect(machine.wellShare(at: at(300_001)) == 1)
@@ -54,14 +54,14 @@ struct ProxyPoolTests {
         machine.list([try Self.proxies("a", "b")])
         for _ in 0..<2 {
             let next = try #require(take(&machine, "x.test", at(0)))
-            machine.ended(next.number, .failed, at: at(0))
+            machine.ended(next.number, for: "x.test", .failed, at: at(0))
         }
         var order: [String] = []
         for second in 0..<4 {
             let next = try #require(take(&machine, "x.test", at(second * 1_000)))
             #expect(take(&machine, "x.test", at(second * 1_000 + 999)) == nil, "it is being tried")
             order.append(next.proxy.host)
-            machine.ended(next.number, second == 3 ? .answered : .failed, at: at(second * 1_000))
+            machine.ended(next.number, for: "x.test", second == 3 ? .answered : .failed, at: at(second * 1_000))
             if second < 3 { #expect(take(&machine, "x.test", at(second * 1_000 + 999)) == nil) }
         }
         #expect(Array(order[..<2]) == Array(order[2...]) && Set(order).count == 2)
@@ -84,7 +84,7 @@ struct ProxyPoolTests {
         machine.list([try Self.proxies("cheap"), try Self.proxies("dear")])
         func turn(_ ms: Int, _ report: ProxyPoolMachine.Report) throws -> String {
             let next = try #require(take(&machine, "x.test", at(ms)))
-            machine.ended(next.number, report, at: at(ms))
+            machine.ended(next.number, for: "x.test", report, at: at(ms))
             return next.proxy.host
         }
         #expect(try turn(0, .answered) == "cheap.test" && turn(1, .failed) == "cheap.test")
@@ -97,14 +97,14 @@ struct ProxyPoolTests {
         func all() throws -> [String] {
             try (0..<200).map { index in
                 let next = try #require(take(&machine, "h\(index).test", at(0)))
-                machine.ended(next.number, .unclear, at: at(0))
+                machine.ended(next.number, for: "x.test", .unclear, at: at(0))
                 return next.proxy.host
             }
         }
         let before = try all()
         #expect(try all() == before && Set(before).count == 4)
         let next = try #require(take(&machine, "h0.test", at(0)))
-        machine.ended(next.number, .failed, at: at(0))
+        machine.ended(next.number, for: "x.test", .failed, at: at(0))
         for (old, new) in zip(before, try all()) { #expect((old == new) == (old != next.proxy.host)) }
     }
 

@@ -12,7 +12,7 @@ import { refreshRun, runLink, stateCell, warningCells } from './run.js';
  * @typedef {Record<string, number>} Counts
  * @typedef {{id: string, modules: string, pages: number, pages_per_second: number, items: number,
  *   account: string, changes?: Counts, queued: number, ledger: Counts,
- *   waits_for?: string, trouble?: string, forecast?: string}} ActiveRun
+ *   waits_for?: string, trouble?: string, forecast?: string, limit_advice?: string}} ActiveRun
  * @typedef {{name: string, paused: string[], runs: ActiveRun[], errors: Counts, skipped: Counts,
  *   accounts?: string[],
  *   queues: {name: string, unit: string, depth: number, watermark?: number}[],
@@ -77,7 +77,8 @@ export function renderEngine(engine) {
   renderTable('runs', engine.runs.map(run => [run.id, [
     runLink(run.id, run.modules), accountCell(run.account), run.pages, run.pages_per_second, run.items,
     formatChanges(run.changes), run.queued,
-    wide(run.waits_for || run.trouble || run.forecast || 'running'),
+    wide(run.waits_for
+      || [run.trouble || run.forecast || 'running', run.limit_advice].filter(Boolean).join('; ')),
     button('Cancel', () =>
       confirm('Cancel this run? It cannot be resumed.') && post(`/runs/${run.id}/cancel`)),
   ]]));

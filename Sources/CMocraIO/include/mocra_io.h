@@ -15,6 +15,7 @@
 #include "mocra_error.h"
 #include "mocra_http1.h"
 #include "mocra_proxy_machine.h"
+#include "mocra_window_machine.h"
 
 #define MOCRA_REASON_BYTES 256
 
@@ -49,6 +50,9 @@ typedef struct mocra_loop_options {
     uint64_t pool_max_age_ns;     // an older connection is closed instead of pooled; 0: no limit
     const char *bind_address;     // local address that connections come from; NULL: the system chooses
     bool tls_legacy_servers;      // accept servers without secure renegotiation (RFC 5746)
+    // The window (mocra_window_machine.h). Loops with the same bind address and cap share one.
+    uint64_t window_body_bytes_max;  // memory for the bodies of all loops of the process; 0: no window
+    uint64_t window_bytes_per_s;     // the bandwidth cap; 0: none
 } mocra_loop_options;
 
 // The proxy of one fetch.
@@ -206,6 +210,13 @@ typedef struct mocra_loop_statistics {
     mocra_histogram turn_events;  // completions that a turn handled
 } mocra_loop_statistics;
 
+// All zero for a loop without a window.
+typedef struct mocra_window_state {
+    uint32_t share;  // of the window, for each loop that has fetches
+    mocra_window_limit limit;
+    uint64_t troubled_ns;  // when our own load could last have made a fetch fail
+} mocra_window_state;
+
 // Opens a loop for the calling thread. RING_UNAVAILABLE, DESCRIPTORS, MEMORY, TLS_CA_FILE, TLS_FILE,
 // TLS_CLIENT_CERT, DNS_SETTINGS; `reason` (MOCRA_REASON_BYTES) then says why, for a person.
 int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char *reason);
@@ -221,6 +232,13 @@ void mocra_loop_wake(mocra_loop *loop);
 uint64_t mocra_loop_now(const mocra_loop *loop);
 // The DNS queries that the process may have in flight at this loop's servers.
 uint32_t mocra_loop_resolver_window(const mocra_loop *loop);
+// The time that the loop has spent outside its waits, in µs.
+uint64_t mocra_loop_busy_us(const mocra_loop *loop);
+void mocra_loop_window_state(const mocra_loop *loop, mocra_window_state *out);
+// The fetches that wait for a place in the window.
+uint32_t mocra_loop_window_queued(const mocra_loop *loop);
+// A request whose attempt at `failed_ns` got no response has succeeded since.
+void mocra_loop_window_recovered(mocra_loop *loop, uint64_t failed_ns);
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out);
 // Why it is not io_uring that drives the loop, for a person; empty when it is. Lives as long as the loop.
 const char *mocra_loop_driver_reason(const mocra_loop *loop);

@@ -54,6 +54,9 @@ public enum ProgressLine {
             let reason = progress.trouble.map { " (\(HumanText.printable($0)))" } ?? ""
             parts.append("next fetch in \(wait)\(reason)")
         }
+        if let bottleneck = progress.bottleneck, progress.outage == nil {
+            parts.append("limited by \(bottleneck.name)")
+        }
         if progress.suspended > 0 {
             parts.append("\(HumanText.count(progress.suspended)) awaiting approval")
         }

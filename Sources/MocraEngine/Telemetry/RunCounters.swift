@@ -125,6 +125,7 @@ public struct RunProgress: Sendable, Equatable {
     public var pause: IntakePause?
     /// Set while fetching is paused for our own resolver, network or proxy.
     package var outage: Outage?
+    var bottlenecks: BottleneckHistory = BottleneckHistory()
     /// Set for the run of a task stream.
     package var backlog: StreamBacklog?
     /// The time until the next queued URL may be fetched; nil if that depends on an event.
@@ -172,6 +173,9 @@ public struct RunProgress: Sendable, Equatable {
     /// Why the result may be incomplete. A persistent run includes the warnings from before it was resumed.
     public var warnings: [CrawlWarning] { counters.warnings.sorted }
 
+    /// What limits the run now.
+    package var bottleneck: Bottleneck? { bottlenecks.current }
+
     /// For a warning that the program around the engine has found.
     package mutating func add(_ warning: CrawlWarning) { counters.warnings.add(warning) }
 
@@ -195,6 +199,7 @@ public struct RunProgress: Sendable, Equatable {
         nextMs = [nextMs, other.nextMs].compactMap(\.self).min()
         trouble = trouble ?? other.trouble
         outage = outage ?? other.outage
+        bottlenecks.add(other.bottlenecks)
         hosts += other.hosts
         longestHostMs = max(longestHostMs, other.longestHostMs)
         slowestHosts = Self.slowest(slowestHosts + other.slowestHosts)

@@ -56,6 +56,7 @@ extension RunSummary {
             "fetches  \(HumanText.count(requests)) (\(HumanText.retries(retries))),"
                 + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
+        if let bottleneck = progress.bottlenecks.main { lines.append("speed    \(bottleneck.advice)") }
         if let changes = progress.changes { lines.append("changes  \(changes.text)") }
         if progress.counters.rendered > 0 {
             lines.append("rendered \(HumanText.count(progress.counters.rendered)) pages")
@@ -123,6 +124,7 @@ extension RunSummary: JSONRepresentable {
         writer.field("duration_ms", durationMs)
         writer.field("pages", pages)
         writer.field("pages_per_second", progress.pagesPerSecond)
+        if let bottleneck = progress.bottlenecks.main { writer.field("limited_by", bottleneck.rawValue) }
         writer.field("requests", requests)
         writer.field("retries", retries)
         if progress.counters.rendered > 0 { writer.field("rendered", progress.counters.rendered) }

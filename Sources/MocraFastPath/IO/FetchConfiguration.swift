@@ -113,6 +113,8 @@ public struct FetchConfiguration: Sendable, Equatable {
     public var proxy: FetchProxyRules?
     /// Of 64 KiB each, a loop.
     public var receiveBuffers = 512
+    /// Adapts the number of fetches in flight to the link. Nil starts every fetch at once.
+    public var window: FetchWindow?
 
     /// The defaults, as each property has them.
     public init() {}
@@ -137,6 +139,8 @@ public struct FetchConfiguration: Sendable, Equatable {
             ("dnsCacheMax", dnsCacheMax, 0...10_000_000),
             ("dnsTimeoutMs", dnsTimeoutMs, 10...60_000),
             ("dnsTries", dnsTries, 1...8),
+            ("window.maxBytesPerS", window?.maxBytesPerS ?? 8_000, 8_000...(1 << 40)),
+            ("window.bodyBytesMax", window?.bodyBytesMax ?? 1, 1...(1 << 60)),
         ]
         if (clientCert == nil) != (clientKey == nil) {
             let missing = clientCert == nil ? "clientCert" : "clientKey"

@@ -3,30 +3,21 @@ internal import Synchronization
 
 /// Tests of this machine's own resolver, network and proxies. None of them sends an HTTP request.
 extension RingLoop {
-    /// What the process knows about this loop's DNS servers.
-    package struct ResolverState: Sendable {
-        /// The queries that all loops together may have in flight.
-        package let window: Int
-        /// When the latest query that they answered was sent.
-        package let answeredAt: LoopInstant
+    /// The DNS queries that all loops together may have in flight. Call it on the loop's thread.
+    package var resolverWindow: Int {
+        precondition(isCurrent, "the resolver's window is read on its loop")
+        return Int(unsafe mocra_loop_resolver_window(state.loop))
     }
 
-    /// Call it on the loop's thread.
-    package var resolverState: ResolverState {
-        precondition(isCurrent, "the resolver's state is read on its loop")
-        var (window, answeredNs): (UInt32, UInt64) = (0, 0)
-        unsafe mocra_loop_resolver_state(state.loop, &window, &answeredNs)
-        return ResolverState(window: Int(window), answeredAt: LoopInstant(nanoseconds: answeredNs))
-    }
-
-    /// Looks up the URL's host past the cache, or asks for the root in its place. Any response for the root
-    /// is a success.
+    /// Looks up a random name, which no cache can hold: a sibling of the URL's host, or a name in its
+    /// top-level domain. A resolver that works usually makes this throw `DNS_NAME`.
     ///
     /// Errors: `ARGUMENT` if the host resolves without DNS.
-    package func checkResolver(for url: WebURL, asksRoot: Bool) async throws(FetchError) {
+    package func checkResolver(near url: WebURL, isTopLevel: Bool) async throws(FetchError) {
         var request = FetchRequest(url)
-        (request.isLookup, request.proxy) = (true, .direct)
-        request.check = asksRoot ? .root : .name
+        request.isLookup = true
+        request.proxy = .direct
+        request.check = isTopLevel ? .topLevel : .sibling
         _ = try await fetch(request)
     }
 
@@ -53,7 +44,7 @@ private final class ConnectionOutcome: Sendable {
 
 /// As `mocra_check`.
 enum FetchCheck: Sendable {
-    case name, root, connection
+    case sibling, topLevel, connection
 }
 
 extension mocra_check {
@@ -61,8 +52,8 @@ extension mocra_check {
         self =
             switch check {
             case nil: MOCRA_CHECK_NONE
-            case .name: MOCRA_CHECK_NAME
-            case .root: MOCRA_CHECK_ROOT
+            case .sibling: MOCRA_CHECK_SIBLING
+            case .topLevel: MOCRA_CHECK_TOP_LEVEL
             case .connection: MOCRA_CHECK_CONNECTION
             }
     }

@@ -37,6 +37,8 @@ public final class RingLoop: @unchecked Sendable {
         var fetchesInFlight = 0
         var leases = 0
         var isStopping = false
+        /// Called once no fetch waits for the window.
+        var windowWaiters: [@Sendable () -> Void] = []
     }
 
     /// How many jobs run in one turn before the ring is looked at again.
@@ -148,7 +150,9 @@ public final class RingLoop: @unchecked Sendable {
             dns_families: Self.families(configuration.addressFamilies),
             pool_max_age_ns: UInt64(configuration.poolMaxAgeMs) * 1_000_000,
             bind_address: nil,
-            tls_legacy_servers: configuration.allowsLegacyTLSServers)
+            tls_legacy_servers: configuration.allowsLegacyTLSServers,
+            window_body_bytes_max: UInt64(configuration.window?.bodyBytesMax ?? 0),
+            window_bytes_per_s: UInt64(configuration.window?.maxBytesPerS ?? 0))
         var texts = CTexts()
         unsafe options.ca_file = unsafe texts.keep(configuration.caFile)
         unsafe options.crl_file = unsafe texts.keep(configuration.crlFile)
@@ -196,6 +200,7 @@ public final class RingLoop: @unchecked Sendable {
             queue.wakeUp(waited: timeout > 0, isQuiet: count == 0)
             for position in 0..<Int(count) { complete(completions[position]) }
             runBatches()
+            if !state.windowWaiters.isEmpty { wakeWindowWaiters() }
             while let action = state.timers.expire(at: now) { action() }
         }
         finish()

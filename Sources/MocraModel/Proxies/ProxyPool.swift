@@ -35,6 +35,7 @@ public final class ProxyPool: Sendable {
     /// A fetch's proxy, to be given back.
     package struct Turn: Sendable {
         fileprivate let number: Int
+        fileprivate let host: Substring
         package let proxy: FetchProxy
     }
 
@@ -86,11 +87,17 @@ public final class ProxyPool: Sendable {
         guard let next = state.withLock({ $0.machine.take(for: host, at: now) }) else { return nil }
         // Cancelled, it does not sleep, and the fetch ends.
         if next.at > now { try? await Task.sleep(for: .nanoseconds(next.at.nanoseconds - now.nanoseconds)) }
-        return Turn(number: next.number, proxy: next.proxy)
+        return Turn(number: next.number, host: host, proxy: next.proxy)
     }
 
     /// All its current proxies, including the paused ones.
     package var proxies: [FetchProxy] { state.withLock { $0.machine.proxies } }
+
+    /// The proxies that were paused for their failures, and how often.
+    package var pauses: [FetchProxy: Int] { state.withLock { $0.machine.pauses } }
+
+    /// Whether a fetch would have to wait for a proxy.
+    package var isExhausted: Bool { state.withLock { $0.machine.isExhausted(at: .now()) } }
 
     private func wantsRefill() -> Bool {
         let now = LoopInstant.now()
@@ -116,19 +123,24 @@ public final class ProxyPool: Sendable {
 
     /// `isKept`: the answer came from a cache, and no proxy was asked.
     package func answered(_ turn: Turn, status: Int, isKept: Bool) {
-        ended(turn, isKept ? .unclear : options.refusals.contains(status) ? .failed : .answered)
+        if isKept { return ended(turn, .unclear) }
+        if options.refusals.contains(status) { return ended(turn, .failed) }
+        // For plain HTTP, a proxy reports its own errors with these.
+        ended(turn, (502...504).contains(status) ? .doubtful : .answered)
     }
 
     package func failed(_ turn: Turn, _ error: FetchError) {
         switch error.kind {
-        // What the site did behind the proxy says nothing about it.
-        case .proxy where error.code == "PROXY_REFUSED": ended(turn, .unclear)
+        // A proxy also refuses if the site is down.
+        case .proxy where error.code == "PROXY_REFUSED": ended(turn, .doubtful)
         case .proxy, .connect, .timeoutConnect: ended(turn, .failed)
+        case .reset, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow, .protocol, .tls:
+            ended(turn, .doubtful)
         default: ended(turn, .unclear)
         }
     }
 
     private func ended(_ turn: Turn, _ report: ProxyPoolMachine.Report) {
-        state.withLock { $0.machine.ended(turn.number, report, at: .now()) }
+        state.withLock { $0.machine.ended(turn.number, for: turn.host, report, at: .now()) }
     }
 }

@@ -13,7 +13,9 @@ struct ProxyPoolMachine: Sendable {
         case answered
         /// The proxy failed, or the site turned it away.
         case failed
-        /// Neither is to blame: the site itself, or the end of the run.
+        /// The fetch failed, and only another proxy can show whether the site or this one was the cause.
+        case doubtful
+        /// It says nothing about the proxy, as when the run has ended.
         case unclear
     }
 
@@ -25,15 +27,31 @@ struct ProxyPoolMachine: Sendable {
         var lastTurn = 0
         var failuresInRow = 0
         var restsUntil: LoopInstant?
+        /// Doubtful fetches since its last response, and the time of the latest.
+        var doubts = 0
+        var doubtedAt = LoopInstant(nanoseconds: 0)
         var nextAt = LoopInstant(nanoseconds: 0)
         /// Whether a fetch is to find out if it is well again.
         var isTried = false
         /// Not listed any more; it goes with its last fetch.
         var isGone = false
+
+        /// A proxy that fails at once is never busy, so its recent doubts count as fetches too.
+        func load(at now: LoopInstant) -> Int {
+            active + (doubtedAt.milliseconds(to: now) < ProxyPoolMachine.doubtMs ? doubts : 0)
+        }
     }
 
     let options: ProxyPool.Options
     private var members: [Int: Member] = [:]
+    /// How often each proxy was paused.
+    private(set) var pauses: [FetchProxy: Int] = [:]
+    /// By host, the proxies through which it has failed since its last response, oldest first.
+    private var suspects: [String: [(number: Int, isCounted: Bool)]] = [:]
+    private static let suspectHostsMax = 65_536
+    private static let suspectsPerHostMax = 8
+    private static let doubtMs = 30_000
+    private static let pausesMax = 100
     private var made = 0
     private var turns = 0
     /// When one that rests was tried last.
@@ -106,6 +124,7 @@ struct ProxyPoolMachine: Sendable {
     }
 
     private func choose(_ well: [Int: Member], _ host: Substring, _ now: LoopInstant) -> Int? {
+        let well = unsuspected(well, host)
         let tier = well.values.map(\.tier).min()
         let equals = well.filter { $0.value.tier == tier }
         if options.keepsHosts {
@@ -114,9 +133,20 @@ struct ProxyPoolMachine: Sendable {
         }
         return equals.min { left, right in
             let (left, right) = (left.value, right.value)
-            return (max(left.nextAt, now), left.active, left.lastTurn)
-                < (max(right.nextAt, now), right.active, right.lastTurn)
+            return (max(left.nextAt, now), left.load(at: now), left.lastTurn)
+                < (max(right.nextAt, now), right.load(at: now), right.lastTurn)
         }?.key
+    }
+
+    /// Leaves out the proxies through which the host has just failed, if there are others. A host that keeps
+    /// its proxy gets a second attempt there first, since a move may end its session.
+    private func unsuspected(_ well: [Int: Member], _ host: Substring) -> [Int: Member] {
+        guard !suspects.isEmpty, let failed = suspects[String(host)]?.map(\.number),
+            failed.count > (options.keepsHosts ? 1 : 0)
+        else { return well }
+        let untried = well.filter { !failed.contains($0.key) }
+        let others = untried.isEmpty ? well.filter { $0.key != failed.last } : untried
+        return others.isEmpty ? well : others
     }
 
     private func weight(_ number: Int, _ host: Substring) -> UInt64 {
@@ -126,27 +156,60 @@ struct ProxyPoolMachine: Sendable {
         return URLFingerprint(Array(text.utf8).span).low
     }
 
-    /// A fetch is over.
-    mutating func ended(_ number: Int, _ report: Report, at now: LoopInstant) {
+    /// A fetch has ended. Its response counts against the proxies through which its host had failed.
+    mutating func ended(_ number: Int, for host: Substring, _ report: Report, at now: LoopInstant) {
         guard var member = members[number] else { preconditionFailure("a proxy that was not taken") }
         member.active -= 1
         member.isTried = false
         switch report {
-        case .answered: (member.failuresInRow, member.restsUntil) = (0, nil)
-        case .failed:
-            member.failuresInRow += 1
-            if member.failuresInRow >= options.failuresMax {
-                member.restsUntil = now.advanced(byMs: options.rest.millisecondsRoundedUp)
-            }
-        case .unclear: break
+        case .answered:
+            member.failuresInRow = 0
+            member.restsUntil = nil
+            member.doubts = 0
+        case .doubtful:
+            member.doubts = member.load(at: now) - member.active + 1
+            member.doubtedAt = now
+        case .failed, .unclear: break
         }
         members[number] = member.isGone && member.active == 0 ? nil : member
+        switch report {
+        case .answered:
+            guard !suspects.isEmpty, let failed = suspects.removeValue(forKey: String(host)) else { return }
+            // One that has responded since has no doubts left.
+            for suspect in failed where !suspect.isCounted && members[suspect.number]?.doubts ?? 0 > 0 {
+                countFailure(suspect.number, at: now)
+            }
+        case .failed, .doubtful:
+            if report == .failed { countFailure(number, at: now) }
+            if suspects.count >= Self.suspectHostsMax { suspects = [:] }
+            let earlier = suspects[String(host), default: []].suffix(Self.suspectsPerHostMax - 1)
+            suspects[String(host)] = earlier + [(number, report == .failed)]
+        case .unclear: break
+        }
+    }
+
+    private mutating func countFailure(_ number: Int, at now: LoopInstant) {
+        guard var member = members[number] else { return }
+        member.failuresInRow += 1
+        if member.failuresInRow >= options.failuresMax {
+            let isNew = member.restsUntil.map { $0 <= now } ?? true
+            if isNew, pauses[member.proxy] != nil || pauses.count < Self.pausesMax {
+                pauses[member.proxy, default: 0] += 1
+            }
+            member.restsUntil = now.advanced(byMs: options.rest.millisecondsRoundedUp)
+        }
+        members[number] = member
     }
 
     // MARK: Queries
 
     /// Those that rest too.
     var proxies: [FetchProxy] { members.values.filter { !$0.isGone }.map(\.proxy) }
+
+    /// Whether a fetch would have to wait, because every proxy is paused or at its rate limit.
+    func isExhausted(at now: LoopInstant) -> Bool {
+        members.values.allSatisfy { $0.isGone || max($0.nextAt, $0.restsUntil ?? now) > now }
+    }
 
     /// The share of proxies that do not rest; 0 without any.
     func wellShare(at now: LoopInstant) -> Double {

@@ -170,6 +170,10 @@ struct NodeMetrics {
         writer.family("mocra_queue_paused", .gauge, "Runs paused for disk space; 1 if tasks are paused.")
         if let tasks { writer.sample(tasks.isPaused ? 1 : 0, ["queue": "task"]) }
         writer.sample(look.runs.values.count { $0.pause != nil }, ["queue": "frontier"])
+        writer.family("mocra_runs_limited", .gauge, "Active runs, by what limits their speed.")
+        for cause in Bottleneck.allCases {
+            writer.sample(look.runs.values.count { $0.progress.bottleneck == cause }, ["by": cause.rawValue])
+        }
         writer.family("mocra_outage", .gauge, "1 while our own resolver, network or proxy does not work.")
         for part in Outage.Part.allCases {
             writer.sample(outage?.part == part ? 1 : 0, ["part": part.rawValue])

@@ -14,6 +14,9 @@ struct RobotsQueueMachine: Sendable {
     let runningMax: Int
     /// Those of them that may begin only while no page is ready.
     private let borrowedMax: Int
+    /// Lowers the number of fetches that go before ready pages. On a slow link, robots.txt would otherwise
+    /// run so far ahead that its connections have closed by the time of the pages.
+    var priorityMax: Int = .max
     private(set) var running = 0
     private var waiting = ReadyHosts()
 
@@ -48,7 +51,7 @@ struct RobotsQueueMachine: Sendable {
     var hasRoom: Bool { running < runningMax }
 
     /// Whether the next fetch would borrow a worker from pages.
-    var isBorrowing: Bool { running >= runningMax - borrowedMax }
+    var isBorrowing: Bool { running >= min(priorityMax, runningMax - borrowedMax) }
 
     /// The host whose fetch is next at `now`; nil if none may begin. Complexity: O(1).
     func next(at now: LoopInstant) -> Int? {

@@ -40,6 +40,8 @@ import MocraFastPath
     let fetcher: LaneFetcher
     let subrequests: SubrequestClient
     let reachability: Reachability
+    let bottlenecks: BottleneckWatch
+    private let window: WindowGate
     var robots: RobotsFetcher { RobotsFetcher(context: context) }
     var pages: PageProcessor { PageProcessor(context: context) }
     var failures: FailureHandler { FailureHandler(context: context) }
@@ -95,6 +97,8 @@ import MocraFastPath
         fetcher = LaneFetcher(context)
         subrequests = SubrequestClient(context)
         reachability = Reachability(context, lane)
+        bottlenecks = BottleneckWatch(lane)
+        window = WindowGate(lane)
         workers = WorkerPool(
             limit: limits.workersMax, lanes: limits.laneCount, handover: context.lifeCycle.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
@@ -114,6 +118,13 @@ import MocraFastPath
                 lane.pump()
             }
         }
+        window.action = { [weak self] in
+            self?.assumeIsolated { lane in
+                lane.window.opened()
+                lane.pump()
+            }
+        }
+        bottlenecks.alarm.action = { [weak self] in self?.assumeIsolated { $0.bottlenecks.sample(on: $0) } }
     }
 
     /// Tells the lane to start no more jobs. From any thread.
@@ -149,6 +160,7 @@ import MocraFastPath
         isClosing = true
         workers.cancelAll()
         hostAlarm.cancel()
+        bottlenecks.alarm.cancel()
         deadlines.beginClosing()
         if !workers.isEmpty {
             unsafe await withUnsafeContinuation { unsafe workers.notifyWhenEmpty(.init(continuation: $0)) }
@@ -167,7 +179,7 @@ import MocraFastPath
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
         tellServed()
-        guard mayStartJobs, hasWork() else { return }
+        guard mayStartJobs, hasWork(), window.allowsJob() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -254,13 +266,15 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        guard mayStartJobs, workers.isWithinLoadLimit() else { return nil }
+        guard mayStartJobs, workers.isWithinLoadLimit(), window.allowsJob() else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
         if job != nil {
             context.coordinator.began()
             reachability.jobStarted()
+            window.jobStarted(&frontier)
+            bottlenecks.jobStarted()
         }
         // This must follow `began`, or the run would seem drained before its last page.
         if isBudgetUsed { stopRun(.maxPages) }

@@ -97,6 +97,11 @@ struct WorkerPool {
 
     // MARK: Overload
 
+    var busyCount: Int { runningCount - streamingCount }
+
+    /// Whether the limit on workers has been reached.
+    var isExhausted: Bool { busyCount >= load.limit ?? limit }
+
     /// Whether the loop can take the running workers, and `extra` more.
     mutating func isWithinLoadLimit(adding extra: Int = 0) -> Bool {
         guard var limit = load.limit else { return true }

@@ -1,10 +1,10 @@
 import MocraFastPath
 
-/// Decides whether a failed fetch is the site's fault or ours, for one path to the web.
+/// Decides whether one path to the web is down altogether. `ConfirmationMachine` deals with partial faults.
 ///
-/// A failure counts against its site only once the path has worked *after* it. In a busy crawl another fetch
-/// shows that within milliseconds. Otherwise one of the waiting fetches checks the path. A failed check
-/// begins an outage, which excuses every failure that is still undecided, and lasts until the path works.
+/// A failure is no part of an outage once the path has worked *after* it. In a busy crawl another fetch shows
+/// that within milliseconds. Otherwise one of the waiting fetches checks the path. A failed check begins an
+/// outage, which excuses every failure that is still undecided, and lasts until the path works.
 struct OutageMachine: Sendable {
     enum Verdict: Sendable, Equatable {
         case theirs

@@ -21,24 +21,32 @@ struct PathCheck: Sendable {
         }
     }
 
-    /// A resolver works if it resolves any of these names. It also does if it responds for the root, unless
-    /// it has failed on two of them: one that has lost its upstream servers may still have the root cached.
+    /// A resolver works if it answers for at least half of a few random names: one in the top-level domain
+    /// of the failed host, and one beside each of these hosts. It needs its upstream servers for those. A
+    /// single answer is not enough, since it can derive some from cached DNSSEC records (RFC 8198).
     private func resolverWorks(asking urls: [WebURL]) async -> Bool {
-        let targets = [failure.url] + urls
-        let errors = await Self.failures(of: targets.count + 1, staggerMs: 0) { index throws(FetchError) in
-            let isRoot = index == targets.count
-            do throws(FetchError) {
-                try await loop.checkResolver(for: isRoot ? failure.url : targets[index], asksRoot: isRoot)
-            } catch {
-                if error.code != "DNS_NAME" { throw error }
+        await withTaskGroup(of: FetchError?.self) { group in
+            for (index, url) in ([failure.url] + urls).enumerated() {
+                group.addTask {
+                    do throws(FetchError) {
+                        try await loop.checkResolver(near: url, isTopLevel: index == 0)
+                        return nil
+                    } catch {
+                        return error.code == "DNS_NAME" ? nil : error
+                    }
+                }
             }
-            if isRoot, urls.count >= 2 { throw Self.rootResponded }
+            defer { group.cancelAll() }
+            var asked = urls.count + 1
+            var answered = 0
+            for await error in group {
+                if error == nil { answered += 1 }
+                // The host needs no resolver, or this process lacks something else.
+                if let error, error.kind != .dns { asked -= 1 }
+                if 2 * answered >= asked { return true }
+            }
+            return false
         }
-        guard let errors, errors.last?.kind != .internal || errors.last == Self.rootResponded else {
-            // The failed host needs no resolver, or this process lacks something else.
-            return true
-        }
-        return errors.last == Self.rootResponded && errors.dropFirst().count { $0.kind == .dns } < 2
     }
 
     private func networkWorks() async -> Bool {
@@ -83,10 +91,6 @@ struct PathCheck: Sendable {
         let now = LoopInstant.now()
         return witnesses.count { $0.at.milliseconds(to: now) < Self.fewWitnessesMsMax }
     }
-
-    /// Stands for a response that does not settle the check.
-    private static let rootResponded: FetchError = FetchError(
-        kind: .internal, code: "ROOT", message: "", isRetryable: false)
 
     /// Runs attempts side by side, and returns their errors in order. Nil as soon as one has succeeded.
     private static func failures(

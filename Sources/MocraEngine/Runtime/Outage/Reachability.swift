@@ -4,6 +4,17 @@ import MocraFastPath
 ///
 /// Isolation: the lane that owns it.
 final class Reachability {
+    /// Whose fault a failed fetch is.
+    enum Finding {
+        /// No fault of ours could have caused it.
+        case site
+        /// The caller queues the work again, at no cost and as often as it takes.
+        case outage
+        case provisional(ProvisionalFailure)
+
+        var provisional: ProvisionalFailure? { if case .provisional(let failure) = self { failure } else { nil } }
+    }
+
     /// Responses are reported at most this often, except for the first few, which may be all there are.
     private static let reportIntervalMs: Int = 20
     private static let reportsUnthrottled: Int = 32
@@ -11,6 +22,7 @@ final class Reachability {
     private static let trialMs: Int = 3_000
     private static let pollMs: (first: Int, last: Int) = (20, 200)
 
+    let confirmer: FailureConfirmer
     private let context: RunContext
     /// Nil for a downloader that has no network of ours.
     private let loop: RingLoop?
@@ -20,15 +32,20 @@ final class Reachability {
     private var paused: Set<OutageWatch.Path> = []
     /// Those of them that no worker waits for yet.
     private var unattended: [OutageWatch.Failure] = []
-    private var allowsTrial: Bool = false
+    /// The jobs that may start despite an outage.
+    private var trials: Int = 0
+    /// When the lane last got a response during an outage.
+    private var respondedAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
     init(_ context: RunContext, _ lane: any DownloadLane) {
         self.context = context
-        loop = (lane as? any NetworkLane)?.ringLoop
+        let loop = (lane as? any NetworkLane)?.ringLoop
+        self.loop = loop
+        confirmer = FailureConfirmer(context.confirmation, loop: loop)
     }
 
     /// Whether the lane must start no job.
-    var holdsBack: Bool { !paused.isEmpty && !allowsTrial }
+    var holdsBack: Bool { !paused.isEmpty && trials == 0 }
     /// Whether a worker must call `waitForRecovery` after its job.
     var needsWatcher: Bool { !unattended.isEmpty }
     var outage: Outage? { paused.lazy.compactMap(context.outages.outage).first }
@@ -36,7 +53,7 @@ final class Reachability {
     /// When work that an outage has interrupted may start again.
     static func retryTime() -> LoopInstant { LoopInstant.now().advanced(byMs: OutageMachine.aftermathMs) }
 
-    func jobStarted() { allowsTrial = false }
+    func jobStarted() { trials = max(0, trials - 1) }
 
     // MARK: Fetches
 
@@ -50,17 +67,20 @@ final class Reachability {
         }
         guard let loop else { return lane.frontier.found(host, at: await lane.lane.address(of: url)) }
         defer {
-            lane.frontier.lookups.runningMax = max(4, loop.resolverState.window / context.limits.laneCount)
+            lane.frontier.lookups.runningMax = max(4, loop.resolverWindow / context.limits.laneCount)
         }
         let startedAt = LoopInstant.now()
         do throws(FetchError) {
             lane.frontier.found(host, at: try await loop.address(of: url))
+            if !paused.isEmpty { trials += 1 }
         } catch {
             if error.kind == .dns, FetchFailure(error).kind == .internal {
                 // The resolver was overloaded.
                 return lane.frontier.postponeLookup(host, until: Self.retryTime())
             }
-            guard await isOurFault(error, url, host: host, module: module, startedAt: startedAt, on: lane)
+            let place = lane.frontier.hosts[host].address.place
+            guard let failure = suspect(error, url, at: place?.address, module: module),
+                await isOutage(failure, startedAt: startedAt, loop, on: lane)
             else {
                 // The host's fetch will meet the same error, and report it.
                 return lane.frontier.found(host, at: nil)
@@ -87,6 +107,12 @@ final class Reachability {
     ) {
         guard loop != nil, download.origin == .network else { return }
         lane.frontier.hosts[host].address.place?.responded(url)
+        confirmer.responded(url, isNewConnection: download.timing.connectUs > 0, startedAt: startedAt, at: now)
+        if !paused.isEmpty {
+            // Hosts that need no lookup still work, and so keep the lane going.
+            trials += 2
+            respondedAt = now
+        }
         guard reports < Self.reportsUnthrottled || now >= reportsAgainAt else { return }
         (reports, reportsAgainAt) = (reports + 1, now.advanced(byMs: Self.reportIntervalMs))
         let address = download.remoteAddress
@@ -95,33 +121,41 @@ final class Reachability {
         context.outages.worked(path, startedAt: startedAt, witness: witness)
     }
 
-    /// Waits until it is known whose fault the failure of a fetch by the run's own client is. If it is ours,
-    /// the caller queues the work again at no cost. So it does if the lane stops first.
+    /// Judges the failure of a fetch by the run's own client, which may take a check of its path.
     @inline(never)
-    func isOurFault(
+    func examine(
         _ error: FetchError, _ url: WebURL, host: Int, module: Int?, startedAt: LoopInstant,
         on lane: isolated CrawlLane
-    ) async -> Bool {
+    ) async -> Finding {
         let place = lane.frontier.hosts[host].address.place
         guard let loop, let failure = suspect(error, url, at: place?.address, module: module) else {
-            return false
+            return .site
         }
+        let failedAt = LoopInstant.now()
+        if await isOutage(failure, startedAt: startedAt, loop, on: lane) { return .outage }
+        guard error.kind != .internal else { return .site }
+        let provisional = confirmer.failed(error, url, at: place?.address, startedAt: startedAt)
+        if provisional.concernsHost, !failure.isRefusal, FetchFailure(error).isConnectFailure {
+            place?.connectFailed(url, startedAt: startedAt, at: failedAt)
+        }
+        return .provisional(provisional)
+    }
+
+    /// Waits until it is known whether the path of a failure is down. Also true if the lane stops first.
+    private func isOutage(
+        _ failure: OutageWatch.Failure, startedAt: LoopInstant, _ loop: RingLoop, on lane: isolated CrawlLane
+    ) async -> Bool {
         let failedAt = LoopInstant.now()
         // The verdict needs another fetch, which is unlikely to be faster than this one was.
         var waitMs = min(max(startedAt.milliseconds(to: failedAt), Self.pollMs.first), Self.pollMs.last)
         while !lane.isClosing {
             lane.preconditionIsolated()
-            noteResolver(failure.path, loop)
             switch await context.outages.isOurs(failure, startedAt: startedAt, failedAt: failedAt, on: loop) {
             case true?:
                 let isOver = context.outages.outage(of: failure.path) == nil
                 if !isOver, paused.insert(failure.path).inserted { unattended.append(failure) }
                 return true
-            case false?:
-                if !failure.isRefusal, FetchFailure(error).isConnectFailure {
-                    place?.connectFailed(url, startedAt: startedAt, at: failedAt)
-                }
-                return false
+            case false?: return false
             case nil:
                 guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return true }
                 waitMs = min(2 * waitMs, Self.pollMs.last)
@@ -138,29 +172,25 @@ final class Reachability {
         var trialAt = LoopInstant.now().advanced(byMs: Self.trialMs)
         while !lane.isStopping, let outage = context.outages.outage(of: failure.path) {
             lane.preconditionIsolated()
-            if let limitMs, outage.durationMs >= limitMs {
+            if let limitMs, min(outage.durationMs, respondedAt.milliseconds(to: .now())) >= limitMs {
                 lane.stopRun(.outage(outage))
                 break
             }
             if LoopInstant.now() >= trialAt {
-                (allowsTrial, trialAt) = (true, LoopInstant.now().advanced(byMs: Self.trialMs))
+                trials = max(trials, 1)
+                trialAt = LoopInstant.now().advanced(byMs: Self.trialMs)
                 lane.pump()
             }
             await context.outages.recheck(failure, on: loop)
             // Only a closing lane cancels the sleep, and it is stopping then.
             try? await Task.sleep(for: .milliseconds(Self.pollMs.last))
-            noteResolver(failure.path, loop)
         }
         paused.remove(failure.path)
+        trials = 0
         lane.pump()
     }
 
     // MARK: Paths
-
-    /// The fetch client knows when the resolver last answered, whichever loop or run had asked.
-    private func noteResolver(_ path: OutageWatch.Path, _ loop: RingLoop) {
-        if path.part == .resolver { context.outages.worked(path, startedAt: loop.resolverState.answeredAt) }
-    }
 
     /// Nil for an error that no outage could have caused.
     private func suspect(_ error: FetchError, _ url: WebURL, at address: InternetAddress?, module: Int?)

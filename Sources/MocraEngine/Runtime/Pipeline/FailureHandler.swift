@@ -10,14 +10,22 @@ struct FailureHandler: Sendable {
 
     /// Applies the failure stages and the retry policy to a failed fetch.
     @inline(never)
-    func fetchFailed(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane) async
-        -> Verdict
-    {
+    func fetchFailed(
+        _ attempt: Attempt, _ failure: FetchFailure, _ provisional: ProvisionalFailure?,
+        on lane: isolated CrawlLane
+    ) async -> Verdict {
         // The run is being aborted, and the page stays queued as if it had not begun.
         if failure.kind == .cancelled { return .putBack() }
         if failure.concernsSite, let verdict = await lane.pipeline.failed(failure, attempt) { return verdict }
         let (id, progress, random) = (attempt.id, lane.attempts(attempt.id), lane.random.next())
         let decision = lane.classifier.failed(failure, progress, random: random, at: .now())
+        if case .fail = decision.step, let provisional,
+            let afterMs = lane.reachability.confirmer.lastChanceMs(
+                after: provisional, attempt.sent?.url ?? attempt.url, retries: progress.retries,
+                freeAttemptsUsed: progress.localRetries, on: lane)
+        {
+            return .retry(afterMs: afterMs, cause: .machine)
+        }
         if decision.isAlert { lane.alert(attempt.url, failure.kind, failure.message) }
         switch decision.step {
         case .retry(let afterMs, let blocksHost):

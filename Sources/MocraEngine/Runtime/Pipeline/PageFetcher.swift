@@ -114,20 +114,27 @@ struct PageFetcher: Sendable {
         let mayRepeat =
             attempt.page.request.isSafe || failure.isConnectFailure
             || [.dns, .proxy, .internal].contains(failure.kind)
-        if attempt.usesOwnPath, mayRepeat, let url = attempt.sent?.url,
-            await lane.reachability.isOurFault(
+        var finding = Reachability.Finding.site
+        if attempt.usesOwnPath, mayRepeat, let url = attempt.sent?.url {
+            finding = await lane.reachability.examine(
                 error, url, host: host, module: attempt.module, startedAt: attempt.startedAt, on: lane)
-        {
+        }
+        if case .outage = finding {
             lane.frontier.fetchEnded(id, sentAt: now)
             return .putBack(until: Reachability.retryTime())
         }
+        let provisional = finding.provisional
         let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         // The request may have left at any time, so the delay counts from now.
-        lane.frontier.fetchEnded(id, sentAt: now, HostReport(failure, at: now))
+        lane.frontier.fetchEnded(
+            id, sentAt: now, provisional?.concernsHost == false ? nil : HostReport(failure, at: now))
         notePenalty(host, before: penaltyMs, on: lane)
         lane.pump()
         attempt.record = FetchRecord(failure, fetchMs: attempt.startedAt.milliseconds(to: now), at: .now())
-        return await lane.failures.fetchFailed(attempt, failure, on: lane)
+        if let afterMs = provisional?.freeRetryMs(freeAttemptsUsed: attempt.entry.localRetries) {
+            return .retry(afterMs: afterMs, cause: .machine)
+        }
+        return await lane.failures.fetchFailed(attempt, failure, provisional, on: lane)
     }
 
     /// Tells the frontier when the page's request has left. Nil for a host without a delay.

@@ -70,7 +70,10 @@ struct PageProcessor: Sendable {
         }
         lane.settle(attempt, .commit)
         // The page is safe. Slow sinks hold up only the worker.
-        if let outbox = context.durable?.outbox, !outbox.hasRoom { await outbox.waitForRoom() }
+        guard let outbox = context.durable?.outbox, !outbox.hasRoom else { return }
+        lane.bottlenecks.waitingForSinks += 1
+        await outbox.waitForRoom()
+        lane.bottlenecks.waitingForSinks -= 1
     }
 
     @inline(never)

@@ -28,6 +28,18 @@ final class FetchRouter: Sendable {
         self.timeoutMs = timeoutMs
     }
 
+    /// Names the proxies that were paused. Their descriptions have no credentials.
+    var warnings: [CrawlWarning] {
+        guard usesProxies else { return [] }
+        let pools = ([defaultPool] + modules.map(\.proxyPool)).compactMap(\.self)
+        return Dictionary(grouping: pools, by: \.id).values.flatMap { $0[0].pauses }.map { proxy, count in
+            CrawlWarning(
+                code: "bad_proxy", subject: proxy.description, count: count,
+                cause: "the proxy was paused, because its requests failed or sites refused them",
+                remedy: "repair it, or remove it from the proxies")
+        }
+    }
+
     func downloader(named name: String) -> (any NamedDownloader)? {
         if case .registered(let downloader) = downloaders[name] { downloader } else { nil }
     }

@@ -109,16 +109,38 @@ struct RobotsFetcher: Sendable {
         lane.statistics.inFlight -= 1
         if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
         let (failedAt, host) = (LoopInstant.now(), lane.frontier.hostIndex(of: ticket.url))
-        let isOurs = await lane.reachability.isOurFault(
+        let finding = await lane.reachability.examine(
             error, ticket.url, host: host, module: nil, startedAt: startedAt, on: lane)
         lane.frontier.robotsFetchEnded(ticket, sentAt: failedAt)
         // The run is being aborted, and the origin's pages stay queued.
         if error.kind == .cancelled { return }
-        if isOurs { return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane) }
-        let step = nextStep(ticket, .failed(FetchFailure(error)), on: lane)
+        if case .outage = finding {
+            return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane)
+        }
+        let step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
         warn(of: step, ticket, reason: error.message, on: lane)
         perform(step, ticket, Found(), on: lane)
         lane.pump()
+    }
+
+    /// As for a page, a provisional failure may get an attempt beyond the retry policy's.
+    private func nextStep(
+        _ ticket: RobotsTicket, _ failure: FetchFailure, _ provisional: ProvisionalFailure?,
+        on lane: isolated CrawlLane
+    ) -> OriginRobotsMachine.Step {
+        var free = ticket
+        free.localRetries += 1
+        if let afterMs = provisional?.freeRetryMs(freeAttemptsUsed: ticket.localRetries) {
+            return .fetch(free, afterMs: afterMs, blocksHost: false)
+        }
+        let step = nextStep(ticket, .failed(failure), on: lane)
+        // After a failed refresh, the earlier rules stay in force.
+        guard case .failed = step, !ticket.isRefresh, let provisional,
+            let afterMs = lane.reachability.confirmer.lastChanceMs(
+                after: provisional, ticket.url, retries: ticket.retries, freeAttemptsUsed: ticket.localRetries,
+                on: lane)
+        else { return step }
+        return .fetch(free, afterMs: afterMs, blocksHost: false)
     }
 
     private func nextStep(

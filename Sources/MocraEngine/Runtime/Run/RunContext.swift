@@ -30,6 +30,7 @@ final class RunContext: Sendable {
 
     /// That of the shared runtime, if there is one.
     let outages: OutageWatch
+    let confirmation: ConfirmationRecord = ConfirmationRecord()
     /// How long the run waits for the end of an outage. Nil for no limit.
     let outageMaxMs: Int?
     /// Nil if the run has not borrowed its loops.

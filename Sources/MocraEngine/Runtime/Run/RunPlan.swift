@@ -105,6 +105,10 @@ extension EngineConfiguration {
     func fetchSettings(loops: Int) -> FetchConfiguration {
         var fetch = download.fetch
         (fetch.userAgent, fetch.poolSize) = (download.effectiveUserAgent, poolSize(loops: loops))
+        // Connections, the store and parsing need the rest of the memory.
+        var window = fetch.window ?? FetchWindow(bodyBytesMax: UsableMemory.bytes / 4)
+        window.maxBytesPerS = download.maxBandwidthBytesPerS ?? window.maxBytesPerS
+        fetch.window = window
         return fetch
     }
 }

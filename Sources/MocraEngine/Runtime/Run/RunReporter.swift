@@ -22,6 +22,7 @@ struct RunReporter: Sendable {
             progress.sinks = durable.outbox.progress
             progress.counters.warnings.add(contentsOf: durable.outbox.warnings)
         }
+        progress.counters.warnings.add(contentsOf: context.fetchRouter.warnings)
         context.durable?.intake?.tell(&progress)
         for feature in features { feature.report(to: &progress) }
         for case let source as any WarningSource in context.sinks {

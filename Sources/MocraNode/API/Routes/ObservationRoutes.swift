@@ -26,6 +26,8 @@ struct ObservationRoutes: RouteGroup {
         var forecast: String?
         var trouble: String?
         var waitsFor: String?
+        var limitedBy: String?
+        var limitAdvice: String?
         var ledger: RunFigures.Ledger
         var changes: ChangeCounts?
     }
@@ -86,6 +88,8 @@ struct ObservationRoutes: RouteGroup {
                     .init("forecast", .string, isRequired: false),
                     .init("trouble", .string, isRequired: false),
                     .init("waits_for", .string, isRequired: false), .init("ledger", counts),
+                    .init("limited_by", .string, isRequired: false),
+                    .init("limit_advice", .string, isRequired: false),
                     .init("account", .string), .init("changes", counts, isRequired: false),
                 ]))),
         .init(
@@ -247,6 +251,7 @@ struct ObservationRoutes: RouteGroup {
                 items: run.progress.counters.items, queued: run.progress.ledger.queued,
                 inFlight: run.progress.inFlight, pagesPerSecond: run.pagesPerSecond, forecast: run.forecast,
                 trouble: run.progress.trouble, waitsFor: run.waitsFor,
+                limitedBy: run.progress.bottleneck?.rawValue, limitAdvice: run.progress.bottleneck?.advice,
                 ledger: RunFigures(run.progress).ledger,
                 changes: run.progress.changes)
         }

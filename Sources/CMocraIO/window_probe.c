@@ -1,0 +1,94 @@
+// A list of dead hosts and a full NAT table both leave SYNs unanswered. To tell them apart, the window
+// connects to hosts that accepted a connection a moment ago. A probe sends no data.
+#include <math.h>
+#include <unistd.h>
+
+#include "tcp_facts.h"
+#include "window.h"
+
+#define SECOND_NS 1000000000ull
+// An older witness may have gone for reasons of its own. This also ends the probes of a path that stays down.
+#define WITNESS_NS (30 * SECOND_NS)
+#define PAUSE_NS (2 * SECOND_NS)
+#define UNANSWERED_SHARE 0.2
+
+void window_prober_add_witness(window_prober *prober, const mocra_address *address, uint64_t now) {
+    uint32_t place = 0;
+    for (uint32_t i = 0; i < WITNESSES_MAX; i++) {
+        if (prober->witnesses[i].seen_ns < prober->witnesses[place].seen_ns) place = i;
+        if (prober->witnesses[i].seen_ns == 0 ||
+            !mocra_address_same_host(&prober->witnesses[i].address, address))
+            continue;
+        place = i;
+        break;
+    }
+    prober->witnesses[place].address = *address;
+    prober->witnesses[place].seen_ns = now;
+}
+
+void window_prober_count(window_prober *prober, uint32_t unanswered, uint32_t attempts, uint64_t now) {
+    double kept = now > prober->counted_ns ? exp(-(double)(now - prober->counted_ns) / 2e9) : 1;
+    if (now > prober->counted_ns) prober->counted_ns = now;
+    prober->unanswered.part = prober->unanswered.part * kept + unanswered;
+    prober->unanswered.whole = prober->unanswered.whole * kept + attempts;
+}
+
+void window_prober_close(window_prober *prober) {
+    for (uint32_t i = 0; i < PROBES && prober->began_ns != 0; i++)
+        if (prober->fds[i] >= 0) close(prober->fds[i]);
+    prober->began_ns = 0;
+}
+
+// The witnesses take turns, so that none is asked often.
+static void open_probes(window_prober *prober, const mocra_loop *loop) {
+    const mocra_address *chosen[PROBES];
+    prober->hosts = 0;
+    for (uint32_t i = 0; i < WITNESSES_MAX && prober->hosts < PROBES; i++) {
+        uint32_t place = prober->turn++ % WITNESSES_MAX;
+        uint64_t seen_ns = prober->witnesses[place].seen_ns;
+        if (seen_ns != 0 && loop->now < seen_ns + WITNESS_NS)
+            chosen[prober->hosts++] = &prober->witnesses[place].address;
+    }
+    if (prober->hosts == 0) {
+        prober->is_blocked = false;
+        return;
+    }
+    prober->began_ns = loop->now;
+    for (uint32_t i = 0; i < PROBES; i++) {
+        const mocra_address *address = chosen[i % prober->hosts];
+        prober->fds[i] = -1;
+        // An attempt that fails at once reads as refused.
+        if (connection_open_socket(loop, address, &prober->fds[i]) == MOCRA_OK)
+            (void)connect(prober->fds[i], &address->any, address->length);
+    }
+}
+
+static void read_probes(window_prober *prober, uint64_t now) {
+    uint32_t accepted = 0;
+    uint32_t silent = 0;
+    uint32_t refused = 0;
+    for (uint32_t i = 0; i < PROBES; i++) {
+        if (prober->fds[i] < 0) continue;
+        tcp_facts facts = tcp_facts_read(prober->fds[i]);
+        if (facts.is_connecting || facts.retransmissions > 0)
+            silent++;
+        else if (facts.is_established)
+            accepted++;
+        else
+            refused++;
+    }
+    if (accepted == 0 && silent > 0 && now < prober->began_ns + SECOND_NS) return;
+    window_prober_close(prober);
+    // One or two servers that refuse may simply have stopped.
+    prober->is_blocked = accepted == 0 && (silent > refused || (refused > 0 && prober->hosts == PROBES));
+    prober->next_ns = prober->is_blocked ? now : now + PAUSE_NS;
+}
+
+void window_prober_step(window_prober *prober, const mocra_loop *loop) {
+    if (prober->began_ns != 0) read_probes(prober, loop->now);
+    if (prober->began_ns != 0 || loop->now < prober->next_ns) return;
+    const mocra_window_ratio *unanswered = &prober->unanswered;
+    if (prober->is_blocked ||
+        (unanswered->part >= 2.5 && unanswered->part >= UNANSWERED_SHARE * unanswered->whole))
+        open_probes(prober, loop);
+}

@@ -1,0 +1,66 @@
+/// What keeps a crawl from being faster.
+package enum Bottleneck: String, Sendable, CaseIterable {
+    // If lanes differ, the earliest of these is reported.
+    case sink, memory, bandwidth, link, connections, proxy, resolver, cpu, politeness
+
+    /// Completes "limited by …".
+    package var name: String {
+        switch self {
+        case .sink: "an output"
+        case .bandwidth: "the bandwidth cap"
+        case .link: "the link"
+        case .proxy: "the proxies"
+        case .resolver: "the DNS resolver"
+        case .cpu: "CPU"
+        case .memory, .connections, .politeness: rawValue
+        }
+    }
+
+    package var remedy: String {
+        switch self {
+        case .sink: "use a faster disk or server, or a cheaper format"
+        case .memory: "give the process more memory, or lower download_config.max_response_size"
+        case .bandwidth: "raise --max-bandwidth (download_config.max_bandwidth)"
+        case .link: "use a faster link, or stop its other traffic"
+        case .connections: "enlarge the NAT or firewall table, or raise download_config.pool_size"
+        case .proxy: "add proxies, or raise their rate limit"
+        case .resolver: "use a faster resolver, such as a local Unbound"
+        case .cpu: "add cores, or extract less"
+        case .politeness: "crawl more hosts at once, or lower --delay where the site allows it"
+        }
+    }
+
+    /// One line with the remedy.
+    package var advice: String { "limited by \(name): \(remedy)" }
+}
+
+/// What has limited a run, sampled once a second.
+struct BottleneckHistory: Sendable, Equatable {
+    /// A shorter run is too short to tell.
+    private static let samplesMin: Int = 3
+
+    /// As of the last sample.
+    private(set) var current: Bottleneck?
+    private var samples: Int = 0
+    /// The jobs that began under each, so that a long wait for the last retries does not outweigh the crawl.
+    private var jobs: [Bottleneck: Int] = [:]
+
+    /// The one that most of the work was done under.
+    var main: Bottleneck? {
+        guard samples >= Self.samplesMin, let most = jobs.values.max() else { return nil }
+        return Bottleneck.allCases.first { jobs[$0] == most }
+    }
+
+    mutating func record(_ bottleneck: Bottleneck?, jobs count: Int) {
+        current = bottleneck
+        samples += 1
+        if let bottleneck { jobs[bottleneck, default: 0] += count }
+    }
+
+    /// Adds another lane's.
+    mutating func add(_ other: BottleneckHistory) {
+        current = Bottleneck.allCases.first { $0 == current || $0 == other.current }
+        samples = max(samples, other.samples)
+        jobs.merge(other.jobs, uniquingKeysWith: +)
+    }
+}
