@@ -1,11 +1,10 @@
-// Texts for the options of the C core, which copies what it keeps.
 internal import Glibc
 
-/// C strings that live until ``free()``.
+/// C strings for CMocraIO's option structs, valid until ``free()``. CMocraIO copies any that it needs later.
 struct CTexts: ~Copyable {
     private var held: [UInt] = []
 
-    /// The text as a C string; NULL for nil, and when out of memory.
+    /// Returns a C copy of `text`, or nil if `text` is nil or allocation fails.
     mutating func keep(_ text: String?) -> UnsafePointer<CChar>? {
         guard let text, let copy = unsafe strdup(text) else { return nil }
         held.append(UInt(bitPattern: copy))

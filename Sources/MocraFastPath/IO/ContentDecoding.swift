@@ -1,13 +1,11 @@
-// A body decoded that somebody stored as it came. Must not know what the content means. The decoders and
-// their bounds are CMocraIO's.
 internal import CMocraIO
 
-/// Undoes the codings of a whole body.
+/// Decodes a complete body that was stored with its content coding, using CMocraIO's decoders.
 package enum ContentDecoding {
-    /// The content behind a Content-Encoding field; nil where the body is damaged, has a coding that is not
-    /// known, or expands more than a thousandfold.
+    /// Decodes `body` according to a `Content-Encoding` value. Returns nil if the body is corrupt, the coding
+    /// is unknown, or the decompression ratio exceeds 1,000.
     ///
-    /// - Parameter bytesMax: Where the content is cut.
+    /// - Parameter bytesMax: The decoded size at which the content is truncated.
     package static func decode(_ body: Span<UInt8>, encoding: String, bytesMax: Int) -> (
         bytes: [UInt8], isComplete: Bool
     )? {

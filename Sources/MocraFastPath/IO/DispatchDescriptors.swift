@@ -1,10 +1,9 @@
-// What libdispatch, on which Swift's tasks run, opens for itself: an epoll, an event and a timer.
-// It opens them on its first use and ends the process when there is no descriptor left, so they are taken
-// before connections may use them all up.
+// Swift's tasks run on libdispatch, which opens an epoll, an event and a timer descriptor on first use and
+// aborts if it cannot. They are opened early, before connections can exhaust the descriptor limit.
 internal import Dispatch
 
 enum DispatchDescriptors {
-    /// Returns, blocking, once they are open: a matter of microseconds, once a process.
+    /// Blocks until the descriptors are open. Only the first call in a process waits, for microseconds.
     static func open() { opened }
 
     private static let opened: Void = {

@@ -1,8 +1,8 @@
-// The batch interface: a closure runs on the loop once a turn, takes what finished and submits more. No task,
-// no continuation and no closure a fetch.
+// The batch interface. A closure runs once per loop iteration, takes completions and submits more fetches. It
+// needs no task, continuation or closure per fetch.
 internal import CMocraIO
 
-/// A request written once, to be sent many times.
+/// A request that is serialized once and can be submitted many times.
 public struct PreparedFetch: Sendable {
     let request: FetchRequest
     let bytes: [UInt8]
@@ -12,15 +12,15 @@ public struct PreparedFetch: Sendable {
 
 /// A finished fetch of a batch.
 public struct FetchBatchCompletion: ~Copyable, Sendable {
-    /// As given to `submit`.
+    /// The tag that was passed to `submit`.
     public let tag: UInt32
     /// Why the fetch failed, or nil.
     public let error: FetchError?
-    /// 0 when the fetch failed.
+    /// The HTTP status code, or 0 if the fetch failed.
     public let status: Int
-    /// Head and body as they came over HTTP.
+    /// The size of the response head and body as received, before decoding.
     public let wireBytes: Int
-    // Not public itself: the optimizer of Swift 6.3 fails on a public setter whose type has a deinit inside.
+    // Private because Swift 6.3's optimizer fails on a public setter whose type contains a deinit.
     private var response: FetchResponse?
 
     init(tag: UInt32, error: FetchError) {
@@ -39,14 +39,14 @@ public struct FetchBatchCompletion: ~Copyable, Sendable {
         self.response = consume response
     }
 
-    /// The response; nil when the fetch failed or it was taken before. What is not taken is released with
-    /// this value.
+    /// Moves the response out. Returns nil if the fetch failed or the response was already taken. A response
+    /// that is not taken is released with this value.
     public mutating func takeResponse() -> FetchResponse? {
         response.take()
     }
 }
 
-/// What the closure of `RingLoop.runBatch` works with. Valid inside the closure only.
+/// Submits fetches and yields their completions. Valid only inside the closure of `RingLoop.runBatch`.
 public struct FetchBatch: ~Copyable {
     private let runner: FetchBatchRunner
 
@@ -54,7 +54,7 @@ public struct FetchBatch: ~Copyable {
         self.runner = runner
     }
 
-    /// Fetches that were submitted and not taken with `next`.
+    /// The number of submitted fetches that `next` has not yet returned.
     public var inFlight: Int { runner.inFlight }
 
     /// Starts a fetch.
@@ -63,7 +63,7 @@ public struct FetchBatch: ~Copyable {
         try runner.submit(prepared, tag: tag)
     }
 
-    /// The next finished fetch of this turn, in the order of finishing.
+    /// Returns the next fetch that finished in this loop iteration, in completion order.
     public mutating func next() -> FetchBatchCompletion? {
         runner.next()
     }
@@ -102,7 +102,7 @@ public struct FetchBatch: ~Copyable {
             guard let source = bytes.baseAddress else { return }
             unsafe memory.update(from: source, count: bytes.count)
         }
-        // Bit 63 says batch, then 31 bits which one, then the caller's tag.
+        // Bit 63 marks a batch, the next 31 bits identify it, and the low 32 bits are the caller's tag.
         var options = unsafe loop.fetchOptions(
             prepared.request, tag: Self.tagBit | UInt64(identifier) << 32 | UInt64(tag))
         unsafe prepared.host.withUnsafeBufferPointer { host in
@@ -137,7 +137,7 @@ public struct FetchBatch: ~Copyable {
             tag: tag, response: FetchResponse(lease, status: Int(completion.status)))
     }
 
-    /// Runs the closure on what finished. True when the batch is over.
+    /// Runs the closure and releases any completions it left. Returns true if no fetch is in flight.
     func turn() -> Bool {
         isReady = false
         var batch = FetchBatch(self)
@@ -150,8 +150,8 @@ public struct FetchBatch: ~Copyable {
 }
 
 extension RingLoop {
-    /// Writes a request once for many submissions.
-    /// - Errors: `.config` when a field is not valid.
+    /// Serializes a request for repeated submission.
+    /// - Errors: `.config` if a field is invalid, or the request uses `content` or `expectsContinue`.
     public func prepare(_ request: FetchRequest) throws(FetchError) -> PreparedFetch {
         let route = route(of: request)
         let capacity = writer.capacity(for: request, through: route)
@@ -174,8 +174,8 @@ extension RingLoop {
         return PreparedFetch(request: request, bytes: bytes, host: Array(request.url.host.utf8), route: route)
     }
 
-    /// Runs `step` on the loop: once at the start, then in every turn in which fetches of this batch
-    /// finished, until none is in flight after a step. What a step does not take with `next` is released.
+    /// Runs `step` once, then again in each loop iteration in which fetches of this batch finished. Returns
+    /// when a step leaves no fetch in flight. Completions that a step does not take are released.
     /// - Isolation: `step` runs on the loop's thread and must not block.
     public func runBatch(_ step: @escaping @Sendable (inout FetchBatch) -> Void) async {
         await unsafe withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
@@ -213,7 +213,7 @@ extension RingLoop {
     }
 }
 
-/// A continuation on its way to the loop's thread; it is resumed there once.
+/// Carries a continuation to the loop's thread, which resumes it once.
 ///
 /// Guard of `@unchecked Sendable`: handed over, never shared.
 @safe private struct BatchContinuation: @unchecked Sendable {

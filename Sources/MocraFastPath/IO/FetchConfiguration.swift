@@ -1,17 +1,16 @@
-// How a Fetcher behaves; set once when it is made.
 internal import CMocraIO
 
 /// Which addresses may be connected to.
 public enum AddressPolicy: String, Sendable {
     /// Only globally reachable addresses: no loopback, private, link-local or other special ranges.
     case publicOnly = "public"
-    /// Every address, this machine's own network among them: for hosts that no stranger chooses.
+    /// Any address, including private networks. Use it only when the hosts come from a trusted source.
     case any
 }
 
-/// Which kinds of addresses names are looked up for.
+/// The address families that DNS lookups request.
 public enum AddressFamilies: String, Sendable {
-    /// Those that this machine has a route for.
+    /// The families for which this machine has a route.
     case automatic
     /// IPv4 alone.
     case ipv4
@@ -21,66 +20,67 @@ public enum AddressFamilies: String, Sendable {
     case both
 }
 
-/// The oldest version of TLS that is spoken.
+/// A minimum TLS version.
 public enum TLSVersion: String, Sendable {
-    /// TLS 1.2 (RFC 5246), and 1.3 with servers that speak it.
+    /// TLS 1.2 (RFC 5246). TLS 1.3 is still used if the server supports it.
     case v12 = "1.2"
     /// TLS 1.3 (RFC 8446).
     case v13 = "1.3"
 
-    /// Its number on the wire.
+    /// The protocol version number on the wire.
     var number: UInt16 { self == .v12 ? 0x0303 : 0x0304 }
 }
 
-/// The settings of a fetcher: section `download_config` of the configuration, the parts that exist.
-/// - Units: in the name.
+/// A fetcher's settings, fixed when it is created. They correspond to the `download_config` section.
+/// - Units: the suffix of each name.
 public struct FetchConfiguration: Sendable, Equatable {
-    /// For the whole fetch.
+    /// The timeout for a whole fetch.
     public var timeoutMs = 30_000
-    /// For looking up names, then once more for all of connecting: every address, the proxy, TLS.
+    /// The timeout for DNS resolution. It applies again to connecting, which covers all addresses, the proxy
+    /// handshake and TLS.
     public var connectTimeoutMs = 5_000
-    /// From the sent request to the first byte of the answer.
+    /// The timeout from sending the request to the first byte of the response.
     public var firstByteTimeoutMs = 15_000
-    /// Between two pieces of an answer.
+    /// The longest pause allowed while a response is arriving.
     public var idleTimeoutMs = 10_000
-    /// The least that an answer must bring, averaged from its first byte on, after a second of grace; nil: no
-    /// minimum.
+    /// The minimum download rate, averaged from the first response byte and enforced after one second. Nil
+    /// disables the check.
     public var minRateBytesPerS: Int?
-    /// Connections a loop.
+    /// The maximum number of connections per loop.
     public var poolSize = 1024
-    /// Connections a loop and origin (scheme, host, port).
+    /// The maximum number of connections per loop to one origin (scheme, host and port).
     public var poolPerHost = 8
     /// How long an unused connection is kept open.
     public var poolIdleMs = 60_000
-    /// An older connection is closed instead of pooled; 0: no limit.
+    /// The age at which a connection is closed instead of pooled. 0 means no limit.
     public var poolMaxAgeMs = 600_000
     /// Whether HTTP/2 is offered to https servers.
     public var http2 = true
-    /// Fetches at once over one HTTP/2 connection; the server may allow fewer.
+    /// The maximum number of concurrent streams on an HTTP/2 connection. The server may allow fewer.
     public var http2StreamsPerConnection = 100
-    /// Decoded; a longer body is cut and flagged.
+    /// The maximum decoded body size. A longer body is truncated, and `isTruncated` is set.
     public var maxResponseSizeBytes = 10 << 20
-    /// A head, with its status line, may have so many bytes.
+    /// The maximum size of a response's status line and headers.
     public var maxHeaderSizeBytes = 64 << 10
-    /// Decoded ÷ received bytes.
+    /// The maximum ratio of decoded to received bytes. A body that exceeds it fails with `.bomb`.
     public var maxDecompressionRatio = 200
-    /// `Accept-Encoding` of every request that brings none; empty: not sent. An answer is decoded whether its
-    /// coding was asked for or not.
+    /// The default `Accept-Encoding`; empty omits the header. Responses are decoded even if their coding was
+    /// not requested.
     public var acceptEncoding = "gzip, deflate, br, zstd"
-    /// `User-Agent` of every request that brings none.
+    /// The `User-Agent` for requests that do not set one.
     public var userAgent = "mocra/\(Release.version)"
-    /// Whether a server's certificate is checked: its chain, its time, its name.
+    /// Whether to verify the server certificate's chain, validity period and host name.
     public var verifyTLS = true
     /// PEM file with the certificate authorities to trust instead of the system's.
     public var caFile: String?
-    /// PEM file with revocation lists. Refuses what they revoke, leaf or intermediate; an issuer without a
-    /// list in the file is not checked, and one whose list is out of date is refused.
+    /// PEM file with certificate revocation lists, applied to leaf and intermediate certificates. An issuer
+    /// without a list is not checked. An issuer whose list has expired is rejected.
     public var crlFile: String?
-    /// PEM file with a certificate and its chain, shown to every server that asks for one.
+    /// PEM file with a client certificate and its chain, presented to any server that requests one.
     public var clientCert: String?
-    /// PEM file with its key, without a password.
+    /// PEM file with the unencrypted private key for `clientCert`.
     public var clientKey: String?
-    /// Servers that only speak an older version are an error.
+    /// The oldest TLS version to accept.
     public var tlsMinVersion = TLSVersion.v12
     /// Whether to accept TLS 1.2 servers without secure renegotiation (RFC 5746), as browsers do. The client
     /// never renegotiates, but with such a server it cannot detect data that an attacker prepends.
@@ -88,38 +88,38 @@ public struct FetchConfiguration: Sendable, Equatable {
     /// Whether the search domains of resolv.conf apply to the host of every request. Enable this only for
     /// hosts that you configure. They always apply to the host of a proxy.
     public var usesSearchDomains = false
-    /// Which addresses are connected to, whatever name or redirect leads there.
+    /// Which addresses may be connected to. It is checked after DNS resolution, for every request.
     public var addressPolicy = AddressPolicy.publicOnly
-    /// DNS servers as `address` or `address:port`, an IPv6 address with a port in brackets; empty: those of
-    /// /etc/resolv.conf. At most 8, asked in this order; one that does not answer is asked last for a while.
+    /// Up to 8 DNS servers, as `address`, `address:port` or `[IPv6]:port`. Empty uses /etc/resolv.conf. They
+    /// are queried in order, but one that does not respond temporarily moves to the end.
     public var dnsServers: [String] = []
-    /// Names whose addresses a loop keeps for as long as their servers allow; the one not asked for longest
-    /// goes first. 0: none.
+    /// The number of names in each loop's DNS cache; 0 disables it. Entries expire with their TTL, and the
+    /// least recently used is evicted first.
     public var dnsCacheMax = 100_000
-    /// For each attempt at a server.
+    /// The timeout for one attempt at one DNS server.
     public var dnsTimeoutMs = 2_000
-    /// Attempts at each server.
+    /// The number of attempts per DNS server.
     public var dnsTries = 2
-    /// Addresses that win over everything, each as `host:port:address[,address…]`; port `*` is any.
+    /// Overrides for DNS and the hosts file, each `host:port:address[,address…]`. Port `*` matches any.
     public var resolve: [String] = []
-    /// Read instead of /etc/hosts, and again when it changes.
+    /// A file to use instead of /etc/hosts. It is reloaded when it changes.
     public var hostsFile: String?
-    /// Which addresses of a host are asked for.
+    /// The address families to look up.
     public var addressFamilies = AddressFamilies.automatic
-    /// Where connections come from, an IPv4 or IPv6 address of this machine; nil: the system chooses. Hosts
-    /// are then reached by addresses of this family only.
+    /// The local IPv4 or IPv6 address to connect from; nil lets the system choose. If set, only addresses of
+    /// the same family are used.
     public var bindAddress: String?
-    /// For requests that do not choose themselves; nil: none.
+    /// The proxies for requests whose `proxy` is `.asConfigured`. Nil means direct connections.
     public var proxy: FetchProxyRules?
-    /// Of 64 KiB each, a loop.
+    /// The number of 64 KiB receive buffers per loop.
     public var receiveBuffers = 512
     /// Adapts the number of fetches in flight to the link. Nil starts every fetch at once.
     public var window: FetchWindow?
 
-    /// The defaults, as each property has them.
+    /// Creates the default configuration.
     public init() {}
 
-    /// What is out of range, or nil.
+    /// A description of the first invalid setting, or nil.
     var fault: String? {
         let ranges: [(String, Int, ClosedRange<Int>)] = [
             ("timeoutMs", timeoutMs, 1...86_400_000),
@@ -160,8 +160,8 @@ public struct FetchConfiguration: Sendable, Equatable {
         return dnsFault
     }
 
-    /// The servers and given addresses as the C core takes them; checked here so that a wrong entry is told
-    /// with the name of its setting.
+    /// A description of an invalid `dnsServers` or `resolve` entry, or nil. The C parsers are run here so
+    /// that the error can name the setting.
     package var dnsFault: String? {
         var reason = [CChar](repeating: 0, count: Int(MOCRA_REASON_BYTES))
         var servers = mocra_dns_servers()

@@ -1,37 +1,36 @@
-// What a fetch can fail with. The codes and texts come from CMocraIO's one table.
+// Fetch errors. Their codes and messages come from the table in mocra_error.h.
 internal import CMocraIO
 
 /// The error kinds that a fetch can end with; the same names appear in metrics, policy, dead letters and
 /// logs.
 public enum FetchErrorKind: String, Sendable, CaseIterable {
-    /// The host's name does not exist, or no server said in time what its addresses are; only the latter is
-    /// worth another try.
+    /// The host name does not exist, or DNS resolution timed out. A missing name is not retryable.
     case dns
-    /// The connection was refused or could not be made, at the addresses that the host has.
+    /// No connection could be established to any of the host's addresses.
     case connect
-    /// The connection, or the HTTP/2 stream, ended before the response was whole.
+    /// The connection or HTTP/2 stream closed before the response was complete.
     case reset
-    /// No connection, or no TLS handshake on it, within `FetchConfiguration.connectTimeoutMs`.
+    /// Connecting, including the TLS handshake, exceeded `FetchConfiguration.connectTimeoutMs`.
     case timeoutConnect = "timeout_connect"
-    /// No byte of an answer within `FetchConfiguration.firstByteTimeoutMs` of the sent request.
+    /// No response byte arrived within `FetchConfiguration.firstByteTimeoutMs` of sending the request.
     case timeoutFirstByte = "timeout_first_byte"
-    /// The answer stopped for longer than `FetchConfiguration.idleTimeoutMs`.
+    /// The response stalled for longer than `FetchConfiguration.idleTimeoutMs`.
     case timeoutIdle = "timeout_idle"
     /// The fetch took longer than `FetchRequest.timeoutMs`, or than `FetchConfiguration.timeoutMs`.
     case timeoutTotal = "timeout_total"
-    /// The answer came slower than `FetchConfiguration.minRateBytesPerS`.
+    /// The response arrived more slowly than `FetchConfiguration.minRateBytesPerS`.
     case slow
-    /// The server's certificate is not one to trust, which stays so; or the handshake or a record failed,
-    /// which another try may mend.
+    /// The certificate is untrusted, which is permanent, or the handshake or a record failed, which a retry
+    /// may fix.
     case tls
-    /// The answer breaks the rules of HTTP, or its head is over a limit.
+    /// The response violates HTTP, or its headers exceed a limit.
     case `protocol`
-    /// The content's coding is not known, or the content is corrupt in it.
+    /// The content coding is unknown, or the encoded body is corrupt.
     case decode
-    /// The body is over its limit. A `Fetcher` cuts and flags such a body instead; the kind is for those who
-    /// take a cut body for a failure.
+    /// The body exceeds its limit. A `Fetcher` truncates and flags such a body instead, so this kind is for
+    /// callers that treat truncation as a failure.
     case tooLarge = "too_large"
-    /// The proxy could not be reached, refused, or answered nonsense; another proxy may do better.
+    /// The proxy was unreachable, refused the request or sent an invalid reply. Another proxy may work.
     case proxy
     /// The body grows beyond `FetchConfiguration.maxDecompressionRatio` when it is decoded.
     case bomb
@@ -39,24 +38,24 @@ public enum FetchErrorKind: String, Sendable, CaseIterable {
     case blocked
     /// The caller's task was cancelled, or its fetcher shut down, before the response was there.
     case cancelled
-    /// The configuration or the request cannot be used as it is; the message says what to change.
+    /// The configuration or the request is invalid. The message says what to change.
     case config
-    /// Something is lacking here: memory, descriptors, a place for the fetch; or the loop is shut down.
+    /// This process ran out of memory, descriptors or fetch slots, or the loop has shut down.
     case `internal`
 }
 
 /// Why a fetch failed.
 public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// What policies, metrics and dead letters go by.
+    /// The category used by policies, metrics and dead letters.
     public var kind: FetchErrorKind
-    /// The row of the error table, for example `TLS_EXPIRED`.
+    /// The error's name in the error table, for example `TLS_EXPIRED`.
     public var code: String
-    /// One line for a person.
+    /// A one-line, human-readable description.
     public var message: String
     /// Whether the same request may succeed when it is tried again.
     public var isRetryable: Bool
 
-    /// An error with all its parts.
+    /// Creates an error.
     public init(kind: FetchErrorKind, code: String, message: String, isRetryable: Bool) {
         self.kind = kind
         self.code = code
@@ -66,7 +65,7 @@ public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
 
     public var description: String { message }
 
-    /// From a negative code of mocra_error.h, with what is known beyond it.
+    /// Creates an error from a negative code of mocra_error.h, appending `detail` to its message.
     init(code: Int32, detail: String = "") {
         let text = unsafe String(cString: mocra_error_text(code))
         self.init(

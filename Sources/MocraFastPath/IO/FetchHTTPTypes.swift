@@ -1,9 +1,8 @@
-// Requests and responses in the types of swift-http-types, for services that speak them already.
-// Only translates: what is valid is decided where requests are written.
+// Conversions to and from swift-http-types. `RequestWriter` validates the fields later.
 public import HTTPTypes
 
 extension FetchRequest {
-    /// A request as swift-http-types has it. Its `Host` is the authority, unless a field says otherwise.
+    /// Converts an `HTTPRequest`. `Host` defaults to its authority.
     ///
     /// The URL goes through the URL Standard's parser: dot segments are resolved, and what has to be
     /// percent-encoded is.
@@ -19,7 +18,7 @@ extension FetchRequest {
         guard ["http", "https"].contains(scheme.lowercased()) else {
             throw .configuration("the scheme of the request is neither http nor https")
         }
-        // What the parser would take for the border of another part, or leave out.
+        // Reject bytes that the URL parser would treat as a delimiter or drop.
         guard !authority.isEmpty, authority.utf8.allSatisfy({ Self.isPlain($0) && !"/?@".utf8.contains($0) })
         else {
             throw .configuration("the authority of the request is not a host with or without a port")
@@ -41,7 +40,7 @@ extension FetchRequest {
         self.init(url, method: request.method.rawValue, headers: headers, body: body)
     }
 
-    /// Bytes that the URL parser neither drops nor takes for something else, whatever part they are in.
+    /// Whether the URL parser neither drops nor reinterprets this byte in any component.
     private static func isPlain(_ byte: UInt8) -> Bool {
         byte > 32 && byte != 127 && byte != UInt8(ascii: "#") && byte != UInt8(ascii: "\\")
     }
@@ -49,7 +48,7 @@ extension FetchRequest {
 
 extension HTTPFetching {
     /// Fetches one response and copies it; see `response(for:)` and `FetchRequest.init(_:body:)`.
-    /// - Errors: `FetchError`; `.config` when the request is none that can be fetched.
+    /// - Errors: `FetchError`; `.config` if the request cannot be converted.
     public func response(
         for request: HTTPRequest, body: [UInt8] = []
     ) async throws(FetchError) -> FetchedResponse {
@@ -58,7 +57,7 @@ extension HTTPFetching {
 }
 
 extension HTTPFields {
-    /// The fields in their order. One whose name is no token is left out: it has no place in this type.
+    /// Converts the fields in order, skipping any whose name is not an HTTP token.
     public init(_ fields: some Sequence<HeaderField>) {
         self.init()
         for field in fields { append(field.name, field.value) }

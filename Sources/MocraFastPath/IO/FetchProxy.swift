@@ -1,49 +1,50 @@
-// A proxy that fetches go through, as a person writes it. Which fetch takes which one is in
-// FetchProxyRules.swift; what is said to it is in CMocraIO.
+// Proxy URLs and routes. FetchProxyRules.swift selects the proxy, and CMocraIO implements the protocols.
 internal import CMocraIO
 
 /// An HTTP or SOCKS5 proxy.
 ///
-/// The address policy holds through a proxy too: a name is looked up and checked here, and the proxy is given
-/// the address that was checked. Names are handed on to a trusted proxy only, or when any address is allowed.
-/// Plain http goes through an HTTP proxy in absolute form when the name may be handed on (or the host is an
-/// address), else through a CONNECT tunnel, since a proxy looks up the name in an absolute form itself (RFC
-/// 9112 §3.2.2); the proxy must then permit CONNECT to that port. The proxy's own address is not checked.
+/// The address policy also applies through a proxy: the fetcher resolves and checks the host name, and sends
+/// the proxy the checked address. The proxy receives the name only if it is trusted or the policy allows any
+/// address. The proxy's own address is not checked.
+///
+/// An HTTP proxy resolves the host of an absolute-form request itself (RFC 9112 §3.2.2). Plain http therefore
+/// uses that form only if the proxy may receive the name, or the host is an IP address. Otherwise it uses a
+/// CONNECT tunnel, and the proxy must permit CONNECT to that port.
 public struct FetchProxy: Sendable, Hashable {
-    /// What is spoken with the proxy.
+    /// A proxy protocol.
     public enum Kind: String, Sendable, CaseIterable {
         /// An HTTP proxy; https goes through a CONNECT tunnel.
         case http
-        /// SOCKS5; names are looked up here.
+        /// SOCKS5, with host names resolved locally.
         case socks5
         /// SOCKS5; the proxy looks up the names, if it is trusted or every address is allowed.
         case socks5h
     }
 
-    /// What is spoken with it.
+    /// The proxy's protocol.
     public let kind: Kind
     /// A name or an address, IPv6 in brackets.
     public let host: String
-    /// Above 0.
+    /// The proxy's port, never 0.
     public let port: UInt16
-    /// Nil when the proxy is asked without one.
+    /// The user name, or nil if no credentials are sent.
     public let username: String?
-    /// Empty without a user name.
+    /// The password, which is empty if there is no user name.
     public let password: String
-    /// Whether the proxy may look up names although what it finds is not checked.
+    /// Whether the proxy may resolve host names, which bypasses the address policy.
     public var isTrusted: Bool
 
-    /// Host, user name and password in a row, as CMocraIO takes them.
+    /// The host, user name and password, concatenated for CMocraIO.
     let text: [UInt8]
 
     /// The longest user name, password and host, in bytes (RFC 1929).
     private static let fieldBytesMax = 255
-    /// Where a proxy listens when its URL does not say: what curl takes.
+    /// The same default as curl's.
     private static let defaultPort: UInt16 = 1080
 
-    /// Reads `[http|socks5|socks5h://][user[:password]@]host[:port]`; without a scheme it is an HTTP proxy,
-    /// without a port 1080. User name and password are percent-decoded.
-    /// - Errors: `.config`, without the password.
+    /// Parses `[http|socks5|socks5h://][user[:password]@]host[:port]`. The scheme defaults to http and the
+    /// port to 1080. The user name and password are percent-decoded.
+    /// - Errors: `.config`. The message never includes the password.
     public init(_ url: String, isTrusted: Bool = false) throws(FetchError) {
         var rest = url[...]
         var kind = Kind.http
@@ -130,13 +131,13 @@ public struct FetchProxy: Sendable, Hashable {
         do throws(URLError) {
             return try WebURL("http://\(text)/")
         } catch {
-            // What stands there may be a password in the wrong place, which the error would quote.
+            // The parser's error would quote the text, which may contain a misplaced password.
             throw .configuration(
                 "the proxy has no valid host and port: expected [user:password@]host:port")
         }
     }
 
-    /// Whether the text ends with a port: one that equals the scheme's default is not in the parsed URL.
+    /// Whether the text ends with a port. The parsed URL cannot tell, because it omits a default port.
     private static func names(port text: Substring) -> Bool {
         guard let colon = text.lastIndex(of: ":") else { return false }
         let digits = text[text.index(after: colon)...]
@@ -151,11 +152,11 @@ extension FetchProxy: CustomStringConvertible {
 
 /// Which proxy a request goes through.
 public enum FetchProxyChoice: Sendable, Hashable {
-    /// What the fetcher's configuration says.
+    /// Use the fetcher's `FetchConfiguration.proxy`.
     case asConfigured
-    /// None.
+    /// Connect without a proxy.
     case direct
-    /// This one, whatever the configuration says.
+    /// Use this proxy, overriding the configuration.
     case through(FetchProxy)
 }
 
@@ -166,7 +167,7 @@ struct FetchRoute: Sendable {
     let isForward: Bool
     private let resolves: Bool
 
-    /// - Parameter upgrades: Another protocol needs a tunnel: a proxy passes it on to nobody (RFC 9110 §7.8).
+    /// - Parameter upgrades: Forces a tunnel, because proxies do not forward `Upgrade` (RFC 9110 §7.8).
     init(_ proxy: FetchProxy, to url: WebURL, _ policy: AddressPolicy, upgrades: Bool = false) {
         self.proxy = proxy
         resolves = proxy.isTrusted || policy == .any
@@ -180,7 +181,7 @@ struct FetchRoute: Sendable {
         return unsafe mocra_address_parse(bytes, bytes.count, &address)
     }
 
-    /// The route as CMocraIO takes it, valid during the call.
+    /// Calls `body` with CMocraIO's options for this route. The pointer is valid only during the call.
     func withOptions<R>(_ body: (UnsafePointer<mocra_proxy_options>) -> R) -> R {
         let type =
             proxy.kind != .http

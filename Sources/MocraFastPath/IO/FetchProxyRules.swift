@@ -1,24 +1,22 @@
-// Which URL goes through which proxy, and what the environment says about it.
 internal import Glibc
 
-/// The proxies of a fetcher.
+/// Selects a proxy for each URL.
 public struct FetchProxyRules: Sendable, Hashable {
-    /// For http URLs.
+    /// The proxy for http URLs.
     public var http: FetchProxy?
-    /// For https URLs.
+    /// The proxy for https URLs.
     public var https: FetchProxy?
     /// Hosts that are reached without a proxy.
     public var exceptions = FetchProxyExceptions("")
 
-    /// A proxy for each scheme, nil for none, but for the hosts of `exceptions` (`no_proxy`).
+    /// Uses a separate proxy for each scheme, or none if nil. `exceptions` has the syntax of `no_proxy`.
     public init(http: FetchProxy? = nil, https: FetchProxy? = nil, exceptions: String = "") {
         self.http = http
         self.https = https
         self.exceptions = FetchProxyExceptions(exceptions)
     }
 
-    /// One proxy for every URL.
-    /// One proxy for http and https, but for the hosts of `exceptions` (`no_proxy`).
+    /// Uses one proxy for both http and https. `exceptions` has the syntax of `no_proxy`.
     public init(_ proxy: FetchProxy, exceptions: String = "") {
         self.init(http: proxy, https: proxy, exceptions: exceptions)
     }
@@ -33,9 +31,9 @@ public struct FetchProxyRules: Sendable, Hashable {
 }
 
 extension FetchProxy {
-    /// The proxies that the environment names: `http_proxy`, `https_proxy`, `all_proxy` and `no_proxy`, each
-    /// also in capitals; the small letters win. `HTTP_PROXY` is ignored where `REQUEST_METHOD` is set: in a
-    /// CGI program it is a header of the request. Nil when none is named.
+    /// Reads `http_proxy`, `https_proxy`, `all_proxy` and `no_proxy`, falling back to their uppercase forms.
+    /// `HTTP_PROXY` is ignored if `REQUEST_METHOD` is set, because a request header can set it in a CGI
+    /// program. Returns nil if no proxy is set.
     /// - Errors: `.config`, with the variable's name.
     public static func fromEnvironment(
         _ value: (String) -> String? = environmentValue
@@ -71,9 +69,11 @@ extension FetchProxy {
     }
 }
 
-/// The hosts of `no_proxy`, by curl's rules: names separated by commas or spaces, each matching itself and
-/// what lies below it, with or without a dot in front; `*` alone for every host; addresses, and ranges of
-/// them as `10.0.0.0/8`; an entry with a port matches that port only.
+/// A `no_proxy` list, following curl's rules. Entries are separated by commas or spaces.
+///
+/// A name matches itself and its subdomains, with or without a leading dot. An IP address or a range such as
+/// `10.0.0.0/8` matches address literals. An entry with a port matches only that port. `*` alone matches
+/// every host.
 public struct FetchProxyExceptions: Sendable, Hashable {
     private struct Entry: Hashable {
         var name: String
@@ -84,7 +84,7 @@ public struct FetchProxyExceptions: Sendable, Hashable {
     private var entries: [Entry] = []
     private var isEveryHost = false
 
-    /// Reads the list; an entry that is none of the above excepts nothing.
+    /// Parses the list. Invalid entries match nothing.
     public init(_ text: String) {
         let words = text.split { $0 == "," || $0 == " " || $0 == "\t" }.map { $0.lowercased() }
         isEveryHost = words == ["*"]
@@ -107,7 +107,7 @@ public struct FetchProxyExceptions: Sendable, Hashable {
         return name.isEmpty ? nil : Entry(name: String(name), port: port, range: nil)
     }
 
-    /// Whether the host, as it stands in a URL, is excepted.
+    /// Whether requests to this URL host and port bypass the proxy.
     public func contains(host: some StringProtocol, port: UInt16) -> Bool {
         if isEveryHost { return true }
         guard !entries.isEmpty else { return false }
@@ -122,12 +122,12 @@ public struct FetchProxyExceptions: Sendable, Hashable {
     }
 }
 
-/// A block of addresses of one family.
+/// A CIDR block.
 struct AddressRange: Sendable, Hashable {
     private let bytes: [UInt8]
     private let bits: Int
 
-    /// An address, IPv6 with or without brackets, or one with `/bits`.
+    /// Parses an address with an optional `/bits` suffix. Brackets around IPv6 are optional.
     init?(_ text: some StringProtocol) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         var literal = String(parts[0])

@@ -1,20 +1,18 @@
-// What is asked of a server. How it becomes bytes is in RequestWriter.swift.
-
 /// One header field.
 public struct HeaderField: Sendable, Hashable {
-    /// In any case, which means nothing over HTTP (RFC 9110 §5.1) but does for `==`.
+    /// The field name. HTTP ignores its case (RFC 9110 §5.1), but `==` does not.
     public var name: String
-    /// What stands behind the colon.
+    /// The field value.
     public var value: String
 
-    /// A field of this name and value.
+    /// Creates a header field.
     public init(_ name: String, _ value: String) {
         self.name = name
         self.value = value
     }
 
-    /// Reads `Name: value` as a person writes it; white space around the value is dropped.
-    /// - Errors: `.config` when it is no field, or could smuggle a second one.
+    /// Parses `Name: value`, trimming white space around the value.
+    /// - Errors: `.config` if the line is malformed or could inject another header.
     public init(line: String) throws(FetchError) {
         guard let colon = line.firstIndex(of: ":") else {
             throw .configuration("a header field without a colon: give it as 'Name: value'")
@@ -34,45 +32,45 @@ public struct HeaderField: Sendable, Hashable {
     var isValid: Bool { RequestWriter.isToken(name) && RequestWriter.isValue(value) }
 }
 
-/// Content of a request that is made while it is sent.
+/// A streamed request body.
 public struct FetchContent: Sendable {
-    /// In bytes; nil: not known before, so it goes in chunks over HTTP/1.1.
+    /// The length in bytes. If nil, HTTP/1.1 uses chunked transfer coding.
     public var length: Int?
-    /// The next piece; nil at the end. Runs on the loop, one call after the other, and is asked when there is
-    /// room: some 128 KiB are held at most. An error ends the fetch.
+    /// Returns the next chunk, or nil at the end. The loop calls it serially, and pauses while about 128 KiB
+    /// are buffered. A thrown error fails the fetch.
     public var next: @Sendable () async throws -> [UInt8]?
 
-    /// Content of this length, by these pieces.
+    /// Creates a body whose chunks come from `next`.
     public init(length: Int? = nil, next: @escaping @Sendable () async throws -> [UInt8]?) {
         self.length = length
         self.next = next
     }
 }
 
-/// One request.
+/// An HTTP request.
 public struct FetchRequest: Sendable {
-    /// Of scheme http or https.
+    /// The http or https URL to fetch.
     public var url: WebURL
     /// A token in upper case, for example `GET`.
     public var method: String
-    /// Sent beside Host, User-Agent, Accept, Accept-Encoding and Content-Length, which the fetcher writes
+    /// Additional headers. The fetcher adds Host, User-Agent, Accept, Accept-Encoding and Content-Length
     /// unless they are given here.
     public var headers: [HeaderField]
-    /// Content in one piece; empty: none.
+    /// The request body, or empty for none.
     public var body: [UInt8]
-    /// Content that is made while it is sent, in the place of `body`. Such a request is sent
-    /// once, over HTTP/2 as well: over a pooled connection that turns out dead it fails.
+    /// A streamed body to send instead of `body`. Such a request is never resent, even over HTTP/2, so it
+    /// fails if its pooled connection turns out to be closed.
     public var content: FetchContent?
-    /// Asks the server whether it wants the content before it is sent, and waits a second for the answer
-    /// (RFC 9110 §10.1.1; over HTTP/2 it is sent at once).
+    /// Sends `Expect: 100-continue` and waits up to one second for the server before sending the body (RFC
+    /// 9110 §10.1.1). HTTP/2 sends the body immediately.
     public var expectsContinue = false
-    /// For the whole fetch; nil: the configuration's.
+    /// The timeout for the whole fetch. Nil uses `FetchConfiguration.timeoutMs`.
     public var timeoutMs: Int?
-    /// Decoded bytes at which the body is cut; nil: the configuration's `maxResponseSizeBytes`.
+    /// The decoded size at which the body is truncated. Nil uses the configured `maxResponseSizeBytes`.
     public var bodyBytesMax: Int?
-    /// Whether an idempotent request is sent again, once and at once, when the pooled connection that it went
-    /// over turns out to have been closed (RFC 9112 §9.3.1), and any request that an HTTP/2 server turned
-    /// away unread (RFC 9113 §8.7). After an HTTP/2 protocol error an idempotent request is resent over
+    /// Whether to resend automatically. An idempotent request is resent once, immediately, if its pooled
+    /// connection was closed (RFC 9112 §9.3.1). Any request is resent if an HTTP/2 server refused it
+    /// unprocessed (RFC 9113 §8.7). After an HTTP/2 protocol error an idempotent request is resent over
     /// HTTP/1.1; if this is false it fails with the retryable code `HTTP2_FALLBACK` instead.
     public var resendsOverFreshConnection = true
     /// Which proxy it goes through, if any.
@@ -86,14 +84,14 @@ public struct FetchRequest: Sendable {
     /// fetch. It must not use the loop. Streamed and batched fetches ignore it.
     package var maySend: (@Sendable () -> Bool)?
 
-    /// Only finds out where it would go.
+    /// Resolves the host without connecting.
     var isLookup = false
     /// Set for a test of our own side of the network.
     var check: FetchCheck?
-    /// Asks for another protocol: after status 101 body and content are that protocol's.
+    /// Requests a protocol upgrade. After status 101, the request and response bodies carry that protocol.
     var upgrades = false
 
-    /// A request with the fetcher's own fields and these.
+    /// Creates a request. The fetcher adds its default headers to `headers`.
     public init(_ url: WebURL, method: String = "GET", headers: [HeaderField] = [], body: [UInt8] = []) {
         self.url = url
         self.method = method

@@ -4,23 +4,22 @@ internal import CMocraIO
 /// How long the phases of a fetch took.
 /// - Units: microseconds; 0 for a phase that did not happen (a pooled connection has no connect).
 public struct FetchTiming: Sendable, Equatable {
-    /// From the start to the host's addresses.
+    /// The time to resolve the host.
     public var dnsUs = 0
-    /// From the addresses to a new connection: a wait for a place in the pool and attempts that failed are in
-    /// it.
+    /// The time from resolution to a new connection, including waits for the pool and failed attempts.
     public var connectUs = 0
-    /// From the connection to the proxy to the tunnel through it.
+    /// The time to establish a tunnel after connecting to the proxy.
     public var proxyUs = 0
     /// The TLS handshake.
     public var tlsUs = 0
-    /// From the sent request to the first byte of the answer.
+    /// The time from sending the request to the first byte of the response.
     public var firstByteUs = 0
-    /// From the start to the last byte; 0 while a body is still to come.
+    /// The time from the start to the last byte, or 0 while the body is still arriving.
     public var totalUs = 0
-    /// Over a connection that was opened for another fetch.
+    /// Whether the connection was opened for another fetch.
     public var reusedConnection = false
 
-    /// Nothing happened yet.
+    /// Creates a timing with all phases at zero.
     public init() {}
 
     init(_ response: UnsafePointer<mocra_response>) {
@@ -43,16 +42,16 @@ public struct FetchTiming: Sendable, Equatable {
     }
 }
 
-/// What a connection's TLS handshake agreed on.
+/// The parameters that a TLS handshake negotiated.
 public struct FetchTLS: Sendable, Equatable {
     /// "1.2" or "1.3".
     public var version: String
-    /// By its name in IANA's registry, for example `TLS_AES_256_GCM_SHA384`.
+    /// The cipher suite's IANA name, for example `TLS_AES_256_GCM_SHA384`.
     public var cipher: String
-    /// With the session of an earlier connection, without certificates.
+    /// Whether the handshake resumed an earlier session instead of exchanging certificates.
     public var isResumed: Bool
 
-    /// A handshake as a test writes it down.
+    /// Creates a value, for example for a mock response.
     public init(version: String, cipher: String, isResumed: Bool = false) {
         self.version = version
         self.cipher = cipher
@@ -78,13 +77,13 @@ extension FetchTLS {
 public struct FetchResponse: ~Copyable, Sendable {
     /// The status code, 200 to 999.
     public let status: Int
-    /// Head and body as they came over HTTP.
+    /// The size of the response head and body as received, before decoding.
     public let wireBytes: Int
-    /// Decoded.
+    /// The size of the decoded body.
     public let bodyBytes: Int
     /// The body was cut at `maxResponseSizeBytes`, or TLS or its content coding did not confirm its end.
     public let isTruncated: Bool
-    /// Came over HTTP/2.
+    /// Whether the response used HTTP/2.
     public let isHTTP2: Bool
     private let lease: ResponseLease
 
@@ -106,22 +105,21 @@ public struct FetchResponse: ~Copyable, Sendable {
     /// How long its phases took.
     public var timing: FetchTiming { unsafe FetchTiming(lease.response) }
 
-    /// What the connection's handshake agreed on; nil without TLS.
+    /// The negotiated TLS parameters, or nil for plain HTTP.
     public var tls: FetchTLS? { unsafe FetchTLS(lease.response) }
 
-    /// Whom the connection leads to; nil through a proxy.
+    /// The server's address, or nil if a proxy was used.
     public var remoteAddress: InternetAddress? { unsafe InternetAddress(lease.response.pointee.address) }
 
-    /// The value of the first field with this name (in lower case), bytes beyond ASCII taken as UTF-8 and
-    /// repaired. In `Location` and `Refresh`, bytes that are not UTF-8 are percent-encoded instead.
+    /// Returns the value of the first header named `name`, which must be lowercase. Invalid UTF-8 is replaced
+    /// with U+FFFD, except in `Location` and `Refresh`, where it is percent-encoded.
     ///
-    /// Complexity: linear in the fields; allocates no more than the value, and nothing for one of up to 15
-    /// bytes.
+    /// Complexity: linear in the number of headers. Allocates only for a value longer than 15 bytes.
     public borrowing func header(_ name: String) -> String? {
         guard let head = unsafe lease.response.pointee.head,
             let data = unsafe lease.response.pointee.head_data
         else { return nil }
-        // A string that is given to C as it is would be copied to the heap first.
+        // Passing the string to C directly would copy it to the heap.
         let field = unsafe name.withCString { bytes in
             unsafe mocra_http1_find(head, data, bytes, name.utf8.count)
         }
@@ -129,12 +127,12 @@ public struct FetchResponse: ~Copyable, Sendable {
         return unsafe ResponseLease.value(head, data, field, named: name)
     }
 
-    /// Visits the fields in the order in which they came.
+    /// Calls `visit` with each header's name and value, in the order received.
     public borrowing func forEachHeader(_ visit: (String, String) -> Void) {
         unsafe ResponseLease.forEachField(of: lease.response, visit)
     }
 
-    /// Status line and fields as they came, with the empty line; over HTTP/2 as HTTP/1.1 would have them.
+    /// The raw status line, headers and closing empty line. HTTP/2 heads are rendered in HTTP/1.1 syntax.
     package borrowing func headCopy() -> [UInt8] {
         guard let head = unsafe lease.response.pointee.head,
             let data = unsafe lease.response.pointee.head_data
@@ -142,7 +140,7 @@ public struct FetchResponse: ~Copyable, Sendable {
         return unsafe Array(UnsafeBufferPointer(start: data, count: Int(head.pointee.head_bytes)))
     }
 
-    /// Reads the decoded body as one run of bytes, in place; copied once when it lies in several buffers.
+    /// Passes the decoded body to `read` as contiguous bytes. It is copied only if it spans several buffers.
     public borrowing func withBody<R, E: Error>(_ read: (RawSpan) throws(E) -> R) throws(E) -> R {
         let count = Int(unsafe lease.response.pointee.segment_count)
         if count == 0 { return try read(RawSpan()) }
@@ -179,11 +177,11 @@ public struct FetchResponse: ~Copyable, Sendable {
         }
     }
 
-    /// The same as letting it go out of scope.
+    /// Releases the response's buffers, as leaving its scope would.
     public consuming func release() {}
 }
 
-/// One fetch slot, given back once.
+/// Owns a fetch slot and releases it exactly once.
 struct ResponseLease: ~Copyable, Sendable {
     let loop: RingLoop
     private let token: UInt64

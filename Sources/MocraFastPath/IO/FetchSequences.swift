@@ -1,22 +1,22 @@
-// Bodies as asynchronous sequences, both ways, for code that is written for those. Each piece is an array:
-// what copies nothing is the lease of `FetchStream.next`.
+// `AsyncSequence` adapters for request and response bodies. They copy each chunk; `FetchStream.next` does
+// not.
 
 internal import Synchronization
 
-/// The pieces of a body as they arrive, each copied out of its buffer.
-/// - Ownership: holds the fetch; when the last copy of this and its iterators goes away, the fetch ends.
-/// - Isolation: any task; one reader at a time. Copies share one body, so a second task may ask for a piece
-///   while another one waits for it: it gets an error, and the first one reads on as if nothing had happened.
+/// A response body as a sequence of chunks, each copied from its receive buffer.
+/// - Ownership: the fetch ends when the last copy of this value and its iterators is destroyed.
+/// - Isolation: any task, one reader at a time. Copies share one body. A second concurrent reader gets an
+///   error, and the first is unaffected.
 public struct FetchChunks: AsyncSequence, Sendable {
     public typealias Element = [UInt8]
     public typealias Failure = FetchError
 
-    /// The pieces that are still to come.
+    /// An iterator over the remaining chunks.
     public struct AsyncIterator: AsyncIteratorProtocol {
         fileprivate let owner: StreamOwner
 
-        /// The next piece, which is never empty; nil once the body is whole, or cut at its limit.
-        /// - Errors: as those of `FetchStream.next`; `.config` while another reader waits for a piece.
+        /// Returns the next non-empty chunk, or nil once the body is complete or truncated at its limit.
+        /// - Errors: those of `FetchStream.next`; `.config` if another reader is waiting.
         public mutating func next(
             isolation actor: isolated (any Actor)? = #isolation
         ) async throws(FetchError) -> [UInt8]? {
@@ -27,22 +27,22 @@ public struct FetchChunks: AsyncSequence, Sendable {
 
     fileprivate let owner: StreamOwner
 
-    /// Reads on where the last reader stopped: a piece is given out once.
+    /// Returns an iterator that continues after the last chunk read. Each chunk is delivered once.
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(owner: owner) }
 
-    /// How the body ended, once the pieces are over: whether it was cut at its limit.
+    /// Whether the body was truncated at its limit. Valid after the last chunk.
     public var isTruncated: Bool { owner.stream.isTruncated() }
 }
 
-/// What shares a stream that is not copyable.
+/// Lets copies of `FetchChunks` share a noncopyable stream.
 private final class StreamOwner: Sendable {
     let stream: FetchStream
     private let isBusy = Atomic<Bool>(false)
 
     init(_ stream: consuming FetchStream) { self.stream = stream }
 
-    /// A second reader is turned away here: in the mailbox it would end the process, and its task's
-    /// cancellation the fetch.
+    /// Rejects a concurrent reader here. In the mailbox it would trap, and cancelling its task would cancel
+    /// the fetch.
     func nextPiece() async throws(FetchError) -> RawPiece? {
         let (isMine, _) = isBusy.compareExchange(
             expected: false, desired: true, ordering: .acquiringAndReleasing)
@@ -56,13 +56,13 @@ private final class StreamOwner: Sendable {
 }
 
 extension FetchStream {
-    /// The body as an asynchronous sequence, which takes the stream over. Costs a copy of each piece.
+    /// Converts the stream to an asynchronous sequence, which copies each chunk.
     public consuming func chunks() -> FetchChunks { FetchChunks(owner: StreamOwner(self)) }
 }
 
 extension FetchContent {
-    /// Content by the pieces of a sequence, from its start, which is iterated once: so the request that it
-    /// belongs to can be sent once.
+    /// Creates a body from a sequence of chunks. The sequence is iterated once, so the request can be sent
+    /// only once.
     public init<Pieces: AsyncSequence & Sendable>(
         length: Int? = nil, _ pieces: Pieces
     ) where Pieces.Element == [UInt8] {
@@ -71,8 +71,8 @@ extension FetchContent {
     }
 }
 
-/// Guard of `@unchecked Sendable`: `isBusy`. An upload's loop asks for one piece after the other; a second
-/// fetch of the same request, at the same time, gets an error.
+/// Guard of `@unchecked Sendable`: `isBusy`. An upload reads chunks serially, and a concurrent fetch of the
+/// same request gets an error.
 @safe private final class PieceIterator<Iterator: AsyncIteratorProtocol>: @unchecked Sendable {
     private var iterator: Iterator
     private let isBusy = Atomic<Bool>(false)

@@ -1,5 +1,5 @@
-// A response whose body is read while it arrives. The loop puts pieces into a mailbox of the stream; what its
-// reader holds or has not read yet counts against a window of 256 KiB, after which the server has to wait.
+// Streamed responses. The loop puts body chunks into the stream's mailbox. Unread and unreleased chunks count
+// against a 256 KiB window, and a full window applies backpressure to the server.
 internal import CMocraIO
 internal import Synchronization
 
@@ -9,13 +9,13 @@ internal import Synchronization
 public struct FetchStream: ~Copyable, Sendable {
     /// The status code.
     public let status: Int
-    /// In the order in which they came.
+    /// The headers, in the order received.
     public let headers: [HeaderField]
-    /// Came over HTTP/2.
+    /// Whether the response used HTTP/2.
     public let isHTTP2: Bool
-    /// The phases up to the head; `totalUs` is 0 unless the whole body came with it.
+    /// Timings up to the response head. `totalUs` is 0 unless the whole body arrived with it.
     public let timing: FetchTiming
-    /// What the connection's handshake agreed on; nil without TLS.
+    /// The negotiated TLS parameters, or nil for plain HTTP.
     public let tls: FetchTLS?
     let mailbox: StreamMailbox
 
@@ -33,15 +33,14 @@ public struct FetchStream: ~Copyable, Sendable {
         headers.first { $0.name.lowercased() == name }?.value
     }
 
-    /// The next piece of the decoded body; nil once it is whole, or cut at its limit (`isTruncated`).
-    /// - Errors: `FetchError`, when the body could not be read to its end, as soon as that is known;
-    ///   `.cancelled` with the task.
+    /// Returns the next chunk of the decoded body, or nil once it is complete or truncated (`isTruncated`).
+    /// - Errors: `FetchError` as soon as the fetch fails; `.cancelled` if the task is cancelled.
     public mutating func next() async throws(FetchError) -> BodyPiece? {
         guard let piece = try await mailbox.nextPiece() else { return nil }
         return piece.leased()
     }
 
-    /// How the body ended, once `next` returned nil: whether it was cut at its limit.
+    /// Whether the body was truncated at its limit. Valid once `next` has returned nil.
     public borrowing func isTruncated() -> Bool { mailbox.isTruncated }
 
     deinit { mailbox.abandon() }
@@ -54,7 +53,7 @@ public struct BodyPiece: ~Copyable, Sendable {
 
     fileprivate init(_ piece: RawPiece) { self.piece = piece }
 
-    /// In bytes, above 0.
+    /// The number of bytes, never 0.
     public var count: Int { piece.count }
 
     /// Reads the bytes in place.
@@ -72,7 +71,7 @@ public struct BodyPiece: ~Copyable, Sendable {
     deinit { piece.giveBack() }
 }
 
-/// A piece as integers, given back once: by `BodyPiece`, or by the mailbox that nobody reads any more.
+/// A copyable handle to a chunk. `BodyPiece` releases it once, or the mailbox does if it is never read.
 struct RawPiece: Sendable {
     let loop: RingLoop
     let address: UInt
@@ -91,7 +90,7 @@ struct RawPiece: Sendable {
     }
 }
 
-/// What a stream and its loop share.
+/// The state that a stream's reader shares with its loop.
 final class StreamMailbox: Sendable {
     struct Head: Sendable {
         var status = 0
@@ -101,7 +100,7 @@ final class StreamMailbox: Sendable {
         var tls: FetchTLS?
     }
 
-    /// Guard of `@unchecked Sendable`: resumed once, by whoever took it out of the guarded state.
+    /// Guard of `@unchecked Sendable`: resumed once, by the thread that removed it from the locked state.
     @safe private struct Waiter: @unchecked Sendable {
         let continuation: UnsafeContinuation<Void, Never>
     }
@@ -109,12 +108,12 @@ final class StreamMailbox: Sendable {
     private struct State: Sendable {
         var head: Head?
         var pieces: [RawPiece] = []
-        /// How the fetch ended: nil error means whole.
+        /// The fetch has ended. It succeeded if `error` is nil.
         var isOver = false
         var error: FetchError?
         var isTruncated = false
         var isAbandoned = false
-        /// Before it was started, it is not any more.
+        /// Keeps a fetch that has not started yet from starting.
         var isCancelled = false
         var tag: UInt64?
         var waiter: Waiter?
@@ -156,7 +155,7 @@ final class StreamMailbox: Sendable {
         }
     }
 
-    /// Returns when `isThere` may hold. A cancelled task waits for the end of its fetch, which comes at once.
+    /// Waits until `isThere` may be true. Task cancellation cancels the fetch, whose end wakes the waiter.
     private func waitUntil(_ isThere: @Sendable (State) -> Bool) async {
         await withTaskCancellationHandler {
             unsafe await withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
@@ -173,13 +172,13 @@ final class StreamMailbox: Sendable {
         }
     }
 
-    /// Through the mailbox even on the loop's own thread: behind the start, which may be there still.
+    /// Uses the loop's mailbox even on its own thread, so that it runs after a start that is still queued.
     private func cancel() {
         state.withLock { $0.isCancelled = true }
         loop.queue.mail(.closure { [self] in loop.cancelStream(self) })
     }
 
-    /// The reader is gone.
+    /// Releases unread chunks and cancels the fetch, once the reader is gone.
     func abandon() {
         let pieces = state.withLock { state in
             state.isAbandoned = true
@@ -210,8 +209,8 @@ final class StreamMailbox: Sendable {
         if let waiter { unsafe waiter.continuation.resume() }
     }
 
-    /// - Parameter keepsPieces: Of a body that is not whole nothing is handed out any more, unless its parts
-    ///   stand for themselves.
+    /// - Parameter keepsPieces: Keeps unread chunks after an error, for upgraded protocols whose messages are
+    ///   valid on their own. Otherwise an error discards them.
     func ended(_ error: FetchError?, isTruncated: Bool, keepsPieces: Bool = false) {
         let dropped = state.withLock { state in
             guard error != nil, !keepsPieces else { return [RawPiece]() }

@@ -1,4 +1,5 @@
-// Who waits for which fetch: a slot a fetch, with a generation, so that a late cancellation hits nobody else.
+// Maps fetch tags to waiting tasks. Each slot has a generation, so that a late cancellation cannot affect the
+// slot's next fetch.
 internal import Synchronization
 
 typealias FetchContinuation = UnsafeContinuation<Void, Never>
@@ -15,16 +16,16 @@ final class FetchTicket: @unchecked Sendable {
         case failed(FetchError)
     }
 
-    // Above every tag: the top bit of a tag is never set.
+    // These sentinels cannot collide with a tag, whose top bit is never set.
     private static let notBegun = UInt64.max
     private static let cancelledEarly = UInt64.max - 1
     private static let finished = UInt64.max - 2
 
-    /// The tag while the fetch runs.
+    /// The fetch's tag while it runs, otherwise one of the sentinels.
     private let state = Atomic<UInt64>(notBegun)
     private var outcome: Outcome?
     private let queue: LoopQueue
-    /// Called on the loop's thread when the request has left.
+    /// Called on the loop's thread when the request has been sent.
     let requested: (@Sendable () -> Void)?
     /// See `FetchRequest.maySend`.
     let maySend: (@Sendable () -> Bool)?
@@ -35,26 +36,26 @@ final class FetchTicket: @unchecked Sendable {
         self.maySend = maySend
     }
 
-    /// The loop takes the fetch on. False when it was cancelled before.
+    /// Marks the fetch as running. Returns false if it was already cancelled.
     func begin(tag: UInt64) -> Bool {
         state.compareExchange(expected: Self.notBegun, desired: tag, ordering: .acquiringAndReleasing)
             .exchanged
     }
 
-    /// Any thread, at any time.
+    /// Cancels the fetch. Safe on any thread, at any time.
     func cancel() {
         let (exchanged, current) = state.compareExchange(
             expected: Self.notBegun, desired: Self.cancelledEarly, ordering: .acquiringAndReleasing)
         if !exchanged && current < Self.finished { queue.mail(.cancel(current)) }
     }
 
-    /// The loop is done with the fetch. Before its task is resumed.
+    /// Stores the outcome. The loop must call this before it resumes the task.
     func finish(_ outcome: Outcome) {
         self.outcome = outcome
         state.store(Self.finished, ordering: .releasing)
     }
 
-    /// After the task was resumed.
+    /// Returns the outcome. Call it only after the task has been resumed.
     func takeOutcome() -> Outcome {
         precondition(state.load(ordering: .acquiring) == Self.finished, "a fetch was resumed before it ended")
         guard let outcome else { preconditionFailure("a fetch ended without an outcome") }
@@ -74,8 +75,7 @@ struct FetchTable {
     private var slots: [Slot] = []
     private var free: [UInt32] = []
 
-    /// Takes a slot. The tag travels through the loop and comes back with the completion. Its top bit is
-    /// never set.
+    /// Allocates a slot and returns its tag, which comes back in the completion. The top bit is never set.
     mutating func insert(_ continuation: FetchContinuation, _ ticket: FetchTicket) -> UInt64 {
         if free.isEmpty {
             free.append(UInt32(slots.count))
@@ -91,7 +91,7 @@ struct FetchTable {
         slots[Int(UInt32(truncatingIfNeeded: tag))].token = token
     }
 
-    /// The running fetch with this tag, if it has not finished.
+    /// The token of the fetch with this tag, or nil if it is not running.
     func token(_ tag: UInt64) -> UInt64? {
         let index = Int(UInt32(truncatingIfNeeded: tag))
         guard index < slots.count, slots[index].generation == UInt32(tag >> 32) else { return nil }
@@ -105,7 +105,7 @@ struct FetchTable {
         return slots[index].ticket
     }
 
-    /// Who waits for the tag; the slot is free afterwards.
+    /// Frees the tag's slot and returns its waiter.
     mutating func remove(_ tag: UInt64) -> (FetchContinuation, FetchTicket)? {
         let index = Int(UInt32(truncatingIfNeeded: tag))
         guard slots[index].generation == UInt32(tag >> 32) else { return nil }

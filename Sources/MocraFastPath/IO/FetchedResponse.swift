@@ -1,29 +1,26 @@
-// A response as a plain value that owns its bytes.
-// Must not know of loops, leases' tokens, or who answered.
-
 /// A whole response, copied out of the fetcher's buffers.
 public struct FetchedResponse: Sendable, Equatable {
-    /// What was asked for.
+    /// The requested URL.
     public var url: WebURL
     /// The status code, 200 to 999.
     public var status: Int
-    /// In the order in which they came. `Content-Encoding` and `Content-Length` speak of the bytes on the
-    /// wire, not of `body`.
+    /// The headers, in the order received. `Content-Encoding` and `Content-Length` describe the bytes on the
+    /// wire, not `body`.
     public var headers: [HeaderField]
-    /// Decoded.
+    /// The decoded body.
     public var body: [UInt8]
     /// How long its phases took.
     public var timing: FetchTiming
     /// The body was cut at its limit, or its end was not authenticated by TLS.
     public var isTruncated: Bool
-    /// Came over HTTP/2.
+    /// Whether the response used HTTP/2.
     public var isHTTP2: Bool
-    /// Head and body as they came over HTTP.
+    /// The size of the response head and body as received, before decoding.
     public var wireBytes: Int
-    /// What the connection's handshake agreed on; nil without TLS.
+    /// The negotiated TLS parameters, or nil for plain HTTP.
     public var tls: FetchTLS?
 
-    /// A response as a test writes it down; `wireBytes` are those of the body.
+    /// Creates a response, for example in a test. `wireBytes` is set to the body's size.
     public init(
         url: WebURL, status: Int = 200, headers: [HeaderField] = [], body: [UInt8] = [],
         timing: FetchTiming = FetchTiming(), isTruncated: Bool = false, isHTTP2: Bool = false
@@ -39,7 +36,7 @@ public struct FetchedResponse: Sendable, Equatable {
         tls = nil
     }
 
-    /// A copy of a leased response, which stays leased.
+    /// Copies a leased response without releasing it.
     public init(copying response: borrowing FetchResponse, from url: WebURL) {
         self.url = url
         status = response.status
@@ -54,7 +51,7 @@ public struct FetchedResponse: Sendable, Equatable {
         tls = response.tls
     }
 
-    /// The value of the first field with this name, in any case.
+    /// Returns the value of the first header with this name, ignoring case.
     public func header(_ name: String) -> String? {
         for index in headers.indices where headers[index].isNamed(name) { return headers[index].value }
         return nil
@@ -65,7 +62,7 @@ public struct FetchedResponse: Sendable, Equatable {
 }
 
 extension HeaderField {
-    /// Whether it has this name, in any case of ASCII letters (RFC 9110 §5.1). No allocation.
+    /// Compares the name ignoring ASCII case (RFC 9110 §5.1), without allocating.
     package func isNamed(_ other: String) -> Bool {
         guard name.utf8.count == other.utf8.count else { return false }
         var (mine, theirs) = (name.utf8.makeIterator(), other.utf8.makeIterator())

@@ -1,11 +1,9 @@
-// The client as a service sees it: a number of loops behind one fetch function.
-
 /// Fetches over HTTP/1.1 and HTTP/2, plain or TLS, on one or more loops.
 ///
-/// It owns one thread a loop and nothing else; `shutdown()` ends them, and without it they stay until the end
-/// of the process, since leases may still need them. Several fetchers live beside each other in one process.
+/// A fetcher owns one thread per loop. Call `shutdown()` to stop them. Otherwise they run until the process
+/// exits, because leased responses may still need them. A process can have several fetchers.
 public final class Fetcher: Sendable {
-    /// One a thread, in no order that means anything.
+    /// The I/O loops, each with its own thread.
     public let loops: [RingLoop]
 
     /// Opens the loops.
@@ -26,9 +24,9 @@ public final class Fetcher: Sendable {
         self.loops = loops
     }
 
-    /// Fetches one response, on the loop that the caller runs on, else on the one that the URL's host belongs
-    /// to. Redirects are not followed.
-    /// - Errors: `FetchError`; `.cancelled` when the task was cancelled, at whatever point.
+    /// Fetches one response without following redirects. It uses the caller's loop if the caller runs on one,
+    /// and otherwise the loop that serves the URL's host.
+    /// - Errors: `FetchError`; `.cancelled` if the task is cancelled.
     public func fetch(_ request: FetchRequest) async throws(FetchError) -> FetchResponse {
         for loop in loops where loop.isCurrent { return try await loop.fetch(request) }
         return try await loop(forHost: request.url.host).fetch(request)
@@ -49,9 +47,9 @@ public final class Fetcher: Sendable {
         return loops[Int((hash >> 32) % UInt64(loops.count))]
     }
 
-    /// Cancels what runs, waits until every response, stream and piece was released, and closes every
-    /// descriptor and thread.
-    /// - Isolation: not from a task that still holds a response of this fetcher, which would wait for itself.
+    /// Cancels all fetches, waits until every response, stream and body piece is released, then closes all
+    /// descriptors and threads.
+    /// - Isolation: a task that still holds one of this fetcher's responses would deadlock here.
     public func shutdown() async {
         for loop in loops { loop.requestStop() }
         for loop in loops { await loop.shutdown() }

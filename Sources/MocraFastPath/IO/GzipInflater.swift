@@ -1,29 +1,29 @@
-// gzip undone piece by piece, for files that are gzip whatever their headers say.
-// Must not know what the content means. The decoder and its bounds are CMocraIO's.
+// Incremental gzip decoding for files that are compressed regardless of their HTTP headers. It wraps
+// CMocraIO's decoder and limits.
 internal import CMocraIO
 
-/// Why gzip data could not be undone.
+/// Why gzip data could not be decoded.
 package enum GzipInflaterError: Error, Sendable, Equatable {
     /// It is not gzip, or damaged.
     case corrupt
-    /// It grows beyond the ratio.
+    /// The data exceeds the maximum decompression ratio.
     case bomb
-    /// There is no memory.
+    /// An allocation failed.
     case memory
 }
 
-/// Decodes gzip (RFC 1952), several members in a row as one, from pieces of any size.
+/// Decodes gzip (RFC 1952) from chunks of any size. Concatenated members form one stream.
 ///
 /// Ownership: owns the C decoder until it is destroyed. Isolation: one thread at a time.
 @safe package struct GzipInflater: ~Copyable {
     private let decoders: OpaquePointer
     private let decoder: OpaquePointer
-    /// Whether the content was cut at the bound; what comes after that is ignored.
+    /// Whether the output reached `decodedBytesMax`. Further input is ignored.
     package private(set) var isCut = false
 
     /// - Parameters:
-    ///   - decodedBytesMax: Where the content is cut.
-    ///   - ratioMax: Decoded ÷ encoded bytes that make a bomb, counted from 1 MiB of content on.
+    ///   - decodedBytesMax: The size at which the output is truncated.
+    ///   - ratioMax: The maximum ratio of decoded to encoded bytes, enforced after 1 MiB of output.
     /// - Errors: `memory`.
     package init(decodedBytesMax: Int, ratioMax: UInt32) throws(GzipInflaterError) {
         var made: OpaquePointer?
@@ -49,8 +49,7 @@ package enum GzipInflaterError: Error, Sendable, Equatable {
         unsafe mocra_decoders_destroy(decoders)
     }
 
-    /// Decodes a piece and appends to `content`.
-    /// - Errors: as found; what was decoded before is appended all the same.
+    /// Decodes a chunk and appends it to `content`. Output that precedes an error is still appended.
     package mutating func feed(
         _ piece: Span<UInt8>, into content: inout [UInt8]
     ) throws(GzipInflaterError) {
@@ -64,14 +63,14 @@ package enum GzipInflaterError: Error, Sendable, Equatable {
         try settle(status)
     }
 
-    /// No more comes. False when the data ends before its end; what came is decoded.
+    /// Ends the input and appends the remaining output. Returns false if the gzip stream is incomplete.
     package mutating func finish(into content: inout [UInt8]) throws(GzipInflaterError) -> Bool {
         guard !isCut else { return true }
         var out = unsafe mocra_bytes()
         defer { unsafe mocra_bytes_free(&out) }
         let status = unsafe mocra_decoder_finish(decoder, true, &out)
         unsafe content.append(contentsOf: UnsafeBufferPointer(start: out.data, count: out.length))
-        // Damage shows while it is fed; what is left to find at the end is that there was no end.
+        // `feed` reports corruption, so a decode error here means that the input was truncated.
         if status == MOCRA_ERR_DECODE.rawValue { return false }
         try settle(status)
         return true

@@ -1,19 +1,14 @@
-// The face of a fetcher that a service depends on: a request in, a whole response out, both plain values.
-// Must not know who answers: a Fetcher, one that is observed, or a mock.
-
-/// What a service asks for its fetches, so that its tests can put a mock in the place of the network.
+/// An HTTP client that returns complete responses. Depend on it so that tests can substitute a mock.
 ///
-/// A response is a value of its own: it was copied out of the fetcher's buffers, may be kept for as long as
-/// one likes, and crosses tasks and actors. That costs a copy of the body and a few allocations for the
-/// fields.
+/// Each response is copied out of the fetcher's buffers, so it can be kept indefinitely and shared between
+/// tasks. That costs one copy of the body and a few allocations for the headers.
 ///
-/// Use the lease of `Fetcher.fetch` instead where a body is read once, in place, and then dropped (parsing,
-/// hashing, writing to a file), or where most responses are thrown away by their status; use
-/// `Fetcher.stream` for bodies that are larger than memory or that are passed on while they arrive; use
-/// `RingLoop.runBatch` where every allocation counts.
+/// Use `Fetcher.fetch` instead to read a body once in place, or when most responses are discarded by status.
+/// Use `Fetcher.stream` for bodies that exceed memory or are forwarded as they arrive. Use
+/// `RingLoop.runBatch` to minimize allocations.
 public protocol HTTPFetching: Sendable {
-    /// Fetches one response and copies it. Redirects are not followed, and every status is a response.
-    /// - Errors: `FetchError`; `.cancelled` when the task was cancelled, at whatever point.
+    /// Fetches one response and copies it. Redirects are not followed, and error statuses do not throw.
+    /// - Errors: `FetchError`; `.cancelled` if the task is cancelled.
     func response(for request: FetchRequest) async throws(FetchError) -> FetchedResponse
 }
 

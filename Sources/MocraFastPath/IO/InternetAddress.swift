@@ -1,9 +1,8 @@
-// An Internet address as a value that can be compared, looked up and shown.
 internal import CMocraIO
 
 /// An IPv4 or IPv6 address, without a port.
 public struct InternetAddress: Hashable, Sendable {
-    /// Its bytes in network order, as two numbers of this machine; an IPv4 address is in `low`.
+    /// The network-order bytes, loaded as two native integers. IPv4 uses only `low`.
     private let high: UInt64
     private let low: UInt64
     /// Whether it is an IPv4 address.
@@ -39,7 +38,7 @@ public struct InternetAddress: Hashable, Sendable {
         self.init(address)
     }
 
-    /// Nil for none.
+    /// Returns nil if `address` is unset.
     init?(_ address: mocra_address) {
         guard address.length > 0 else { return nil }
         isIPv4 = address.length == socklen_t(MemoryLayout<sockaddr_in>.size)
@@ -58,7 +57,7 @@ public struct InternetAddress: Hashable, Sendable {
 }
 
 extension InternetAddress: CustomStringConvertible {
-    /// As `init` reads it.
+    /// The address in text form, which `init(_:)` accepts.
     public var description: String {
         var address = mocra_address()
         if isIPv4 {

@@ -1,13 +1,13 @@
-// A point in time as the loops see it. Machines take it as an argument; only drivers ask the clock.
+// State machines take the time as an argument. Only their drivers read the clock.
 internal import Glibc
 
 /// A point on CLOCK_MONOTONIC.
 /// - Units: nanoseconds since an arbitrary start, the same for all threads of the machine.
 public struct LoopInstant: Sendable, Hashable, Comparable {
-    /// Since the start of the clock.
+    /// Nanoseconds since the clock's origin.
     public var nanoseconds: UInt64
 
-    /// A point so many nanoseconds after the start of the clock.
+    /// Creates an instant from nanoseconds since the clock's origin.
     public init(nanoseconds: UInt64) {
         self.nanoseconds = nanoseconds
     }

@@ -1,6 +1,5 @@
-// The one queue of a loop: jobs of both executors, closures posted from anywhere, tokens given back by other
-// threads. On the loop's own thread it is a plain ring; from elsewhere it is a mailbox that wakes a sleeping
-// loop once a batch.
+// A loop's work queue: executor jobs, posted closures, and tokens released by other threads. The loop's own
+// thread uses a plain ring buffer. Other threads use a mailbox, which wakes a sleeping loop once per batch.
 internal import CMocraIO
 internal import Dispatch
 internal import Synchronization
@@ -30,10 +29,10 @@ final class LoopQueue: @unchecked Sendable {
     private let isSleeping = Atomic<Bool>(false)
     private let hasMail = Atomic<Bool>(false)
     var local = WorkRing()
-    /// Of the loop's thread, as `local` is.
+    /// Used only on the loop's thread.
     private var lookout = MailLookout()
     private var taken: [LoopWork] = []
-    /// Where jobs run that come after the loop ended, so that no task is left hanging.
+    /// Runs jobs that arrive after the loop has ended, so that no task hangs.
     private let afterwards = DispatchQueue(label: "mocra.loop.afterwards")
 
     /// Whether the caller runs on the loop's thread.
@@ -49,8 +48,7 @@ final class LoopQueue: @unchecked Sendable {
         address.withLock { $0 = UInt(bitPattern: loop) }
     }
 
-    /// After this nothing reaches the loop any more.
-    /// - Returns: what was still in the mailbox.
+    /// Closes the mailbox and returns its pending work. Later work does not reach the loop.
     func close() -> [LoopWork] {
         address.withLock { $0 = nil }
         return mailbox.withLock { box in
@@ -68,7 +66,7 @@ final class LoopQueue: @unchecked Sendable {
         }
     }
 
-    /// Into the mailbox even from the loop's own thread: handled after what runs now.
+    /// Enqueues through the mailbox even on the loop's own thread, so that it runs after the current job.
     func mail(_ work: LoopWork) {
         let isClosed = mailbox.withLock { box in
             if box.isClosed { return true }
@@ -84,8 +82,7 @@ final class LoopQueue: @unchecked Sendable {
         address.withLock { if let loop = $0 { unsafe mocra_loop_wake(OpaquePointer(bitPattern: loop)) } }
     }
 
-    /// Says that the loop is about to wait.
-    /// - Returns: false when there is mail, so that it must not.
+    /// Marks the loop as about to sleep. Returns false if mail is pending, in which case it must not.
     func fallAsleep() -> Bool {
         isSleeping.store(true, ordering: .sequentiallyConsistent)
         if hasMail.load(ordering: .sequentiallyConsistent) {
@@ -95,16 +92,16 @@ final class LoopQueue: @unchecked Sendable {
         return true
     }
 
-    /// After a turn that was allowed to wait or not; `isQuiet`: nothing came from the kernel.
+    /// Marks the loop as awake. `waited`: it was allowed to block. `isQuiet`: no completion arrived.
     func wakeUp(waited: Bool, isQuiet: Bool) {
         isSleeping.store(false, ordering: .relaxed)
         if waited { lookout.woke(byMail: isQuiet && hasMail.load(ordering: .relaxed)) }
     }
 
-    /// Whether `lookOut` is worth its time: the loop's last waits ended by mail.
+    /// Whether to call `lookOut` before sleeping, because mail ended the loop's recent waits.
     var isLookoutDue: Bool { lookout.isDue }
 
-    /// Looks for mail for some microseconds; says whether it came.
+    /// Spins briefly on the mailbox. Returns whether mail arrived.
     func lookOut() -> Bool {
         let end = LoopInstant.now().nanoseconds + MailLookout.nanosecondsMax
         repeat {
@@ -127,7 +124,8 @@ final class LoopQueue: @unchecked Sendable {
             swap(&box.work, &taken)
             hasMail.store(false, ordering: .sequentiallyConsistent)
         }
-        // By index: in a debug build, where allocations are counted too, an iterator allocates each element.
+        // Uses indices because an iterator allocates per element in debug builds, which count allocations
+        // too.
         for index in taken.indices { local.append(taken[index]) }
         taken.removeAll(keepingCapacity: true)
     }
@@ -136,7 +134,7 @@ final class LoopQueue: @unchecked Sendable {
         if case .release = work { return }
         if case .cancel = work { return }
         afterwards.async { [self] in
-            // What was isolated to the loop still is: this queue runs one piece of work at a time.
+            // The queue is serial, so state that was isolated to the loop stays isolated.
             adoptThread()
             defer { mocra_thread_set_current(nil) }
             runLate(work)
@@ -147,7 +145,7 @@ final class LoopQueue: @unchecked Sendable {
     private func runLate(_ work: LoopWork) {
         switch work {
         case .taskJob(let job):
-            // The reference that the job runs with does not keep the executor.
+            // The job's unowned reference does not retain the executor.
             let executor = RingTaskExecutor(queue: self)
             withExtendedLifetime(executor) {
                 unsafe job.runSynchronously(on: executor.asUnownedTaskExecutor())
@@ -163,7 +161,7 @@ final class LoopQueue: @unchecked Sendable {
     }
 }
 
-/// A growing ring of work, first in, first out.
+/// A growable FIFO ring buffer.
 struct WorkRing {
     private var storage: [LoopWork?] = Array(repeating: nil, count: 64)
     private var head = 0

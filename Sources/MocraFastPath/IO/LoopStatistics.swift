@@ -1,20 +1,19 @@
-// What a loop holds at a moment, for operators and for tests that look for leaks.
 internal import CMocraIO
 
-/// What a loop's sockets are driven by.
+/// The kernel interface that a loop uses for socket I/O.
 public enum LoopDriver: String, Sendable, Equatable {
     /// The kernel's submission and completion rings (Linux 5.15 or later).
     case ioUring = "io_uring"
-    /// Where io_uring is refused, as in most containers: slower by some tenths.
+    /// The slower fallback where io_uring is unavailable, as in most containers.
     case epoll
 }
 
-/// What a loop counted of its turns, in buckets that grow by a factor of four.
+/// A histogram of a per-iteration measurement, with bucket bounds that grow by a factor of four.
 package struct TurnHistogram: Sendable, Equatable {
     /// The upper bound of each bucket but the last, which has none.
     package static let bounds = (0..<Int(MOCRA_HISTOGRAM_BUCKETS) - 1).map { 1 << (2 * $0) }
 
-    /// Turns up to each bound, and at the end all of them.
+    /// The cumulative count for each bound, followed by the total.
     package private(set) var cumulated = [Int](repeating: 0, count: bounds.count + 1)
     package private(set) var sum = 0
 
@@ -28,34 +27,34 @@ package struct TurnHistogram: Sendable, Equatable {
         sum = Int(read.sum)
     }
 
-    /// Adds what came between two readings of another one.
+    /// Adds the difference between two snapshots of another histogram.
     package mutating func add(_ now: TurnHistogram, since before: TurnHistogram) {
         for index in cumulated.indices { cumulated[index] += now.cumulated[index] - before.cumulated[index] }
         sum += now.sum - before.sum
     }
 }
 
-/// The state of one loop.
+/// A snapshot of one loop's gauges and counters, for monitoring and leak tests.
 public struct LoopStatistics: Sendable, Equatable {
-    /// Fetches begun whose response was not released.
+    /// Fetches that have started and are not yet released.
     public var fetches = 0
-    /// Open, opening or closing.
+    /// Connections that are open, opening or closing.
     public var connections = 0
-    /// Of these, kept for another fetch.
+    /// Connections that are idle in the pool.
     public var connectionsIdle = 0
-    /// Of these, connecting, negotiating with a proxy or in their TLS handshake.
+    /// Connections that are connecting, negotiating with a proxy or in their TLS handshake.
     public var connectionsOpening = 0
     /// Receive buffers, 64 KiB each.
     public var buffersTotal = 0
     /// Receive and plaintext buffers that responses hold.
     public var buffersLeased = 0
-    /// Bodies that were copied beyond kernel, TLS and decoder.
+    /// Body copies other than those made by the kernel, TLS and the decoder.
     public var bodyCopies = 0
-    /// Names whose addresses were known.
+    /// Lookups served from the DNS cache.
     public var dnsCacheHits = 0
-    /// Names that a server had to be asked for.
+    /// Lookups that needed a DNS query.
     public var dnsCacheMisses = 0
-    /// Of streamed bodies under way: bytes that arrived and were not given back by their readers.
+    /// Bytes of in-flight streamed bodies that readers have not yet released.
     public var streamBytes = 0
     /// Receives that found no buffer and had to wait.
     public var bufferShortages = 0
@@ -63,20 +62,20 @@ public struct LoopStatistics: Sendable, Equatable {
     public var driver = LoopDriver.ioUring
     /// Why the driver is not io_uring, and what to do about it; nil when it is.
     public var driverReason: String?
-    /// TLS handshakes with the server's certificate.
+    /// Full TLS handshakes.
     public var tlsHandshakesFull = 0
     /// TLS handshakes that resumed the session of an earlier connection.
     public var tlsHandshakesResumed = 0
-    /// Receives without TLS are armed once and complete often (Linux 6.0).
+    /// Whether plain-text connections use multishot receives (Linux 6.0).
     public var usesMultishotReceive = false
-    /// Completions are worked off when the loop asks for them (Linux 6.1).
+    /// Whether the ring uses `IORING_SETUP_DEFER_TASKRUN` (Linux 6.1).
     public var usesDeferredTaskRun = false
-    /// What the loop worked between two waits. Units: microseconds.
+    /// Busy time per iteration, in microseconds.
     package var turnUs = TurnHistogram()
-    /// Completions that one turn handled.
+    /// Completions handled per iteration.
     package var turnEvents = TurnHistogram()
 
-    /// All at nought.
+    /// Creates statistics with all counts at zero.
     public init() {}
 }
 
@@ -92,7 +91,7 @@ extension RingLoop {
     }
 
     private func readStatistics() -> LoopStatistics? {
-        // Late work runs elsewhere, when there is no loop any more.
+        // After shutdown this runs on the fallback queue, and the C loop is gone.
         guard queue.isCurrent, let loop = unsafe state.loop else { return nil }
         var read = mocra_loop_statistics()
         unsafe mocra_loop_read_statistics(loop, &read)

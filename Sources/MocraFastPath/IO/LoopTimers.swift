@@ -1,11 +1,11 @@
-// Timers of the Swift side of a loop: few, and rarely cancelled.
+// A loop's Swift timers. The design assumes that they are few and rarely cancelled.
 
-/// Names a timer of `RingLoop.schedule`.
+/// Identifies a timer created by `RingLoop.schedule`.
 public struct LoopTimer: Sendable, Hashable {
     let identifier: UInt64
 }
 
-/// A binary heap by time. Pure: time is an argument.
+/// A binary min-heap of timers. The caller supplies the time.
 struct LoopTimers {
     private struct Entry {
         var when: LoopInstant
@@ -24,12 +24,12 @@ struct LoopTimers {
         return LoopTimer(identifier: lastIdentifier)
     }
 
-    /// Its place in the heap goes when its time comes.
+    /// The heap entry is removed lazily, when it reaches the top.
     mutating func cancel(_ timer: LoopTimer) {
         actions[timer.identifier] = nil
     }
 
-    /// When to look again.
+    /// The earliest deadline of a timer that is not cancelled.
     mutating func next() -> LoopInstant? {
         while let first = heap.first, actions[first.identifier] == nil { removeFirst() }
         return heap.first?.when

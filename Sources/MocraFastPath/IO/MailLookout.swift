@@ -1,22 +1,19 @@
-// When a loop that has nothing to do looks for mail before it sleeps. Pure: it knows no clock and no queue.
-
-/// Decides when a loop looks for mail for a moment before it sleeps.
+/// Decides whether an idle loop spins briefly on its mailbox before it sleeps.
 ///
-/// Between loops that hand work on, this saves the sender the system call that wakes and the receiver the way
-/// back from sleep, which both cost more than a batch. A look that finds mail saves less than one in vain
-/// costs, so most have to find some: otherwise they become rarer and rarer, and a loop that waits for its
-/// sockets loses nothing.
+/// When loops pass work to each other, spinning saves the sender a wake-up system call and the receiver its
+/// wake-up latency. Each costs more than a batch. A miss costs more than a hit saves, so misses cause
+/// exponential backoff, and a loop that waits only for sockets pays almost nothing.
 package struct MailLookout {
-    /// About what a wake-up costs both sides together.
+    /// The longest spin, roughly the cost of a wake-up to both threads.
     package static let nanosecondsMax: UInt64 = 20_000
-    /// After so many pauses, each twice as long as the one before, they grow no more.
+    /// The maximum exponent of the backoff.
     package static let pausesMax = 8
-    /// Looks that must find mail to make up for one in vain.
+    /// The number of hits that pay for one miss.
     package static let worth = 4
-    /// Looks on credit at most; with so much of it the pauses begin anew.
+    /// The maximum credit, in hits. Reaching it resets the backoff.
     package static let creditMax = 16
 
-    /// Whether the next wait begins with a look.
+    /// Whether to spin before the next wait.
     package private(set) var isDue = false
     private var credit = 0
     private var pauses = 0
@@ -24,7 +21,7 @@ package struct MailLookout {
 
     package init() {}
 
-    /// A wait ended, by mail or by something else.
+    /// Records whether mail ended a wait.
     package mutating func woke(byMail: Bool) {
         if !byMail {
             isDue = false
@@ -35,7 +32,7 @@ package struct MailLookout {
         }
     }
 
-    /// A look found mail, or nothing.
+    /// Records whether a spin found mail.
     package mutating func ended(found: Bool) {
         if found {
             credit = min(credit + 1, Self.creditMax)

@@ -1,11 +1,9 @@
-// A request as HTTP/1.1 bytes (RFC 9112 §3), written straight into the loop's memory.
-
-/// Writes requests. Knows the fields that every request of a fetcher carries.
+/// Serializes requests as HTTP/1.1 (RFC 9112 §3) into the loop's memory, adding the default headers.
 struct RequestWriter: Sendable {
     /// `User-Agent`, `Accept` and `Accept-Encoding`, ready to copy.
     private let usual: [UInt8]
     private let userAgent: String
-    /// The whole line, or nothing.
+    /// The complete header line, or empty.
     private let acceptEncoding: String
 
     /// An empty `acceptEncoding` is not sent.
@@ -22,7 +20,7 @@ struct RequestWriter: Sendable {
         usual = Array("User-Agent: \(userAgent)\r\nAccept: */*\r\n\(self.acceptEncoding)".utf8)
     }
 
-    /// The bytes of `request`, at most; what `write` needs.
+    /// An upper bound on the bytes that `write` needs for `request`.
     func capacity(for request: FetchRequest, through route: FetchRoute? = nil) -> Int {
         var size = request.method.utf8.count + request.url.requestTarget.utf8.count + usual.count + 64
         size += request.url.host.utf8.count + 16
@@ -102,7 +100,7 @@ struct RequestWriter: Sendable {
         return (output.count, head)
     }
 
-    /// The front of an absolute form (RFC 9112 §3.2.2).
+    /// Writes the scheme and authority of an absolute-form target (RFC 9112 §3.2.2).
     private func writeOrigin(_ url: WebURL, into output: inout Output) {
         output.append("http://")
         output.append(url.host)
@@ -147,13 +145,13 @@ struct RequestWriter: Sendable {
 }
 
 extension FetchRequest {
-    /// Of `body` or `content`; nil when that is not known.
+    /// The length of `body` or `content`, or nil if it is unknown.
     var contentLength: Int? {
         content.map(\.length) ?? body.count
     }
 }
 
-/// Which of the usual fields a request brings itself.
+/// The default headers that a request overrides.
 private struct Given {
     var host = false
     var userAgent = false
@@ -161,8 +159,8 @@ private struct Given {
     var acceptEncoding = false
     var contentLength = false
 
-    /// False for a field that would make the request mean another one: a second Host or Content-Length, a
-    /// wrong length, or a transfer coding, which is never applied (RFC 9112 §3.2, §6.3).
+    /// Records a header. Returns false for one that would change the request's framing or meaning: a second
+    /// Host or Content-Length, a wrong length, Transfer-Encoding or Expect (RFC 9112 §3.2, §6.3).
     mutating func note(_ field: HeaderField, bodyBytes: Int?) -> Bool {
         switch field.name.lowercased() {
         case "host":
@@ -174,7 +172,7 @@ private struct Given {
         case "transfer-encoding", "expect":
             return false
         case "proxy-authorization":
-            // It would reach an origin; the proxy's URL says who we are.
+            // This could leak to the origin. Proxy credentials belong in the proxy's URL.
             return false
         case "accept": accept = true
         case "user-agent": userAgent = true
@@ -214,14 +212,14 @@ private struct Given {
 }
 
 extension FetchRequest {
-    /// Refuses what a fetcher would refuse before anything is sent: for whoever answers in its place.
-    /// - Errors: `.config`, with the words of the fetcher.
+    /// Validates the request as a fetcher would before sending it, for mocks and other substitutes.
+    /// - Errors: the same `.config` errors as a fetcher.
     package func checkFields() throws(FetchError) {
         _ = try text(userAgent: "", acceptEncoding: "")
     }
 
-    /// What a fetcher with these fields sends over HTTP/1.1, without a proxy.
-    /// - Errors: `.config`, with the words of the fetcher.
+    /// The bytes that a fetcher with these defaults sends over HTTP/1.1, without a proxy.
+    /// - Errors: the same `.config` errors as a fetcher.
     package func text(userAgent: String, acceptEncoding: String) throws(FetchError) -> [UInt8] {
         let writer = try RequestWriter(userAgent: userAgent, acceptEncoding: acceptEncoding)
         let capacity = writer.capacity(for: self)

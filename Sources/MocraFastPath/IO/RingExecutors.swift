@@ -1,5 +1,5 @@
-// The two façades that Swift concurrency sees of a loop. They are two objects because one that is both
-// executors costs three jobs an await instead of one.
+// A loop's task executor and serial executor. They are separate objects because a combined one costs three
+// jobs per await instead of one.
 
 /// Runs tasks with a preference for a loop on the loop's thread.
 public final class RingTaskExecutor: TaskExecutor {
@@ -9,7 +9,7 @@ public final class RingTaskExecutor: TaskExecutor {
         self.queue = queue
     }
 
-    /// Runs the job on the loop, behind those that are there; after the loop's end, on another thread.
+    /// Queues the job on the loop. After shutdown, it runs on another thread.
     public func enqueue(_ job: consuming ExecutorJob) {
         queue.push(.taskJob(UnownedJob(job)))
     }
@@ -24,7 +24,7 @@ public final class RingSerialExecutor: SerialExecutor {
         self.queue = queue
     }
 
-    /// Runs the job on the loop, behind those that are there; after the loop's end, on another thread.
+    /// Queues the job on the loop. After shutdown, it runs on another thread.
     public func enqueue(_ job: consuming ExecutorJob) {
         queue.push(.serialJob(UnownedJob(job)))
     }

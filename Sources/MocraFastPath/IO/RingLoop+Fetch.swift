@@ -1,25 +1,23 @@
-// Fetches of a loop: the awaited form. One continuation a fetch, resumed on the loop's thread.
+// Awaited fetches. Each uses one continuation, which is resumed on the loop's thread.
 internal import CMocraIO
 internal import Glibc
 
 extension RingLoop {
     /// Fetches one response; redirects are not followed.
     ///
-    /// Called on the loop (an actor on its serial executor, a task that prefers it) it costs no hop; from
-    /// elsewhere it goes through the loop's mailbox.
+    /// A call from the loop's own executors needs no thread hop. Other callers go through its mailbox.
     ///
-    /// `requested` is called on the loop's thread when the request has been handed to the kernel: after the
-    /// connection stands, before any answer, again when the request is sent again over another connection,
-    /// and not at all when the fetch fails before.
-    /// - Errors: `FetchError`; `.cancelled` when the task was cancelled, at whatever point.
+    /// `requested` runs on the loop's thread once the request has been handed to the kernel, before any
+    /// response. It runs again if the request is resent, and never if the fetch fails before sending.
+    /// - Errors: `FetchError`; `.cancelled` if the task is cancelled.
     /// - Ownership: the response holds buffers of the loop until it is released.
     public func fetch(
         _ request: FetchRequest, requested: (@Sendable () -> Void)? = nil
     ) async throws(FetchError) -> FetchResponse {
         let ticket = FetchTicket(queue: queue, requested: requested, maySend: request.maySend)
         if isCurrent {
-            // The library runs what can be cancelled off the caller's actor. With a preference that is here,
-            // and not on the shared pool: two hops between threads a fetch.
+            // `withTaskCancellationHandler` leaves the caller's actor. The preference keeps it on this loop
+            // instead of the global pool, which saves two thread hops per fetch.
             await withTaskExecutorPreference(taskExecutor) { await wait(request, ticket) }
         } else {
             await wait(request, ticket)
@@ -28,15 +26,15 @@ extension RingLoop {
         case .failed(let error):
             throw error
         case .response(let token, let status, let address):
-            // The slot is held by this token since its completion was polled; its response stays where it is.
+            // The token holds the slot from completion until release, so this address stays valid.
             let response = unsafe UnsafePointer<mocra_response>(bitPattern: address)!
             return unsafe FetchResponse(
                 ResponseLease(loop: self, token: token, response: response), status: status)
         }
     }
 
-    /// The address of the URL's host that a fetch would try first; nil where a proxy stands between. What is
-    /// looked up is kept for the fetches that follow.
+    /// Resolves the URL's host and returns the address that a fetch would try first, or nil if the URL uses a
+    /// proxy. The result is cached for later fetches.
     ///
     /// Errors and isolation: as for `fetch`.
     public func address(of url: WebURL) async throws(FetchError) -> InternetAddress? {
@@ -94,7 +92,7 @@ extension RingLoop {
         finish(tag, .failed(failure))
     }
 
-    /// Tells the task that waits for the tag how its fetch ended.
+    /// Stores the outcome and resumes the task that waits for `tag`.
     private func finish(_ tag: UInt64, _ outcome: FetchTicket.Outcome) {
         guard let (waiting, ticket) = unsafe state.table.remove(tag) else {
             preconditionFailure("a fetch finished that nobody waits for")
@@ -180,7 +178,7 @@ extension RingLoop {
     }
 
     func fetchOptions(_ request: FetchRequest, tag: UInt64) -> mocra_fetch_options {
-        // A day, as in the configuration: more is no limit, and less than nothing is none left.
+        // Clamped to the range from zero to one day, which is the configuration's maximum.
         let totalMs = min(max(request.timeoutMs ?? configuration.timeoutMs, 0), 86_400_000)
         let isIdempotent = Self.isIdempotent(request.method)
         return unsafe mocra_fetch_options(
@@ -209,7 +207,7 @@ extension RingLoop {
         }
     }
 
-    /// A fetch finished: whoever waits for it is resumed.
+    /// Dispatches a completion to its awaited fetch, upload, stream or batch.
     func complete(_ completion: mocra_completion) {
         let tag = completion.tag
         if completion.error == MOCRA_REQUESTED {
@@ -260,7 +258,7 @@ extension RingLoop {
     }
 }
 
-/// A continuation on its way to the loop's thread; it is resumed there once.
+/// Carries a continuation to the loop's thread, which resumes it once.
 ///
 /// Guard of `@unchecked Sendable`: handed over, never shared.
 @safe private struct SendableContinuation: @unchecked Sendable {

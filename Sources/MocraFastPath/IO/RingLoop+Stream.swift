@@ -1,13 +1,13 @@
-// Fetches of a loop: the streamed form. The head comes first, then pieces as they arrive, then the end.
+// Streamed fetches. The loop reports the head, then body chunks as they arrive, then the end.
 internal import CMocraIO
 
 extension RingLoop {
-    /// Marks the tags of streams; those of awaited fetches and of batches have it clear.
+    /// Marks a stream's tag. It is meaningful only when the batch bit is clear.
     static let streamBit: UInt64 = 1 << 62
 
-    /// Starts a fetch and returns when its head is there; the body is read with `next`. Redirects are not
-    /// followed. The body is cut at the request's `bodyBytesMax` or at `maxResponseSizeBytes`. Of it at most
-    /// 256 KiB wait for their reader, then the server has to.
+    /// Starts a fetch and returns once the response head has arrived. Read the body with `next`. Redirects
+    /// are not followed. The body is truncated at `bodyBytesMax` or `maxResponseSizeBytes`. At most 256 KiB
+    /// are buffered for the reader before backpressure applies.
     /// - Errors: `FetchError`; `.cancelled` when the task was cancelled.
     public func stream(_ request: FetchRequest) async throws(FetchError) -> FetchStream {
         let mailbox = StreamMailbox(loop: self)
@@ -42,7 +42,7 @@ extension RingLoop {
         }
     }
 
-    /// Ends the fetch of a stream that nobody reads any more. No effect when it is over.
+    /// Cancels a stream's fetch, unless it has already ended.
     func cancelStream(_ mailbox: StreamMailbox) {
         guard let tag = mailbox.tag, let stream = state.streams[tag] else { return }
         unsafe mocra_fetch_cancel(state.loop, stream.token)
@@ -54,7 +54,7 @@ extension RingLoop {
         }
         switch completion.error {
         case MOCRA_HEAD:
-            // A fetch that failed since has no head any more; its end follows.
+            // If the fetch has failed since, it has no head, and its final completion follows.
             if let head = head(completion) { stream.mailbox.headArrived(head) }
         case MOCRA_PIECES:
             stream.mailbox.arrived(takePieces(completion.token))

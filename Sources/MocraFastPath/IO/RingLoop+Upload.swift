@@ -1,4 +1,4 @@
-// Content that is made while it is sent: a task on the loop asks for it, piece by piece, as there is room.
+// Streamed request bodies. A task on the loop pulls the next chunk whenever the send buffer has space.
 internal import CMocraIO
 
 extension RingLoop {
@@ -26,7 +26,7 @@ extension RingLoop {
         }
     }
 
-    /// False when the fetch is over.
+    /// Pushes a chunk and waits for buffer space if needed. Returns false if the fetch has ended.
     private func push(_ bytes: [UInt8], isLast: Bool, _ upload: Upload, token: UInt64) async -> Bool {
         precondition(isCurrent, "content is pushed on the loop's thread")
         guard !upload.isOver else { return false }
@@ -45,8 +45,8 @@ extension RingLoop {
         unsafe mocra_fetch_cancel(state.loop, token)
     }
 
-    /// The fetch is over.
-    /// - Returns: why its content could not be made, if that ended it.
+    /// Stops the upload of a finished fetch.
+    /// - Returns: the body producer's error, if that is what ended the fetch.
     @discardableResult
     func endUpload(_ token: UInt64) -> FetchError? {
         guard !state.uploads.isEmpty, let upload = state.uploads.removeValue(forKey: token) else {
@@ -63,17 +63,17 @@ private struct WrongLength: Error, CustomStringConvertible {
     var description: String { "its length differs from the declared length" }
 }
 
-/// The content of one fetch.
+/// The state of one streamed request body.
 ///
 /// Guard of `@unchecked Sendable`: touched only on the loop's thread.
 @safe final class Upload: @unchecked Sendable {
     var isOver = false
     var error: FetchError?
-    /// Asks for the content; cancelled when the fetch is over.
+    /// The task that pulls the chunks. It is cancelled when the fetch ends.
     var task: Task<Void, Never>?
     private var waiter: UnsafeContinuation<Void, Never>?
 
-    /// Returns when there is room, or the fetch is over.
+    /// Waits until the send buffer has space or the fetch ends.
     func room() async {
         unsafe await withUnsafeContinuation { unsafe waiter = $0 }
     }

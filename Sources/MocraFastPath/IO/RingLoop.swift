@@ -1,16 +1,16 @@
-// One ring loop: a thread with its own io_uring, connections, buffers and jobs. The turn is: completions in,
-// their waiters resumed, jobs run (bounded), everything submitted once.
+// Each iteration (a "turn") reaps completions, resumes their waiters, runs a bounded number of jobs, and
+// submits once.
 internal import CMocraIO
 internal import Dispatch
 internal import Glibc
 internal import Synchronization
 
-/// One ring loop.
+/// An I/O loop: a thread with its own io_uring or epoll instance, connections, buffers and job queue.
 /// - Isolation: every member may be used from any thread unless it says otherwise.
 ///
 /// Guard of `@unchecked Sendable`: `state` and `joinedBody` are touched only on the loop's thread.
 public final class RingLoop: @unchecked Sendable {
-    /// Which of its fetcher's loops it is, from 0.
+    /// This loop's index in `Fetcher.loops`.
     public let index: Int
     /// For `Task(executorPreference: loop.taskExecutor)`.
     public let taskExecutor: RingTaskExecutor
@@ -41,7 +41,7 @@ public final class RingLoop: @unchecked Sendable {
         var windowWaiters: [@Sendable () -> Void] = []
     }
 
-    /// How many jobs run in one turn before the ring is looked at again.
+    /// The maximum number of jobs to run before polling for I/O again.
     private static let jobsPerTurn = 512
     private static let completionsPerTurn = 256
 
@@ -66,15 +66,14 @@ public final class RingLoop: @unchecked Sendable {
         queue.push(.closure(job))
     }
 
-    /// Runs `action` on the loop at `when`, or as soon after it as the loop gets there; not at all when the
-    /// loop is shut down before.
+    /// Runs `action` on the loop at or after `when`, unless the loop shuts down first.
     /// - Isolation: on the loop's thread only.
     public func schedule(at when: LoopInstant, _ action: @escaping @Sendable () -> Void) -> LoopTimer {
         precondition(isCurrent, "timers are made on the loop's thread")
         return state.timers.add(at: when, action)
     }
 
-    /// Forgets a timer. No effect when it has fired.
+    /// Cancels a timer. Does nothing if it has already fired.
     /// - Isolation: on the loop's thread only.
     public func cancel(_ timer: LoopTimer) {
         precondition(isCurrent, "timers are cancelled on the loop's thread")
@@ -212,8 +211,8 @@ public final class RingLoop: @unchecked Sendable {
 
     private var isIdle: Bool { state.fetchesInFlight == 0 && state.leases == 0 && queue.local.count == 0 }
 
-    /// How long the ring may wait: not at all while there is something to do; nil when no turn is needed,
-    /// since mail came and nothing has been done since the last turn.
+    /// The poll timeout in nanoseconds, which is 0 while work is pending. Nil means skip the poll, because
+    /// mail arrived and no job has run since the last one.
     private func turnTimeout(hasRun: Bool) -> UInt64? {
         guard queue.local.count == 0, !state.isStopping || state.fetchesInFlight + state.leases > 0 else {
             return 0
@@ -225,14 +224,14 @@ public final class RingLoop: @unchecked Sendable {
             timeout = next.nanoseconds - current.nanoseconds
         }
         if queue.isLookoutDue {
-            // What the jobs asked the kernel for is on its way before anybody looks for more of them.
+            // Submit the I/O that the jobs queued before spinning for more jobs.
             if hasRun { return 0 }
             if queue.lookOut() { return nil }
         }
         return queue.fallAsleep() ? timeout : 0
     }
 
-    /// Whether there were any.
+    /// Runs up to `jobsPerTurn` jobs. Returns whether any ran.
     private func runJobs() -> Bool {
         var left = Self.jobsPerTurn
         while left > 0, let work = queue.local.popFirst() {
@@ -252,11 +251,11 @@ public final class RingLoop: @unchecked Sendable {
     private func finish() {
         let loop = unsafe state.loop
         unsafe state.loop = nil
-        // From here on the state belongs to the late work, which may run at once.
+        // After the close, `state` belongs to the fallback queue, which may run immediately.
         let late = queue.close()
         unsafe mocra_loop_destroy(loop)
         mocra_thread_set_current(nil)
-        // What came between the last look and the close runs where late work runs.
+        // Work that arrived just before the close moves to the fallback queue.
         for work in late { queue.mail(work) }
         let waiting = stopsAt.withLock { waiting in
             defer { waiting = nil }
@@ -265,7 +264,7 @@ public final class RingLoop: @unchecked Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    /// Cancels what runs; the thread ends once every response was released.
+    /// Cancels all fetches. The thread exits once every response has been released.
     func requestStop() {
         queue.mail(
             .closure { [self] in
@@ -297,7 +296,7 @@ private final class ThreadBody {
     }
 }
 
-/// Waits, blocking, for the thread to say whether its ring is open: a matter of microseconds, once a loop.
+/// Blocks the creator of a loop, for microseconds, until its thread reports whether the ring opened.
 private final class OpenResult: Sendable {
     private let done = DispatchSemaphore(value: 0)
     private let error = Guarded<FetchError?>(nil)
