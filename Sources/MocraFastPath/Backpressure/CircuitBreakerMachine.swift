@@ -1,34 +1,30 @@
-// When to leave a failing target alone, and how to find out that it works again: rules without a clock.
-// Must not know what is called or what counts as a failure.
-
-/// A circuit breaker.
+/// A circuit breaker, as a pure state machine. The caller supplies the time and decides what is a failure.
 ///
-/// Closed, it lets all calls pass and looks at how the last `window` of them ended. Once at least
-/// `failuresMin` of these failed, and `failureRate` of them or more, it opens and refuses calls for a while,
-/// each time in a row twice as long. Then, half open, it lets `probesMax` calls pass at once: as many
-/// successes close it, one failure opens it again.
+/// While closed, it admits all calls and tracks the last `window` outcomes. It opens when the failures reach
+/// both `failuresMin` and `failureRate`. It then refuses calls for a period that doubles with each
+/// consecutive opening. After that it is half open and admits `probesMax` probes. It closes if they all
+/// succeed, and reopens on the first failure.
 ///
-/// A call that was let pass before the breaker changed its state says nothing about the state after: its end
-/// counts for nothing.
+/// The outcome of a call that was admitted before the latest state change is ignored.
 ///
 /// Source: M. Nygard, "Release It!", chapter "Circuit Breaker"; the doubling is that of exponential backoff.
 public struct CircuitBreakerMachine: Sendable, Equatable {
-    /// When it opens, and how it finds out that it may close.
+    /// The thresholds for opening and closing.
     public struct Configuration: Sendable, Equatable {
-        /// How many of the last calls are looked at, 1 to 64.
+        /// The number of recent calls to track, 1 to 64.
         public var window: Int
-        /// Fewer failures never open it, at least 1 and at most `window`.
+        /// The minimum number of failures that opens the breaker, 1 to `window`.
         public var failuresMin: Int
-        /// Failures ÷ calls looked at, above 0 and at most 1.
+        /// The minimum failure rate that opens the breaker, above 0 and at most 1.
         public var failureRate: Double
-        /// How long it is open the first time.
+        /// The first open period.
         public var openMs: Int
-        /// How long at most.
+        /// The longest open period.
         public var openMsMax: Int
-        /// Calls at once while half open, and successes that close it.
+        /// The number of probes admitted while half open. All must succeed to close the breaker.
         public var probesMax: Int
 
-        /// Every value has a default that fits one site.
+        /// Creates a configuration. The defaults suit a single site.
         public init(
             window: Int = 20, failuresMin: Int = 5, failureRate: Double = 0.5, openMs: Int = 5_000,
             openMsMax: Int = 300_000, probesMax: Int = 1
@@ -45,46 +41,46 @@ public struct CircuitBreakerMachine: Sendable, Equatable {
         }
     }
 
-    /// What becomes of a call.
+    /// Whether a call may proceed.
     public enum Admission: Sendable, Equatable {
-        /// Make it, and tell how it ended: `ended(_:_:at:)`, exactly once.
+        /// Make the call, then report its outcome to `ended(_:_:at:)` exactly once.
         case pass(Ticket)
-        /// Do not make it. Ask again then, or, while probes are under way (nil), when one of them has ended.
+        /// Do not make the call. Try again at `until`, or, if it is nil, after a probe has ended.
         case refuse(until: LoopInstant?)
     }
 
-    /// A call that was let pass.
+    /// Identifies an admitted call.
     public struct Ticket: Sendable, Hashable {
         let epoch: UInt64
     }
 
     /// How a call ended.
     public enum Outcome: Sendable {
-        /// The target did what was asked; what counts as that is the caller's to say.
+        /// The call succeeded, by the caller's definition.
         case success
         /// The target failed: counts towards opening, and reopens a breaker that is half open.
         case failure
-        /// It was not made, or was cancelled: says nothing about the target.
+        /// The call was skipped or cancelled, so it says nothing about the target.
         case unknown
     }
 
     /// Whether calls are let through.
     public enum State: Sendable, Equatable {
-        /// All are: the target is taken for sound.
+        /// All calls are admitted.
         case closed
-        /// None is before then: too many of the last ones failed.
+        /// All calls are refused before `until`.
         case `open`(until: LoopInstant)
-        /// With so many calls under way, and so many that succeeded.
+        /// Only probes are admitted. `probes` are in flight, and `successes` have succeeded.
         case halfOpen(probes: Int, successes: Int)
     }
 
-    /// What it was made with.
+    /// The breaker's configuration.
     public let configuration: Configuration
-    /// Where it stands now.
+    /// The current state.
     public private(set) var state = State.closed
     /// Counts changes of the state.
     private var epoch: UInt64 = 0
-    /// How often it opened since it was closed.
+    /// Consecutive openings since the breaker last closed.
     private var openings = 0
     /// The last outcomes, the latest in bit 0; 1 is a failure.
     private var failures: UInt64 = 0
@@ -95,7 +91,7 @@ public struct CircuitBreakerMachine: Sendable, Equatable {
         self.configuration = configuration
     }
 
-    /// A call is about to be made.
+    /// Decides whether a call may start now.
     public mutating func admit(at now: LoopInstant) -> Admission {
         switch state {
         case .closed:
@@ -111,12 +107,12 @@ public struct CircuitBreakerMachine: Sendable, Equatable {
         }
     }
 
-    /// A call that was let pass has ended.
+    /// Records the outcome of an admitted call.
     public mutating func ended(_ ticket: Ticket, _ outcome: Outcome, at now: LoopInstant) {
         guard ticket.epoch == epoch else { return }
         switch (state, outcome) {
         case (.closed, .unknown), (.open, _):
-            // Open, a ticket of this epoch does not exist.
+            // An open breaker issues no tickets, so no ticket can match its epoch.
             return
         case (.closed, .success):
             note(failure: false)
@@ -150,7 +146,7 @@ public struct CircuitBreakerMachine: Sendable, Equatable {
     }
 
     private mutating func trip(at now: LoopInstant) {
-        // Thirty doublings are beyond any limit.
+        // The exponent is capped at 30, which exceeds any practical `openMsMax`.
         let (doubled, overflow) = configuration.openMs.multipliedReportingOverflow(by: 1 << min(openings, 30))
         let waitMs = overflow ? configuration.openMsMax : min(doubled, configuration.openMsMax)
         openings += 1

@@ -1,38 +1,38 @@
-// What a round of answers says about the target, and the limit that follows from it.
-// Must not know a clock; the events are in ConcurrencyLimitMachine.swift.
+// Evaluates each measurement round and sets the next limit. ConcurrencyLimitMachine.swift defines the events
+// and the terms "base" and "knee".
 
-/// The constants of the rules. Steps and tolerances are relative.
+/// Tuning constants. Steps and tolerances are fractions.
 enum Rounds {
-    /// How far above the knee a limit at rest is.
+    /// The steady-state limit's margin above the knee.
     static let stepMin = 0.04
     static let stepMax = 0.6
-    /// After the base was found too low: growth was held back, nobody knows for how long.
+    /// The step after the base proved too low, which held back growth for an unknown time.
     static let stepAfterDrift = 0.24
-    /// The same for a target so noisy that smaller steps say nothing.
+    /// The largest step that noise can force. Smaller steps cannot be measured on a noisy target.
     static let stepForNoiseMax = 0.3
     /// How far below the knee the base is measured.
     static let descentMin = 0.05
     static let descentMax = 0.5
     static let descentFirst = 0.25
-    /// Less than that is no difference.
+    /// Latency differences below this are ignored.
     static let tolerance = 0.015
-    /// That much above what the load explains, and the target has changed.
+    /// Latency this far above what the load explains means that the target has changed.
     static let jump = 0.15
-    /// A round ends when it is sure, after so many round trips and answers at the latest.
+    /// A round ends once its result is significant, or at the latest after these round trips and samples.
     static let roundTripsMax = 4
     static let samplesForNoise = 96
-    /// Standard errors that make sure.
+    /// The number of standard errors that makes a result significant.
     static let sure = 3.0
     static let roundTripsBetweenChecks = 12.0
-    /// A limit counts as used when so much of it was.
+    /// The utilization at which the limit counts as reached.
     static let used = 0.75
-    /// What is left of the limit after overload.
+    /// The factor applied to the limit after an overload.
     static let decrease = 0.75
     static let risesMax = 3
 }
 
 extension ConcurrencyLimitMachine {
-    /// A round trip more has been measured.
+    /// Evaluates the round after another round trip. `isLast` forces a decision.
     mutating func judge(isLast: Bool) {
         let round = Round(
             load: sums.load, latency: sums.latency, error: sums.error, samples: Double(sums.count),
@@ -46,7 +46,7 @@ extension ConcurrencyLimitMachine {
         }
     }
 
-    /// The target has refused at `load` in flight.
+    /// Lowers the limit after the target reported overload with `load` requests in flight.
     mutating func refused(at load: Int) {
         ceiling = load
         anchor = nil
@@ -55,13 +55,13 @@ extension ConcurrencyLimitMachine {
         step = stepAtRest
         isFirstStep = true
         knee.set(Double(lower) / (1 + step), error: 0)
-        // Exactly so, whatever the product rounds to.
+        // Applies `lower` itself, because knee × (1 + step) might round differently.
         apply(Double(lower))
     }
 
     private var stepAtRest: Double { max(Rounds.stepMin, stepForNoise) }
 
-    /// Nothing is known but this.
+    /// Takes the initial base latency from the first round.
     private mutating func first(_ round: Round) {
         guard round.isLast || round.error <= 0.05 else { return }
         lastLatency = round.latency
@@ -71,7 +71,7 @@ extension ConcurrencyLimitMachine {
         apply(knee.value * (1 + step))
     }
 
-    /// Something else limits the load: the limit stays, but latency at little load is the base.
+    /// Handles a round that did not reach the limit. The limit stays, but low load still measures the base.
     private mutating func unused(_ round: Round) {
         guard round.isLast || round.error < 0.02 else { return }
         lastLatency = round.latency
@@ -87,8 +87,8 @@ extension ConcurrencyLimitMachine {
         }
     }
 
-    /// A round at or above the knee. The knee is where it was, or further away: latency ÷ base is then near
-    /// `excess`, or near 1, and what lies between is decided in the middle.
+    /// Evaluates a round at or above the knee. Latency ÷ base is near `excess` if the knee is unchanged, and
+    /// near 1 if it has moved up. The midpoint separates the two cases.
     private mutating func probed(_ round: Round) {
         let ratio = round.latency / base.value
         let excess = round.load / knee.value
@@ -139,7 +139,7 @@ extension ConcurrencyLimitMachine {
             return check(round, at: round.load / ratio * (1 + Rounds.stepMin))
         }
         if let anchor, round.load < anchor.load * (1 - max(0.2, 1.5 * round.error)) {
-            // The load went down by and by; did the latency?
+            // The load has fallen gradually. Check whether the latency fell with it.
             self.anchor = Reference(round, limit)
             let middle = followed(anchor, round)
             if round.latency > middle, round.latency <= anchor.latency * (1.03 + 2 * round.error) {
@@ -153,7 +153,7 @@ extension ConcurrencyLimitMachine {
             anchor = Reference(round, limit)
         }
         knee.update(round.load / ratio, error: round.error)
-        // There is no less load to compare with: this is the least latency there is.
+        // The limit cannot go lower, so this latency is the base.
         if limit <= configuration.limitMin { base.update(round.latency, error: round.error) }
         if roundTripsSinceCheck >= Rounds.roundTripsBetweenChecks, excess < 1.2 {
             return check(round, at: knee.value * (1 - max(descent, round.error)))
@@ -161,20 +161,20 @@ extension ConcurrencyLimitMachine {
         rest()
     }
 
-    /// A round at a lower limit than the one before.
+    /// Evaluates a check round, which ran at a lower limit than the previous round.
     private mutating func checked(_ round: Round) {
         let (reference, isSteady) = settledReference(round)
         let middle = followed(reference, round)
         let ratio = round.latency / base.value
         let rose = round.latency > reference.latency * (1.03 + 2 * round.error)
         if ratio > 1 + Rounds.jump + 3 * round.error, rose || !isSteady, rises < Rounds.risesMax {
-            // No need to measure longer.
+            // The result is already clear.
             return checkAgain(round, ratio)
         }
         guard round.isLast || abs(round.latency - middle) >= Rounds.sure * round.error * round.latency else {
             return
         }
-        // Less load and more latency: something is changing, so the next round trip knows more.
+        // Higher latency at lower load suggests that the target is changing, so keep measuring.
         let mayRise = round.latency > reference.latency * (1 + Rounds.tolerance)
         guard round.isLast || !mayRise || ratio < 1 + Rounds.tolerance else { return }
         lastLatency = round.latency
@@ -185,7 +185,7 @@ extension ConcurrencyLimitMachine {
         let fell = reference.latency - round.latency
         let proportional = reference.latency * (1 - round.load / reference.load)
         if ratio + round.error < 1 - 2 * Rounds.tolerance, fell > 0.85 * proportional {
-            // Still in the queue: what was taken for the base was too much.
+            // Requests are still queueing, so the base estimate was too high.
             base.update(round.latency, error: round.error)
             descent = min(2 * descent, Rounds.descentMax)
             return check(round, at: round.load * (1 - descent))
@@ -207,8 +207,8 @@ extension ConcurrencyLimitMachine {
         rest()
     }
 
-    /// The target changed since the reference: this says nothing about the base. A latency that rises each
-    /// time although the load falls is a drift, so this is not done for ever.
+    /// Repeats the check at a lower limit, because the target changed since the reference round. `risesMax`
+    /// bounds the repeats: latency that keeps rising as the load falls is drift.
     private mutating func checkAgain(_ round: Round, _ ratio: Double) {
         rises += 1
         anchor = nil
@@ -218,13 +218,13 @@ extension ConcurrencyLimitMachine {
         check(round, at: lower)
     }
 
-    /// The latency between what it would be had it followed the load, and what it was before.
+    /// The geometric mean of the reference latency and the latency expected if it followed the load.
     private func followed(_ reference: Reference, _ round: Round) -> Double {
         let ifFollowed = max(base.value, reference.latency * round.load / reference.load)
         return (reference.latency * ifFollowed).squareRoot()
     }
 
-    /// The round before, corrected by the answers that came after it ended; and whether they agree.
+    /// The previous round, corrected by its late responses, and whether those agree with it.
     private func settledReference(_ round: Round) -> (Reference, isSteady: Bool) {
         let late = Double(skipped.count)
         guard late >= max(before.load / 4, 4) else { return (before, true) }
@@ -240,7 +240,7 @@ extension ConcurrencyLimitMachine {
         return (reference, off < 0.05 + 3 * error)
     }
 
-    /// Goes down, to see whether the latency follows.
+    /// Lowers the limit to test whether the latency follows.
     private mutating func check(_ round: Round, at lower: Double) {
         guard limit > configuration.limitMin else {
             base.update(round.latency, error: 0.05)
@@ -253,7 +253,8 @@ extension ConcurrencyLimitMachine {
         apply(min(lower, Double(limit - 1)))
     }
 
-    /// The limit at rest, a little above the knee; further, where the knee may be anywhere above.
+    /// Returns to the steady-state limit just above the knee. `least` widens the step if the knee is
+    /// uncertain.
     private mutating func rest(atLeast least: Double = 0) {
         let bounded = min(max(knee.value, Double(configuration.limitMin)), Double(configuration.limitMax))
         if bounded != knee.value { knee.set(bounded, error: 0) }
@@ -264,9 +265,9 @@ extension ConcurrencyLimitMachine {
         apply(knee.value * (1 + step))
     }
 
-    /// A round at this limit starts.
+    /// Sets the limit and starts a round.
     private mutating func apply(_ wanted: Double) {
-        // A millionth of a request is rounding.
+        // The 1e-6 absorbs floating-point error before truncation.
         let bounded = min(max(wanted + 1e-6, Double(configuration.limitMin)), Double(configuration.limitMax))
         let next = Int(bounded)
         if next != limit {
@@ -283,7 +284,7 @@ extension ConcurrencyLimitMachine {
     }
 }
 
-/// What a round has measured, and whether it is to be decided now.
+/// A round's measurements. `isLast` means that it must be decided now.
 struct Round {
     let load: Double
     let latency: Double

@@ -1,27 +1,27 @@
-// How many requests a target takes at once, found out by its latency: the events and the figures.
-// Must not know what is called. What the figures mean is in ConcurrencyLimitMachine+Rounds.swift.
+// The events and state of the adaptive limit. ConcurrencyLimitMachine+Rounds.swift evaluates the
+// measurements.
 
-/// An adaptive limit of requests in flight.
+/// An adaptive limit on requests in flight, driven by latency.
 ///
-/// A target has a *knee*: so many requests in flight keep it busy, and any more wait in its queue. Below the
-/// knee the latency is that of the target without load, the *base*; above it, by Little's law, the latency
-/// grows in proportion to what is in flight. The machine measures in rounds, each at one fixed limit, and
-/// holds the limit a little (4 %, or twice the noise of the measurement) above the knee:
+/// The *knee* is the concurrency that saturates a target. Below it, latency stays at its no-load value, the
+/// *base*. Above it, requests queue, and latency grows in proportion to the load (Little's law). The machine
+/// measures in rounds, each at a fixed limit. It keeps the limit above the knee by 4%, or by twice the
+/// measurement noise if that is more:
 ///
-/// - Latency grew as the load did: the queue is there, the knee is load × base ÷ latency.
-/// - Latency did not grow: no queue yet, so more, each time in larger steps (2, then 3 times, up to 60 %).
-/// - Latency is far above what the load explains: the target changed. The limit goes down at once; if the
-///   latency follows, there is less capacity, and if it does not, the target became slower for everyone: then
-///   the base is raised and the limit goes back.
-/// - Every twelve round trips the limit goes a little below the knee, to measure the base anew in both
-///   directions. So neither a queue of our own nor a drift of the target ends up in the base.
+/// - If latency grew with the load, there is a queue, and the knee is load × base ÷ latency.
+/// - If latency did not grow, the limit rises. The step doubles, then triples each round, up to 60%.
+/// - If latency is far above what the load explains, the limit drops at once. If latency then falls, the
+///   target lost capacity. Otherwise it became slower at any load, so the base is raised and the limit is
+///   restored.
+/// - Every twelve round trips, the limit dips below the knee to remeasure the base. This keeps our own
+///   queueing and the target's drift from distorting it.
 ///
-/// A limit that is not used does not grow. Answers that say "too much" and time-outs lower it by a quarter,
-/// once for all requests that were in flight.
+/// An unused limit does not grow. An overload response or a timeout lowers it by a quarter, once for all
+/// requests that were in flight.
 ///
-/// How sure a round is comes from the spread of its latencies: a steady target is judged after one round
-/// trip, a noisy one after about a hundred answers. So where latencies are as noisy as can be (exponential)
-/// and the target takes fewer than ten at once, the limit wanders, and now and then falls to the least.
+/// A round's length depends on the latency variance: one round trip for a steady target, and about 100
+/// responses for a noisy one. With exponentially distributed latencies and a knee below ten, the limit
+/// wanders and occasionally falls to its minimum.
 ///
 /// Source: J. Little, "A Proof for the Queuing Formula L = λW" (1961); L. Kleinrock, "Power and Deterministic
 /// Rules of Thumb for Probabilistic Problems in Computer Communications" (1979), for the best point; the
@@ -30,18 +30,18 @@
 /// "BBR: Congestion-Based Congestion Control", 2016) and in Envoy. The rules by which rounds are judged are
 /// our own.
 public struct ConcurrencyLimitMachine: Sendable {
-    /// What its owner may choose.
+    /// The bounds of the limit.
     public struct Configuration: Sendable, Equatable {
-        /// Never fewer, at least 1.
+        /// The lowest limit, at least 1.
         public var limitMin: Int
-        /// Never more, at most 1,000,000.
+        /// The highest limit, at most 1,000,000.
         public var limitMax: Int
-        /// Before anything is known.
+        /// The limit before any measurement.
         public var limitInitial: Int
-        /// After so long without an answer, what was measured before counts for less.
+        /// After this long without a response, earlier measurements lose weight.
         public var restMs: Int
 
-        /// Every value has a default.
+        /// Creates a configuration.
         public init(limitMin: Int = 1, limitMax: Int = 1_000, limitInitial: Int = 20, restMs: Int = 60_000) {
             precondition(
                 limitMin >= 1 && limitMax <= 1_000_000 && (limitMin...limitMax).contains(limitInitial))
@@ -53,7 +53,7 @@ public struct ConcurrencyLimitMachine: Sendable {
         }
     }
 
-    /// A request that was let pass. It ends exactly once.
+    /// Identifies an admitted request. Pass it to `finished` exactly once.
     public struct Ticket: Sendable, Hashable {
         /// In flight when it started, itself included.
         let load: Int32
@@ -65,11 +65,11 @@ public struct ConcurrencyLimitMachine: Sendable {
 
     /// How a request ended.
     public enum Outcome: Sendable, Equatable {
-        /// With an answer, after so many nanoseconds.
+        /// A response arrived with this latency.
         case answer(latencyNs: UInt64)
-        /// The target had too much: 429, 503, or no answer in time.
+        /// The target was overloaded: 429, 503 or a timeout.
         case overload
-        /// Cancelled, failed for reasons of ours, or too unlike the others: says nothing about the load.
+        /// The request was cancelled, failed locally or was atypical, so it says nothing about the load.
         case unknown
     }
 
@@ -89,9 +89,9 @@ public struct ConcurrencyLimitMachine: Sendable {
         var limit = 0
     }
 
-    /// What it was made with.
+    /// The machine's configuration.
     public let configuration: Configuration
-    /// So many may be in flight.
+    /// The current maximum number of requests in flight.
     public internal(set) var limit: Int
     /// Requests that were let through and are not finished.
     public private(set) var inFlight = 0
@@ -99,46 +99,47 @@ public struct ConcurrencyLimitMachine: Sendable {
     var mode = Mode.probe
     /// The latency without load, in nanoseconds.
     var base = Estimate(drift: 0.04)
-    /// In flight where the queue starts.
+    /// The concurrency at which the target starts queueing.
     var knee = Estimate(drift: 0.03)
     /// How far above the knee the limit is, relative to it.
     var step = Rounds.stepMin
-    /// How far above it must be for the noise of this target.
+    /// The smallest step that is measurable at this target's noise level.
     var stepForNoise = 0.0
-    /// No step without a queue since the limit was at rest.
+    /// The limit has not grown since it was last in steady state.
     var isFirstStep = true
     /// How far below the knee the next check goes.
     var descent = Rounds.descentFirst
     /// The round before a check.
     var before = Reference()
-    /// The last round that says how latency goes with load; none after a change of the target.
+    /// The latest round that relates latency to load. Nil after the target changed.
     var anchor: Reference?
-    /// Where the target refused; until it is passed, growth is slow.
+    /// The load at the last overload. Growth is slow until the limit passes it.
     var ceiling: Int?
-    /// The first base was measured at whatever limit was the initial one: it is checked soon.
+    /// Starts out due, because the first base is measured at an arbitrary initial limit.
     var roundTripsSinceCheck = Rounds.roundTripsBetweenChecks
-    /// Checks in a row that the latency rose in.
+    /// Consecutive checks in which the latency rose.
     var rises = 0
     /// Mean latency of the last round.
     var lastLatency = 0.0
 
-    /// The round under way.
+    /// The current round's samples.
     var sums = Sums()
-    /// The answers that came of requests from before the limit changed.
+    /// Samples attributed to requests that started before the limit changed.
     var skipped = Sums()
-    /// How many are still to come: as many as were in flight, less those that ended without one. Which ones
-    /// come first is not asked: of those that start together the fast ones do.
+    /// The number of responses left to skip: those in flight at the change, less those that ended without
+    /// one. They are counted, not matched by ticket, since the fastest of a group finish first and bias a
+    /// sample.
     var toSkip: Int
     /// How often the limit changed.
     var changes: UInt32 = 0
     private var decreases: UInt32 = 0
     private var lastAnswerAt: LoopInstant?
 
-    /// With the first limit, and no latency known.
+    /// Starts at `limitInitial`, with no latency measured.
     public init(_ configuration: Configuration = Configuration()) {
         self.configuration = configuration
         limit = configuration.limitInitial
-        // Who starts together does not end together: the first to end are the fast ones.
+        // Skip the first responses, because the fastest of the initial requests finish first.
         toSkip = configuration.limitInitial
         knee.set(Double(configuration.limitInitial), error: 0.5)
     }
@@ -147,7 +148,7 @@ public struct ConcurrencyLimitMachine: Sendable {
     /// - Units: nanoseconds.
     public var baseLatencyNs: UInt64? { base.isKnown ? UInt64(base.value) : nil }
 
-    /// A request wants to start; nil: not before another one has ended.
+    /// Admits a request, or returns nil if the limit is reached.
     ///
     /// Complexity: O(1), no allocation; the same for `finished`.
     public mutating func acquire() -> Ticket? {
@@ -156,7 +157,7 @@ public struct ConcurrencyLimitMachine: Sendable {
         return Ticket(load: Int32(inFlight), decreases: decreases, changes: changes)
     }
 
-    /// A request that was let pass has ended.
+    /// Records the outcome of an admitted request.
     public mutating func finished(_ ticket: Ticket, _ outcome: Outcome, at now: LoopInstant) {
         precondition(inFlight > 0, "no request is in flight")
         let load = inFlight
@@ -168,7 +169,7 @@ public struct ConcurrencyLimitMachine: Sendable {
             guard ticket.decreases == decreases else { return }
             decreases &+= 1
             let refused = min(limit, max(load, Int(ticket.load)))
-            // What a target refuses at little load says nothing about how much it takes.
+            // An overload at low load says nothing about capacity, so decrease from the limit instead.
             self.refused(at: Double(refused) < Rounds.used * Double(limit) ? limit : refused)
         case .answer(let latencyNs):
             noteRest(now)
@@ -176,14 +177,14 @@ public struct ConcurrencyLimitMachine: Sendable {
         }
     }
 
-    /// A request from before the change has no answer to skip; one from after it never had.
+    /// A request from before the limit changed ended without a response, so there is one fewer to skip.
     private mutating func skipNoAnswer(of ticket: Ticket) {
         if ticket.changes != changes { toSkip = max(0, toSkip - 1) }
     }
 
-    /// One answer out of line is not the target: it counts as no more than five times the usual one.
+    /// Caps an outlier at five times the usual latency.
     private func clipped(_ latencyNs: UInt64) -> Double {
-        // An hour is as good as for ever, and keeps the sums of squares exact enough.
+        // The one-hour cap keeps the sums of squares precise.
         let latency = Double(min(max(latencyNs, 1), 3_600_000_000_000))
         guard base.isKnown else { return latency }
         return min(latency, 5 * max(base.value, lastLatency))
@@ -228,8 +229,7 @@ struct Sums: Sendable, Equatable {
     var load: Double { loads / Double(count) }
     var latency: Double { latencies / Double(count) }
 
-    /// The standard error of `latency`, relative to it; larger for few samples, which hardly know their own
-    /// spread.
+    /// The relative standard error of `latency`, inflated for small samples, whose variance is unreliable.
     var error: Double {
         let variance = max(0, squares / Double(count) - latency * latency)
         return (variance / Double(count)).squareRoot() / latency * (1 + 8 / Double(count))

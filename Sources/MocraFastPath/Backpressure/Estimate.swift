@@ -1,9 +1,7 @@
-// A number that is measured again and again, with more or less noise. Must not know what is measured.
-
-/// A filtered value: what is certain is taken at once, what is noisy is averaged, a jump is followed.
+/// A scalar Kalman filter that follows sudden changes.
 ///
-/// Each measurement comes with its relative standard error. Of one without noise the value is taken as it is;
-/// one that is three standard deviations off is taken for a change, not for noise.
+/// Each measurement has a relative standard error. A noisy one is averaged in. One that has no noise, or is
+/// more than three standard deviations off, replaces the value.
 ///
 /// Source: R. Kalman, "A New Approach to Linear Filtering and Prediction Problems" (1960), for one constant
 /// that drifts; the jump at three standard deviations is the usual gate on the innovation.
@@ -35,7 +33,7 @@ struct Estimate: Sendable, Equatable {
         variance *= 1 - gain
     }
 
-    /// What was measured is long ago: the next measurement counts for more.
+    /// Raises the variance after a long gap, so that the next measurement has more weight.
     mutating func doubt() {
         variance += (value / 2) * (value / 2)
     }

@@ -1,5 +1,3 @@
-// Who is to blame for a failed fetch. Must not know what is done about it.
-
 extension FetchErrorKind {
     /// Who caused failures of this kind.
     public var blame: Blame {

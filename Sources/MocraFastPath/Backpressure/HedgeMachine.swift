@@ -1,37 +1,33 @@
-// When a slow request is sent a second time, and which of the two is given up: rules without a clock.
-// Must not know what a request is, or whether it may be repeated: its owner says so.
-
-/// Hedged requests: a request that takes longer than most is sent again, and the first answer wins.
+/// Hedged requests, as a pure state machine: a slow request is sent again, and the first response wins.
 ///
-/// Off unless switched on. A second copy is sent once the first has taken longer than `quantile` of the
-/// latest requests did, only of requests that may be repeated, and within a budget: each request earns a
-/// `budgetRatio` of a copy, and what is earned is kept up to `burst`. So however slow the target becomes, it
-/// sees at most that many requests more.
+/// Hedging is off by default. A repeatable request gets a second copy once it has taken longer than the
+/// `quantile` of recent latencies. Each request adds `budgetRatio` of a copy to a budget capped at `burst`,
+/// which bounds the extra load however slow the target becomes.
 ///
-/// The owner keeps a `Call` beside each request, sets a timer for `Call.hedgeAt`, and tells what happens to
-/// the copies; actions name the call and the copy.
+/// The caller keeps a `Call` with each request, sets a timer for `Call.hedgeAt`, and reports each copy's
+/// outcome. Actions identify the call and the copy.
 ///
-/// Complexity: O(1) an event, O(buckets) in as many answers; no allocation.
+/// Complexity: at most one pass over a fixed-size histogram per event; no allocation.
 ///
 /// Source: J. Dean and L. Barroso, "The Tail at Scale" (Communications of the ACM 56(2), 2013), "Hedged
 /// requests", with its delay at the 95th percentile and its few percent of additional load.
 public struct HedgeMachine: Sendable {
-    /// What its owner may choose.
+    /// When to hedge, and how often.
     public struct Configuration: Sendable, Equatable {
         /// Whether any second copy is ever sent; off by default.
         public var isEnabled: Bool
-        /// A request is slow when it takes longer than so many of the latest, above 0 and below 1.
+        /// The latency quantile after which a request is hedged, above 0 and below 1.
         public var quantile: Double
-        /// Second copies ÷ requests, 0 to 1.
+        /// The maximum ratio of second copies to requests, 0 to 1.
         public var budgetRatio: Double
-        /// Second copies that may be saved up for a bad moment, 1 or more.
+        /// The number of second copies that the budget can accumulate, 1 or more.
         public var burst: Int
-        /// Answers that must be known before any copy is sent, 1 to 1,000: more are not remembered.
+        /// The number of responses to measure before hedging starts, 1 to 1,000.
         public var samplesMin: Int
-        /// No copy earlier than that.
+        /// The minimum delay before a second copy.
         public var delayMsMin: Int
 
-        /// Every value has a default.
+        /// Creates a configuration.
         public init(
             isEnabled: Bool = false, quantile: Double = 0.95, budgetRatio: Double = 0.05, burst: Int = 10,
             samplesMin: Int = 100, delayMsMin: Int = 1
@@ -53,7 +49,7 @@ public struct HedgeMachine: Sendable {
         }
     }
 
-    /// Which of the two.
+    /// One of a request's two copies.
     public enum Copy: Sendable, Hashable {
         /// The one that is sent when the request starts.
         case first
@@ -63,43 +59,43 @@ public struct HedgeMachine: Sendable {
 
     /// A request and its copies.
     public struct Call: Sendable, Equatable {
-        /// What its owner calls it.
+        /// The caller's identifier for the request.
         public let id: UInt64
         /// When the first copy was sent.
         public let startedAt: LoopInstant
-        /// When to send the second copy: `due(_:at:)` then; nil: never.
+        /// When to call `due(_:at:)`, or nil if the request will not be hedged.
         public internal(set) var hedgeAt: LoopInstant?
         var isFirstOpen = true
         var isSecondOpen = false
         var isOver = false
     }
 
-    /// What the owner is to do.
+    /// What the caller must do next.
     public enum Action: Sendable, Equatable {
         /// Send the second copy.
         case hedge(call: UInt64)
-        /// This copy won: hand its answer on, and cancel the other one if it is named.
+        /// This copy won. Deliver its response, and cancel the copy in `cancel`, if any.
         case win(call: UInt64, Copy, cancel: Copy?)
         /// All copies have failed; this was the last.
         case fail(call: UInt64, Copy)
     }
 
-    /// What it was made with.
+    /// The machine's configuration.
     public let configuration: Configuration
     private var latencies = LatencyHistogram()
-    /// Answers so far, counted up to `samplesMin`: what the histogram holds is halved now and then.
+    /// Responses seen, up to `samplesMin`. The histogram's count cannot serve, because it decays.
     private var samples = 0
-    /// Copies earned, in millionths.
+    /// The budget, in millionths of a copy.
     private var earned: UInt64 = 0
 
-    /// Without latencies, and with nothing earned.
+    /// Starts with no latency samples and an empty budget.
     public init(_ configuration: Configuration = Configuration()) {
-        // Its values may have been set since it was made.
+        // The properties may have changed since the configuration's own check.
         configuration.check()
         self.configuration = configuration
     }
 
-    /// When a request counts as slow; nil while too little is known.
+    /// The delay before a request is hedged, or nil until `samplesMin` responses have arrived.
     /// - Units: nanoseconds.
     public var delayNs: UInt64? {
         guard samples >= configuration.samplesMin else { return nil }
@@ -112,7 +108,7 @@ public struct HedgeMachine: Sendable {
 
     private static let copy: UInt64 = 1_000_000
 
-    /// A request starts; its first copy is sent.
+    /// Records that a request's first copy is being sent.
     public mutating func started(_ id: UInt64, isRepeatable: Bool, at now: LoopInstant) -> Call {
         var call = Call(id: id, startedAt: now)
         guard configuration.isEnabled else { return call }
@@ -125,10 +121,10 @@ public struct HedgeMachine: Sendable {
         return call
     }
 
-    /// The time of `hedgeAt` has come; early and repeated calls do nothing.
+    /// Handles the timer for `hedgeAt`. Early and repeated calls do nothing.
     public mutating func due(_ call: inout Call, at now: LoopInstant) -> Action? {
         guard let hedgeAt = call.hedgeAt, now >= hedgeAt, !call.isOver else { return nil }
-        // Not asked twice: who finds the budget empty goes without.
+        // A call gets one chance. If the budget is empty now, it is not hedged later.
         call.hedgeAt = nil
         guard call.isFirstOpen, earned >= Self.copy else { return nil }
         earned -= Self.copy
@@ -136,7 +132,7 @@ public struct HedgeMachine: Sendable {
         return .hedge(call: call.id)
     }
 
-    /// A copy was answered. The first answer wins; one that comes after it does nothing.
+    /// Records a copy's response. The first response wins, and a later one returns nil.
     public mutating func answered(_ call: inout Call, _ copy: Copy, at now: LoopInstant) -> Action? {
         guard isOpen(call, copy) else { return nil }
         note(call, now)
@@ -149,11 +145,12 @@ public struct HedgeMachine: Sendable {
         return .win(call: call.id, copy, cancel: other)
     }
 
-    /// A copy failed, or was cancelled by its owner; nil: the other one is still under way, or it was over.
+    /// Records that a copy failed or was cancelled. Returns nil if the other is in flight or the call is
+    /// over.
     public mutating func failed(_ call: inout Call, _ copy: Copy) -> Action? {
         guard isOpen(call, copy) else { return nil }
         end(&call, copy)
-        // What comes after a failure is a retry, with its own rules.
+        // A failed request is not hedged. Retries have their own rules.
         call.hedgeAt = nil
         guard !call.isFirstOpen, !call.isSecondOpen else { return nil }
         call.isOver = true
@@ -174,8 +171,8 @@ public struct HedgeMachine: Sendable {
         }
     }
 
-    /// The time since the first copy was sent, also where the second one won: leaving out the slow ones would
-    /// make every request look slow in the end.
+    /// Records the time since the first copy was sent, even if the second won. Omitting slow requests would
+    /// keep lowering the quantile until every request looked slow.
     private mutating func note(_ call: Call, _ now: LoopInstant) {
         guard configuration.isEnabled else { return }
         samples = min(samples + 1, configuration.samplesMin)

@@ -1,9 +1,7 @@
-// Where most latencies lie, in bounded memory. Must not know what took so long.
-
-/// Counts of durations in buckets that grow in proportion, an eighth of a power of two each; old ones fade.
+/// A decaying latency histogram with eight buckets per power of two.
 ///
-/// A quantile is within 12.5 % of the true one, for 1 µs to about 18 minutes. After every `fadeAt` additions
-/// all counts are halved, so about the last `fadeAt` × 2 say where a quantile is.
+/// Quantiles are accurate to 12.5% from 1 µs to about 18 minutes. All counts are halved after every `fadeAt`
+/// samples, so quantiles reflect roughly the last 2 × `fadeAt`.
 ///
 /// Source: the logarithmic buckets with linear parts are those of G. Tene's HdrHistogram.
 struct LatencyHistogram: Sendable {
@@ -14,7 +12,7 @@ struct LatencyHistogram: Sendable {
     static let fadeAt = 1_000
 
     private var counts = [240 of UInt32](repeating: 0)
-    /// What the buckets hold together.
+    /// The sum of all bucket counts.
     private(set) var count = 0
     private var untilFade = Self.fadeAt
 
@@ -46,7 +44,7 @@ struct LatencyHistogram: Sendable {
     static func bucket(_ durationNs: UInt64) -> Int {
         let least: UInt64 = 1 << UInt64(shift)
         guard durationNs > least else { return 0 }
-        // What equals an upper bound belongs to it.
+        // Upper bounds are inclusive.
         let value = durationNs - 1
         let octave = 63 - value.leadingZeroBitCount
         guard octave < shift + octaves else { return octaves * parts - 1 }

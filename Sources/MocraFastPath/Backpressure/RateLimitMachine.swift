@@ -1,16 +1,13 @@
-// How often something may happen, by several keys at once: rules without a clock.
-// Must not know what a key stands for.
-
-/// Token buckets, one a key; what goes ahead takes a token of each of its keys, or of none.
+/// A rate limiter with one token bucket per key. A request takes a token from all of its keys or from none.
 ///
-/// A bucket is kept as one number, the time at which it will be full again: a key that has not been used for
-/// long needs no memory.
+/// Each bucket is stored as the time at which it will be full again, so idle keys need no memory. The caller
+/// supplies the time.
 ///
-/// Complexity: O(keys of a request) a call, O(all keys) once in as many new keys.
+/// Complexity: amortized O(keys of the request) per call.
 ///
 /// Source: the virtual scheduling form of the generic cell rate algorithm, ITU-T I.371, annex A.
 public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
-    /// How often, and how many at once after a rest.
+    /// A rate and a burst size.
     public struct Limit: Sendable, Equatable {
         let intervalNs: UInt64
         /// How far ahead of its time a request may be.
@@ -19,7 +16,7 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
         /// `perSecond` is above 0; `burst` is 1 or more, and 1 spaces requests evenly.
         public init(perSecond: Double, burst: Int = 1) {
             precondition(perSecond > 0 && burst > 0, "perSecond and burst must be positive")
-            // Not more often than once a nanosecond, not more seldom than once in 31 years.
+            // Clamps the interval to between 1 ns and about 31 years.
             let interval = min(max((1e9 / perSecond).rounded(), 1), 1e18)
             intervalNs = UInt64(interval)
             let (tolerance, overflow) = intervalNs.multipliedReportingOverflow(by: UInt64(burst - 1))
@@ -27,30 +24,30 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
         }
     }
 
-    /// What becomes of a request.
+    /// Whether a request may proceed.
     public enum Decision: Sendable, Equatable {
-        /// Now; a token of each of its keys is taken.
+        /// Proceed now. `acquire` has taken a token for each key.
         case go
-        /// Not before then; another may be first, so ask again.
+        /// Try again at `until`. No token is reserved, so another request may take it first.
         case wait(until: LoopInstant)
     }
 
-    /// For keys without a limit of their own; nil: these are not limited.
+    /// The limit for keys that have none of their own. Nil leaves them unlimited.
     public var defaultLimit: Limit?
     private var limits: [Key: Limit] = [:]
     /// When the next request would be on time.
     private var due: [Key: UInt64] = [:]
     private var sweepAt = 64
 
-    /// Without a default limit a key that has none of its own is free.
+    /// Creates a limiter. Without `defaultLimit`, only keys passed to `setLimit` are limited.
     public init(defaultLimit: Limit? = nil) {
         self.defaultLimit = defaultLimit
     }
 
-    /// Keys whose buckets are remembered.
+    /// The number of buckets in memory.
     public var keysHeld: Int { due.count }
 
-    /// A limit for one key; nil: the default one. What was taken stays taken.
+    /// Sets a key's limit, or restores the default if nil. Tokens already taken are not refunded.
     public mutating func setLimit(_ limit: Limit?, for key: Key) {
         limits[key] = limit
     }
@@ -81,7 +78,7 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
         return .go
     }
 
-    /// Forgets full buckets. The next sweep comes when there are twice as many as are left.
+    /// Removes full buckets. The next sweep runs when the count has doubled.
     private mutating func sweep(_ now: LoopInstant) {
         due = due.filter { $0.value > now.nanoseconds }
         sweepAt = max(64, due.count * 2)

@@ -1,29 +1,26 @@
-// How many retries there may be beside so many requests. Pure: time is an argument.
-
-/// Retries in proportion to requests, within a sliding window.
+/// Limits retries to a fraction of the requests in a sliding window. The caller supplies the time.
 ///
-/// A target that is down makes every request fail. If each were tried three times again, the target would see
-/// four times the load just when it can bear none. So retries are paid for: each request earns a part of one,
-/// and a small number a second is free, for targets that are asked seldom. A retry is given only while those
-/// of the window are fewer than `ratio` × its requests + `perSecondMin` × its seconds.
+/// Three retries per request would quadruple the load on a target that is already failing. Instead, the
+/// window allows `ratio` × its requests + `perSecondMin` × its seconds. The second term lets low-traffic
+/// targets retry too.
 ///
-/// The window moves in ten steps, so it reaches back between nine tenths of `windowMs` and all of it.
+/// The window advances in ten steps, so it covers 90% to 100% of `windowMs`.
 ///
 /// Complexity: O(1), no allocation.
 ///
-/// Source: "Site Reliability Engineering" (Beyer et al., 2016), chapter 21, "Deciding to Retry"; the floor a
-/// second is that of Finagle's `RetryBudget`.
+/// Source: "Site Reliability Engineering" (Beyer et al., 2016), chapter 21, "Deciding to Retry"; the
+/// per-second floor comes from Finagle's `RetryBudget`.
 public struct RetryBudget: Sendable {
-    /// What its owner may choose.
+    /// The budget's size and window.
     public struct Configuration: Sendable, Equatable {
-        /// Retries a request earns, 0 or more.
+        /// Retries allowed per request, 0 or more.
         public var ratio: Double
-        /// Retries a second that need no requests, 0 or more.
+        /// Retries allowed per second regardless of traffic, 0 or more.
         public var perSecondMin: Double
-        /// How long requests and retries count, at least 10.
+        /// The length of the sliding window, from 10 ms to one day.
         public var windowMs: Int
 
-        /// Every value has a default.
+        /// Creates a configuration.
         public init(ratio: Double = 0.2, perSecondMin: Double = 1, windowMs: Int = 10_000) {
             precondition(ratio >= 0 && ratio.isFinite && perSecondMin >= 0 && perSecondMin.isFinite)
             precondition(windowMs >= 10 && windowMs <= 86_400_000, "the window must be 10 ms to one day")
@@ -35,22 +32,22 @@ public struct RetryBudget: Sendable {
 
     private static let slots = 10
 
-    /// What it was made with.
+    /// The budget's configuration.
     public let configuration: Configuration
     private var requests = [10 of UInt32](repeating: 0)
     private var retries = [10 of UInt32](repeating: 0)
     /// Sums over the slots.
     private var requestsHeld: UInt64 = 0
     private var retriesHeld: UInt64 = 0
-    /// The number of the latest slot, counted from the start of time.
+    /// The latest slot's number, counted from the clock's origin.
     private var latest: UInt64 = 0
 
-    /// With an empty window.
+    /// Creates a budget with an empty window.
     public init(_ configuration: Configuration = Configuration()) {
         self.configuration = configuration
     }
 
-    /// A request begins: its first attempt.
+    /// Records a request's first attempt.
     public mutating func began(at now: LoopInstant) {
         let slot = advance(to: now)
         guard requests[slot] < .max else { return }
@@ -58,7 +55,7 @@ public struct RetryBudget: Sendable {
         requestsHeld += 1
     }
 
-    /// Takes one retry, if there is one.
+    /// Spends one retry. Returns false if the budget is exhausted.
     public mutating func take(at now: LoopInstant) -> Bool {
         guard remaining(at: now) >= 1 else { return false }
         let slot = advance(to: now)
@@ -68,17 +65,17 @@ public struct RetryBudget: Sendable {
         return true
     }
 
-    /// So many retries could be taken now, never fewer than 0.
+    /// The number of retries available now, never negative.
     public mutating func remaining(at now: LoopInstant) -> Int {
         _ = advance(to: now)
         let free = configuration.perSecondMin * Double(configuration.windowMs) / 1_000
         let earned = configuration.ratio * Double(requestsHeld)
-        // A part of a retry is none; a millionth is rounding.
+        // Rounds down to whole retries. The 1e-6 absorbs floating-point error.
         let left = (free + earned + 1e-6).rounded(.down) - Double(retriesHeld)
         return Int(min(max(left, 0), 1e15))
     }
 
-    /// Forgets what has expired. A clock that went back is taken for one that stood still.
+    /// Expires old slots and returns the current one. A clock that goes backwards is treated as stopped.
     private mutating func advance(to now: LoopInstant) -> Int {
         let slotNs = UInt64(configuration.windowMs) * 1_000_000 / UInt64(Self.slots)
         let number = now.nanoseconds / slotNs

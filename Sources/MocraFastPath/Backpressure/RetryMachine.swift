@@ -1,25 +1,22 @@
-// Whether a failed request is tried again, and when: schedule, attempts, Retry-After and budgets by blame.
-// Must not know a clock, a source of chance, or what a request is; these come in as arguments.
-
-/// Decides about failed requests to one target (or one group of targets that fail together).
+/// Decides whether and when to retry failed requests to one target, or to a group that fails together.
 ///
-/// For each blame there is a policy with a budget of its own: an attempt that failed because of a proxy, or
-/// of this process, costs the target's budget nothing and is not an attempt that the target has failed.
+/// Each `Blame` has its own policy and budget. A failure caused by a proxy or by this process uses neither
+/// the target's budget nor its attempts. The caller supplies the time and the randomness.
 ///
 /// Complexity: O(1), no allocation.
 ///
 /// Source: RFC 9110 §10.2.3 for Retry-After; the budgets' sources are at `RetryBudget`.
 public struct RetryMachine: Sendable {
-    /// What is done about failures of one blame.
+    /// The retry policy for one kind of blame.
     public struct Policy: Sendable, Equatable {
         /// How long to wait before each retry.
         public var schedule: RetrySchedule
-        /// Retries of one request, 0 or more.
+        /// The maximum number of retries per request, 0 or more.
         public var retriesMax: Int
-        /// How many retries all requests may have together.
+        /// The retry budget that all requests share.
         public var budget: RetryBudget.Configuration
 
-        /// Every value has a default.
+        /// Creates a policy.
         public init(
             schedule: RetrySchedule, retriesMax: Int, budget: RetryBudget.Configuration = .init()
         ) {
@@ -30,18 +27,18 @@ public struct RetryMachine: Sendable {
         }
     }
 
-    /// What its owner may choose.
+    /// The retry policies, by blame.
     public struct Configuration: Sendable, Equatable {
-        /// Where the target is to blame.
+        /// The policy for failures caused by the target.
         public var target: Policy
-        /// Where what lies between is.
+        /// The policy for failures caused by a proxy or DNS.
         public var path: Policy
-        /// Where this process is.
+        /// The policy for failures caused by this process.
         public var us: Policy
-        /// Who asks to wait longer than that is not waited for.
+        /// The longest Retry-After to wait for. A request with a longer one is not retried.
         public var retryAfterMsMax: Int
 
-        /// Every value has a default.
+        /// Creates a configuration.
         public init(
             target: Policy = Policy(
                 schedule: .fullJitter(baseMs: 2_000, maxMs: 300_000), retriesMax: 3),
@@ -63,13 +60,12 @@ public struct RetryMachine: Sendable {
         public var blame: Blame
         /// Whether the same request may succeed when it is tried again.
         public var isRetryable: Bool
-        /// Whether it may be sent twice at all: nothing was sent, or its method is idempotent (RFC 9110
-        /// §9.2.2).
+        /// Whether resending is safe: nothing was sent, or the method is idempotent (RFC 9110 §9.2.2).
         public var isRepeatable: Bool
-        /// What the answer's Retry-After said.
+        /// The response's Retry-After delay, if any.
         public var retryAfterMs: Int?
 
-        /// A failure with all that the decision needs.
+        /// Describes a failed attempt.
         public init(
             blame: Blame, isRetryable: Bool = true, isRepeatable: Bool = true, retryAfterMs: Int? = nil
         ) {
@@ -80,9 +76,9 @@ public struct RetryMachine: Sendable {
         }
     }
 
-    /// What becomes of the request.
+    /// Whether to retry.
     public enum Decision: Sendable, Equatable {
-        /// Try it again after so long; a retry of the budget is taken.
+        /// Retry after this delay. The retry has been charged to the budget.
         case after(ms: Int)
         /// Do not try it again: the failure is the request's result.
         case giveUp(Reason)
@@ -94,21 +90,21 @@ public struct RetryMachine: Sendable {
         case notRetryable
         /// A repeat might do its work twice.
         case notRepeatable
-        /// It was tried often enough.
+        /// The request has used its `retriesMax`.
         case attempts
-        /// The target asks to wait for so long.
+        /// The target's Retry-After exceeds `retryAfterMsMax`.
         case retryAfter(ms: Int)
-        /// Too many others are being tried again.
+        /// The retry budget for this blame is exhausted.
         case budget(Blame)
     }
 
-    /// What it was made with.
+    /// The machine's configuration.
     public let configuration: Configuration
     private var target: RetryBudget
     private var path: RetryBudget
     private var us: RetryBudget
 
-    /// With full budgets.
+    /// Creates a machine with no requests or retries recorded.
     public init(_ configuration: Configuration = Configuration()) {
         self.configuration = configuration
         target = RetryBudget(configuration.target.budget)
@@ -116,20 +112,20 @@ public struct RetryMachine: Sendable {
         us = RetryBudget(configuration.us.budget)
     }
 
-    /// A request makes its first attempt.
+    /// Records a request's first attempt, which adds to every budget.
     public mutating func began(at now: LoopInstant) {
         target.began(at: now)
         path.began(at: now)
         us.began(at: now)
     }
 
-    /// An attempt has failed.
+    /// Decides what to do after a failed attempt.
     ///
     /// - Parameters:
-    ///   - failure: What went wrong, and whether a repeat is safe.
-    ///   - retriesSoFar: How often this request was tried again after failures of the same blame.
-    ///   - random: Evenly distributed over all values.
-    ///   - now: When it failed.
+    ///   - failure: What went wrong, and whether resending is safe.
+    ///   - retriesSoFar: This request's earlier retries for the same blame.
+    ///   - random: A uniformly distributed random value.
+    ///   - now: The time of the failure.
     public mutating func failed(
         _ failure: Failure, retriesSoFar: Int, random: UInt64, at now: LoopInstant
     ) -> Decision {
@@ -143,7 +139,7 @@ public struct RetryMachine: Sendable {
         return .after(ms: max(askedMs, policy.schedule.waitMs(retry: retriesSoFar, random: random)))
     }
 
-    /// Retries that failures of this blame could take now.
+    /// The number of retries left in this blame's budget.
     public mutating func remaining(_ blame: Blame, at now: LoopInstant) -> Int {
         switch blame {
         case .target: target.remaining(at: now)

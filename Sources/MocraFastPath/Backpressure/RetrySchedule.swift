@@ -1,5 +1,3 @@
-// How long to wait before another attempt. Pure: must not know what failed; the random number is an argument.
-
 /// The waits between attempts.
 ///
 /// Source: M. Brooker, "Exponential Backoff And Jitter" (AWS Architecture Blog, 2015), for full jitter.
@@ -10,14 +8,14 @@ public enum RetrySchedule: Sendable, Equatable {
     case linear(stepMs: Int, maxMs: Int)
     /// `baseMs`, 2 × `baseMs`, 4 × `baseMs` …, at most `maxMs`.
     case exponential(baseMs: Int, maxMs: Int)
-    /// Evenly between 0 and what `exponential` would wait: who failed together does not come back together.
+    /// A uniform random delay between 0 and that of `exponential`, so that clients do not retry in step.
     case fullJitter(baseMs: Int, maxMs: Int)
 
-    /// How long to wait before a retry.
+    /// The delay before a retry.
     ///
     /// - Parameters:
-    ///   - retry: Its number, counted from 0. Negative ones count as 0; none is too large.
-    ///   - random: Evenly distributed over all values.
+    ///   - retry: The retry's number, from 0. Negative values count as 0, and large ones do not overflow.
+    ///   - random: A uniformly distributed random value.
     /// - Units: milliseconds.
     public func waitMs(retry: Int, random: UInt64) -> Int {
         switch self {
@@ -39,7 +37,7 @@ public enum RetrySchedule: Sendable, Equatable {
 
     private static func doubled(_ baseMs: Int, _ retry: Int, _ maxMs: Int) -> Int {
         let (base, most) = (max(baseMs, 0), max(maxMs, 0))
-        // The zeros at the top, but for the sign, are the doublings that there is room for.
+        // `base` can double once per leading zero bit, excluding the sign bit, without overflow.
         let times = max(retry, 0)
         guard times < base.leadingZeroBitCount else { return base == 0 ? 0 : most }
         return min(base << times, most)

@@ -1,27 +1,25 @@
-// When a queue is too full and when it has room again: two marks with a gap between them.
-// Must not know what is queued, or who is slowed down.
-
 /// High and low watermarks, by count and by bytes, with hysteresis.
 ///
-/// At a high mark of either kind the queue is under pressure; it is relieved once both kinds are down at
-/// their low marks. Between the marks nothing changes, so a queue that hovers around one mark does not switch
-/// its producers on and off with every message. Each action differs from the one before it.
+/// A queue becomes pressured when its message count or its bytes reach the high watermark. It is relieved
+/// when both have fallen to their low watermarks. The gap keeps a queue that hovers near one mark from
+/// toggling its producers with every message. The two actions always alternate.
 ///
 /// Source: the high and low watermarks of the System V STREAMS flow control (UNIX System V Release 4,
 /// Programmer's Guide: STREAMS, "Flow Control").
 public struct WatermarkMachine: Sendable, Equatable {
-    /// What its owner may choose.
+    /// The watermarks.
     public struct Configuration: Sendable, Equatable {
-        /// So many messages are too many, at least 1.
+        /// The message count at which pressure starts, at least 1.
         public var messagesHigh: Int
-        /// So few are few enough, 0 or more and below `messagesHigh`.
+        /// The message count at which pressure can end, 0 or more and below `messagesHigh`.
         public var messagesLow: Int
-        /// So many bytes are too many, at least 1.
+        /// The byte count at which pressure starts, at least 1.
         public var bytesHigh: Int
-        /// So few are few enough, 0 or more and below `bytesHigh`.
+        /// The byte count at which pressure can end, 0 or more and below `bytesHigh`.
         public var bytesLow: Int
 
-        /// Low marks that are not given are half of the high ones. `Int.max` never puts pressure on.
+        /// Each low watermark defaults to half of the high one. A high watermark of `Int.max` is never
+        /// reached.
         public init(
             messagesHigh: Int, messagesLow: Int? = nil, bytesHigh: Int = .max, bytesLow: Int? = nil
         ) {
@@ -34,25 +32,25 @@ public struct WatermarkMachine: Sendable, Equatable {
         }
     }
 
-    /// What the owner of the queue is to do.
+    /// What the queue's owner must do.
     public enum Action: Sendable, Equatable {
         /// Slow the producers down.
         case pressured
-        /// Let them go on.
+        /// Resume the producers.
         case relieved
     }
 
-    /// What it was made with.
+    /// The machine's configuration.
     public let configuration: Configuration
-    /// Between `pressured` and `relieved`.
+    /// Whether the last action was `pressured`.
     public private(set) var isPressured = false
 
-    /// Relieved, as an empty queue is.
+    /// Creates a machine that is not pressured.
     public init(_ configuration: Configuration) {
         self.configuration = configuration
     }
 
-    /// The queue now holds so much; nil: go on as before.
+    /// Reports the queue's current size. Returns an action if the pressure state changed.
     ///
     /// Complexity: O(1).
     public mutating func level(messages: Int, bytes: Int) -> Action? {
