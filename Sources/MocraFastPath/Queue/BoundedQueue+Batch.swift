@@ -1,13 +1,12 @@
-// Batches through a bounded queue: one lock and at most one wake-up a receiver for many elements.
-// Only conveniences: everything that decides is in QueueMachine.swift and BoundedQueue+State.swift.
+// Batch operations, which share locking and wake-ups among many elements. The queue's rules are in
+// QueueMachine.swift and BoundedQueue+State.swift.
 
 public import Synchronization
 
 extension BoundedQueue where Element: ~Copyable {
     // MARK: Sending
 
-    /// Moves elements from the front of `ring` into the queue, in order, as many as there is room for; the
-    /// rest stays.
+    /// Moves as many elements as fit from the front of `ring` into the queue. The rest stay in `ring`.
     @inlinable
     public func trySend(from ring: inout RingBuffer<Element>, lane: Int = 0) -> QueueSent {
         let sent = push(from: &ring, lane: lane)
@@ -15,11 +14,10 @@ extension BoundedQueue where Element: ~Copyable {
         return sent
     }
 
-    /// Moves all elements of `ring` into the queue, in order, waiting for room as often as it takes; other
-    /// senders may come in between.
+    /// Moves all elements of `ring` into the queue in order, waiting for space as needed. Other senders'
+    /// elements may be interleaved.
     ///
-    /// Errors: `QueueRefusal`, but never `full`; `ring` then has those that were not sent, the refused one
-    /// first.
+    /// Errors: any `QueueRefusal` but `full`. `ring` then holds the unsent elements, the refused one first.
     @inlinable
     public func send(from ring: inout RingBuffer<Element>, lane: Int = 0) async throws(QueueRefusal) {
         while true {
@@ -44,7 +42,7 @@ extension BoundedQueue where Element: ~Copyable {
     func push(from ring: inout RingBuffer<Element>, lane: Int) -> QueueSent {
         var sent = QueueSent(count: 0, refusal: nil)
         let chain = state.withLock { $0.reserve(for: ring, size: size, &sent) }
-        // Moved without the lock: across cores each element costs more than the lock itself.
+        // Moves outside the lock, because across cores each element costs more than the lock itself.
         places.fill(chain, from: &ring)
         if chain.count == 0 { return sent }
         let woken = state.withLock { state in
@@ -62,7 +60,7 @@ extension BoundedQueue where Element: ~Copyable {
 
     // MARK: Receiving
 
-    /// Moves elements into `ring` until it is full or the queue empty; gives how many.
+    /// Moves elements into `ring` until it is full or the queue is empty. Returns the number moved.
     @inlinable
     public func tryReceiveBatch(into ring: inout RingBuffer<Element>) -> Int {
         let room = ring.capacity - ring.count
@@ -71,7 +69,7 @@ extension BoundedQueue where Element: ~Copyable {
         return chain.count
     }
 
-    /// Empties a detached chain without the lock, and then gives its room to those who wait for it.
+    /// Empties a detached chain outside the lock, then offers its slots to waiting senders.
     @inlinable
     func move(_ chain: QueueChain, into ring: inout RingBuffer<Element>) {
         if chain.count == 0 { return }
@@ -83,10 +81,10 @@ extension BoundedQueue where Element: ~Copyable {
         woken.resumeAll()
     }
 
-    /// Moves elements into `ring` until it is full or the queue empty, waiting while there is none at all.
+    /// Moves elements into `ring` until it is full or the queue is empty, waiting for at least one.
     ///
-    /// Gives how many were moved: none only when the queue is closed and drained, when the task was cancelled
-    /// while it waited, or when `ring` is full.
+    /// Returns the number moved. It is 0 only if the queue is closed and drained, the task was cancelled
+    /// while waiting, or `ring` is full.
     @inlinable
     public func receiveBatch(into ring: inout RingBuffer<Element>) async -> Int {
         let before = ring.count
@@ -97,7 +95,7 @@ extension BoundedQueue where Element: ~Copyable {
             let chain = state.machine.detach(atMost: room)
             if chain.count == 0 {
                 wait = state.begin(.receiver)
-                // The ring itself waits, so that what comes is moved once and needs no memory between.
+                // The waiter borrows the ring, so that each element moves once, with no intermediate buffer.
                 wait?.waiter.batch = ring.lend()
             }
             return chain
@@ -114,9 +112,9 @@ extension BoundedQueue where Element: ~Copyable {
         return ring.count - before
     }
 
-    /// Takes all that is in the queue at once, whose turn it is first. Senders that wait then get room.
+    /// Removes all elements in delivery order, which frees space for waiting senders.
     ///
-    /// One allocation, of as many slots as there are elements.
+    /// Allocates a ring sized for the elements.
     @inlinable
     public func drain() -> RingBuffer<Element> {
         var room = state.withLock { $0.machine.readyCount }
@@ -125,7 +123,7 @@ extension BoundedQueue where Element: ~Copyable {
             var left = 0
             let woken = state.withLock { state in
                 left = state.machine.readyCount
-                // All or nothing: memory is not allocated under the lock, so there may be more by now.
+                // The ring was allocated outside the lock. Start again if more elements have arrived since.
                 if left > ring.capacity { return QueueWaiterList<Element>() }
                 _ = state.machine.take(into: &ring)
                 return state.settle()
@@ -168,10 +166,10 @@ extension BoundedQueue {
         return elements
     }
 
-    /// Sends as many of the first elements as there is room for, and gives how many that were.
+    /// Sends as many leading elements as fit, and reports how many.
     ///
-    /// A receiver that waits for a batch is woken once, with all of it. The collection is gone through under
-    /// the queue's lock: one that touches the queue would wait for itself.
+    /// A receiver that waits for a batch is woken once, with all of them. The collection is iterated under
+    /// the queue's lock, so it deadlocks if it accesses the queue.
     @inlinable
     public func trySend(contentsOf elements: some Collection<Element>, lane: Int = 0) -> QueueSent {
         let sent = push(contentsOf: elements, lane: lane)
@@ -179,10 +177,9 @@ extension BoundedQueue {
         return sent
     }
 
-    /// Sends the elements in order, waiting for room as often as it takes; other senders may come in between.
+    /// Sends the elements in order, waiting for space as needed. Other senders' elements may be interleaved.
     ///
-    /// Errors: `QueueRefusal`, but never `full`; `elements` then holds those that were not sent, as it is
-    /// empty on success.
+    /// Errors: any `QueueRefusal` but `full`. `elements` then holds the unsent ones; on success it is empty.
     @inlinable
     public func send(contentsOf elements: inout [Element], lane: Int = 0) async throws(QueueRefusal) {
         var done = 0

@@ -1,22 +1,21 @@
-// What a bounded queue's lock guards: the machine, who waits, and the rules that keep the two in step.
-// Must not resume anybody: each event gives the waiters whose wait it ended, to be resumed unlocked.
+// The state under a bounded queue's lock: the machine and its waiters. Events never resume a task. They
+// return the waiters to resume after unlocking.
 
 extension BoundedQueue where Element: ~Copyable {
-    /// Invariants between two events, restored by `settle`:
-    /// - senders wait only while the one whose turn it is has no room, and the queue is open;
-    /// - receivers wait only while no element is ready and the queue is open, or elements are on their way;
-    /// - nobody waits for pressure that is there, or for the end of one that is over.
+    /// Invariants between events, restored by `settle`:
+    /// - Senders wait only while the queue is open and the next sender's element does not fit.
+    /// - Receivers wait only while no element is ready, and the queue is open or a batch is being moved in.
+    /// - No observer waits for a pressure state that already holds.
     ///
-    /// Hence nobody sleeps over work that is there, and nobody overtakes one who waits, but for a send that
-    /// sheds.
+    /// So no wake-up is lost, and only a shedding send overtakes a waiter.
     @usableFromInline
     struct State: ~Copyable, Sendable {
         @usableFromInline var machine: QueueMachine<Element>
         @usableFromInline var senders: QueueSenders<Element>
         @usableFromInline var receivers = QueueWaiterList<Element>()
-        /// Those who wait for pressure, for its end, or for the last element of a closed queue.
+        /// Tasks waiting for a pressure change, or for a closed queue to drain.
         @usableFromInline var observers = QueueWaiterList<Element>()
-        /// Waiters at rest, linked by `next`.
+        /// A free list of waiter objects, linked by `next`.
         @usableFromInline var spare: QueueWaiter<Element>?
         @usableFromInline var spareCount = 0
 
@@ -26,16 +25,16 @@ extension BoundedQueue where Element: ~Copyable {
             senders = QueueSenders(lanes: limits.lanes, stride: limits.laneStride)
         }
 
-        // MARK: Moves; `settle` is due after each
+        // MARK: Moves (call `settle` after each)
 
-        /// Takes the element out of `slot`, unless there is no room or others wait for it.
+        /// Moves the element out of `slot`, unless the queue refuses it or other senders are waiting.
         @inlinable
         mutating func push(_ slot: inout Element?, bytes: Int, lane: Int) -> QueueRefusal? {
             if senders.isEmpty { return machine.add(&slot, bytes: bytes, lane: lane) }
             return machine.refusal(bytes: bytes) ?? .full
         }
 
-        /// Room for the first elements of `ring`, unless others wait for it.
+        /// Reserves slots for the first elements of `ring`, unless other senders are waiting.
         @inlinable
         mutating func reserve(
             for ring: borrowing RingBuffer<Element>, size: (@Sendable (borrowing Element) -> Int)?,
@@ -48,7 +47,7 @@ extension BoundedQueue where Element: ~Copyable {
 
         // MARK: Waits
 
-        /// A waiter whose wait is about to begin: `wait` begins it, `recycle` takes it back at the end.
+        /// Prepares a waiter. Start the wait with `wait`, and call `recycle` when it ends.
         @inlinable
         mutating func begin(_ kind: QueueWaiter<Element>.Kind) -> QueueWait<Element> {
             let waiter: QueueWaiter<Element>
@@ -65,7 +64,7 @@ extension BoundedQueue where Element: ~Copyable {
             return QueueWait(waiter)
         }
 
-        /// A sender's wait, which takes the element out of `slot`.
+        /// Prepares a sender's waiter, moving the element out of `slot`.
         @inlinable
         mutating func begin(sending slot: inout Element?, bytes: Int, lane: Int) -> QueueWait<Element> {
             let wait = begin(.sender)
@@ -75,11 +74,11 @@ extension BoundedQueue where Element: ~Copyable {
             return wait
         }
 
-        /// The wait is over, and what the waiter held was taken from it.
+        /// Returns a finished waiter to the free list. Its element or batch must already have been taken.
         @inlinable
         mutating func recycle(_ waiter: QueueWaiter<Element>) {
             waiter.ticket += 1
-            // More than ever wait at once are never at rest, and not more than these are worth keeping.
+            // The free list never exceeds the peak number of waiters, and more than 64 are not worth keeping.
             guard spareCount < 64 else { return }
             waiter.next = spare
             spare = waiter
@@ -88,7 +87,7 @@ extension BoundedQueue where Element: ~Copyable {
 
         // MARK: Events
 
-        /// The task waits from now on, unless something changed since it looked.
+        /// Enqueues the waiter. `settle` ends the wait at once if its condition became true in the meantime.
         @inlinable
         mutating func wait(
             _ wait: QueueWait<Element>, _ continuation: UnsafeContinuation<Void, Never>
@@ -110,8 +109,8 @@ extension BoundedQueue where Element: ~Copyable {
             return settle(observersChanged: true)
         }
 
-        /// A waiting task was cancelled. Before its wait began that is noted, after its end ignored; what it
-        /// was given already it keeps.
+        /// Handles task cancellation. It is recorded if the wait has not started, and ignored if the wait has
+        /// ended, so a served waiter keeps its elements.
         @inlinable
         mutating func cancel(_ wait: QueueWait<Element>) -> QueueWaiterList<Element> {
             let waiter = wait.waiter
@@ -127,7 +126,7 @@ extension BoundedQueue where Element: ~Copyable {
                 case .pressure, .finish: observers.remove(waiter)
                 }
                 waiter.phase = .cancelled
-                // A large element that waited for room may have held up smaller ones.
+                // A large waiting element may have blocked smaller ones that fit.
                 var woken = settle()
                 woken.append(waiter)
                 return woken
@@ -142,7 +141,7 @@ extension BoundedQueue where Element: ~Copyable {
             return settle(observersChanged: true)
         }
 
-        /// Restores the invariants after any event, and gives those whose wait that ended.
+        /// Restores the invariants after an event, and returns the waiters to resume.
         @inlinable
         mutating func settle(observersChanged: Bool = false) -> QueueWaiterList<Element> {
             var woken = QueueWaiterList<Element>()
@@ -162,7 +161,7 @@ extension BoundedQueue where Element: ~Copyable {
 
         // MARK: Helpers
 
-        /// Gives a waiting receiver all that it asked for, as far as it is there: one wake-up a batch.
+        /// Gives the first waiting receiver as many elements as it can take, with one wake-up.
         @inlinable
         mutating func serve(_ woken: inout QueueWaiterList<Element>) {
             guard let waiter = receivers.popFirst() else { return }
@@ -175,7 +174,7 @@ extension BoundedQueue where Element: ~Copyable {
             end(waiter, .served, &woken)
         }
 
-        /// Takes the element of the sender whose turn it is, if there is room for it.
+        /// Admits the next waiting sender's element, if it fits.
         @inlinable
         mutating func admit(_ woken: inout QueueWaiterList<Element>) -> Bool {
             guard let waiter = senders.next,
@@ -186,7 +185,7 @@ extension BoundedQueue where Element: ~Copyable {
             return true
         }
 
-        /// Ends the wait of one sender or receiver of a closed queue; receivers still get what is on its way.
+        /// Ends one wait on a closed queue. Receivers keep waiting while a reserved batch is uncommitted.
         @inlinable
         mutating func endOneClosed(_ woken: inout QueueWaiterList<Element>) -> Bool {
             if let waiter = senders.next {

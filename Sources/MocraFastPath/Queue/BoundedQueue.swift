@@ -1,42 +1,41 @@
-// The queue between two stages: bounded, so that a full stage slows the one before it.
-// Must not know what travels through it. Its rules: QueueMachine.swift; who waits: BoundedQueue+State.swift.
+// The queue between two stages. Its bound applies backpressure to the earlier stage. QueueMachine.swift has
+// its rules, and BoundedQueue+State.swift its waiters.
 
 public import Synchronization
 
 /// A queue bounded by messages and bytes, with priority lanes, for many senders and many receivers.
 ///
-/// Shape: slots for `limits.messagesMax` elements, allocated once. In a lane what came first goes first;
-/// between lanes see `QueueLimits.laneStride`. An element goes straight to a receiver that waits.
+/// Shape: `limits.messagesMax` slots, allocated once. Each lane is FIFO; for the order between lanes, see
+/// `QueueLimits.laneStride`. An element goes straight to a waiting receiver.
 ///
-/// Ownership: an element is at every moment the sender's, the queue's or the receiver's, whatever is
-/// cancelled or closed meanwhile. The last reference destroys what was never received.
+/// Ownership: an element always belongs to the sender, the queue or the receiver, even across cancellation
+/// and closing. The queue destroys unreceived elements when it is deinitialized.
 ///
-/// Errors: an element larger than `limits.bytesMax` is refused at once as `tooLarge`, even by an empty queue:
-/// so the bound holds always, and nobody waits for room that cannot come.
+/// Errors: an element larger than `limits.bytesMax` is refused immediately as `tooLarge`, even by an empty
+/// queue. The bound therefore always holds, and no sender waits for space that cannot appear.
 ///
-/// Isolation: any thread and any executor. One lock, held to move single elements and to hand a batch over;
-/// the batch itself is moved without it. Waiting tasks are resumed after it is released. Receivers that wait
-/// are served in the order of their arrival; so are senders of one lane, and lanes of waiting senders get
-/// room as lanes of elements get served. While anybody waits for room, an attempt that does not wait is
-/// refused, but for one that sheds, which goes first.
+/// Isolation: any thread or executor. Single elements move under one lock, and batches in a `RingBuffer` can
+/// move outside it. Tasks are resumed after unlocking. Waiting receivers are served in arrival order, as are
+/// the senders of one lane; senders' lanes are prioritized like elements' lanes. While any sender waits, a
+/// non-waiting send is refused unless it sheds.
 ///
-/// Complexity: O(1) an element, and no allocation once as many tasks waited at once as ever do, up to 64. A
-/// call that need not wait makes no continuation; one that waits makes one.
+/// Complexity: O(1) per element. Up to 64 waiter objects are reused, so the steady state does not allocate.
+/// Only a call that waits creates a continuation.
 public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
-    /// What it was made with.
+    /// The queue's limits.
     public let limits: QueueLimits
-    /// The bytes of an element, at least 0; nil: elements have none.
+    /// Returns an element's size in bytes, at least 0. If nil, all sizes are 0.
     @usableFromInline let size: (@Sendable (borrowing Element) -> Int)?
     @usableFromInline let state: Guarded<State>
-    /// The slots' memory, for who has slots in a chain; it lives as long as `state`.
+    /// The slots' memory, which the holder of a chain accesses without the lock. `state` owns it.
     @usableFromInline let places: QueuePlaces<Element>
 
-    /// An empty, open queue.
+    /// Creates an empty queue.
     ///
     /// - Parameters:
-    ///   - limits: Its bounds, lanes and watermarks, for as long as it lives.
-    ///   - size: The bytes of an element, the same each time it is asked. May run under the queue's lock, so
-    ///     it is quick and does not touch the queue. Without one `limits.bytesMax` bounds nothing.
+    ///   - limits: The bounds, lanes and watermarks.
+    ///   - size: Returns an element's size in bytes, which must not vary. It may run under the queue's lock,
+    ///     so it must be fast and must not access the queue. If nil, `limits.bytesMax` has no effect.
     @inlinable
     public init(_ limits: QueueLimits, size: (@Sendable (borrowing Element) -> Int)? = nil) {
         self.limits = limits
@@ -52,22 +51,22 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         self.init(QueueLimits(messagesMax: capacity))
     }
 
-    // MARK: Looking
+    // MARK: State
 
-    /// How many elements are in the queue now, those that a call is just moving in or out among them.
+    /// The number of elements, including those being moved in or out.
     @inlinable public var count: Int { state.withLock { $0.machine.count } }
     /// How many bytes are in the queue now.
     @inlinable public var bytes: Int { state.withLock { $0.machine.bytes } }
-    /// Whether it takes nothing any more.
+    /// Whether the queue has been closed to new elements.
     @inlinable public var isClosed: Bool { state.withLock { $0.machine.isClosed } }
-    /// Whether the queue was up to its high watermark and not down to its low one since.
+    /// Whether the queue has reached its high watermark and not yet fallen to its low one.
     @inlinable public var isPressured: Bool { state.withLock { $0.machine.isPressured } }
-    /// What it has seen so far.
+    /// The queue's counters.
     @inlinable public var statistics: QueueStatistics { state.withLock { $0.machine.statistics } }
 
     // MARK: Sending
 
-    /// Sends the element if there is room; else hands it back, with the reason.
+    /// Sends the element without waiting. If it is refused, returns it with the reason.
     @inlinable
     public func trySend(_ element: consuming Element, lane: Int = 0) -> Refused<Element>? {
         let bytes = size?(element) ?? 0
@@ -82,11 +81,12 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         return Refused(&slot, refusal)
     }
 
-    /// Sends the element at once, making room by shedding into `shed` where there is none: the oldest of the
-    /// lowest lane first, none of a lane above the element's own.
+    /// Sends the element without waiting, evicting others into `shed` if the queue is full. Eviction starts
+    /// with the oldest element of the lowest-priority lane, and never touches a higher-priority lane than
+    /// `lane`.
     ///
-    /// Refused as `full`, with nothing shed, when that would not do, or when `shed` has no room for all that
-    /// would have to go. It does not queue behind senders that wait.
+    /// If eviction cannot free enough space, or `shed` cannot hold the evicted elements, nothing is evicted
+    /// and the element is refused as `full`. This call overtakes waiting senders.
     @inlinable
     public func trySend(
         _ element: consuming Element, lane: Int = 0, shedding shed: inout RingBuffer<Element>
@@ -103,10 +103,9 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         return Refused(&slot, refusal)
     }
 
-    /// Sends the element, waiting while there is no room.
+    /// Sends the element, waiting for space if needed.
     ///
-    /// Errors: `QueueRefusal`, but never `full`; the element then was not sent. A caller that cannot copy it
-    /// uses `offer`.
+    /// Errors: any `QueueRefusal` but `full`. The element is then dropped; use `offer` to get it back.
     @inlinable
     public func send(_ element: consuming Element, lane: Int = 0) async throws(QueueRefusal) {
         let bytes = size?(element) ?? 0
@@ -123,7 +122,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         return Refused(&slot, refusal)
     }
 
-    /// Sends the element by a policy; what had to make room is added to `shed`.
+    /// Sends the element, applying `overflow` if the queue is full. Evicted elements are added to `shed`.
     @inlinable
     public func offer(
         _ element: consuming Element, lane: Int = 0, overflow: QueueOverflow,
@@ -170,7 +169,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
 
     // MARK: Receiving
 
-    /// Takes the element whose turn it is; nil when there is none now.
+    /// Returns the next element, or nil if none is ready.
     @inlinable
     public func tryReceive() -> Element? {
         var element: Element?
@@ -182,7 +181,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         return element
     }
 
-    /// Takes the element whose turn it is, waiting while the queue is empty and open.
+    /// Returns the next element, waiting while the queue is empty and open.
     ///
     /// Nil when the queue is closed and drained, or when the task was cancelled while it waited.
     @inlinable
@@ -244,7 +243,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
 
     // MARK: Closing
 
-    /// Takes no more elements: senders fail, receivers get what is left and then nil. Closing twice is fine.
+    /// Closes the queue. Sends fail, and receivers get the remaining elements and then nil. Idempotent.
     @inlinable
     public func close() {
         state.withLock { $0.close() }.resumeAll()

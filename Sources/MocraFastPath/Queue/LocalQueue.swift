@@ -1,31 +1,29 @@
-// The queue inside one loop: the same rules as between loops, without a lock and without waiting.
-// Must not know of threads: whoever owns it is the only one who uses it.
+// A single-owner queue for use inside one loop. It has `BoundedQueue`'s rules, without locking or waiting.
 
 /// A queue bounded by messages and bytes, with priority lanes, for one owner.
 ///
-/// Shape: slots for `limits.messagesMax` elements, allocated once. In a lane what came first goes first;
-/// between lanes see `QueueLimits.laneStride`.
+/// Shape: `limits.messagesMax` slots, allocated once. Each lane is FIFO; for the order between lanes, see
+/// `QueueLimits.laneStride`.
 ///
-/// Ownership: owns its elements, hands back what it does not take, and destroys those left with itself.
+/// Ownership: refused elements are returned to the sender. Remaining ones are destroyed with the queue.
 ///
 /// Errors: an element larger than `limits.bytesMax` is refused as `tooLarge`, even by an empty queue.
 ///
-/// Isolation: the owner's. Nothing waits here: a sender that is refused keeps its element, and the pressure
-/// hook says when to go on.
+/// Isolation: the owner's. No call waits; `pressureChanged` tells a producer when to resume.
 ///
-/// Complexity: O(1) an element, O(room of `shed`) to make room; no allocation after the first.
+/// Complexity: O(1) per element, and O(free space in `shed`) to evict. Only `init` and `drain` allocate.
 public struct LocalQueue<Element: ~Copyable>: ~Copyable {
     @usableFromInline var machine: QueueMachine<Element>
     @usableFromInline let size: (@Sendable (borrowing Element) -> Int)?
     @usableFromInline let pressureChanged: ((Bool) -> Void)?
 
-    /// An empty, open queue.
+    /// Creates an empty queue.
     ///
     /// - Parameters:
-    ///   - limits: Its bounds, lanes and watermarks, for as long as it lives.
-    ///   - size: The bytes of an element, the same each time it is asked; nil: elements have none.
-    ///   - pressureChanged: Told each time the queue became pressured (true) or is so no more (false), by the
-    ///     call that changed it and before that returns; so it must not touch the queue itself.
+    ///   - limits: The bounds, lanes and watermarks.
+    ///   - size: Returns an element's size in bytes, which must not vary. If nil, all sizes are 0.
+    ///   - pressureChanged: Called with the new `isPressured` from within the call that changed it, so it
+    ///     must not access the queue.
     @inlinable
     public init(
         _ limits: QueueLimits, size: (@Sendable (borrowing Element) -> Int)? = nil,
@@ -42,9 +40,9 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
         self.init(QueueLimits(messagesMax: capacity))
     }
 
-    // MARK: Looking
+    // MARK: State
 
-    /// What it was made with.
+    /// The queue's limits.
     @inlinable public var limits: QueueLimits { machine.limits }
     /// How many elements are in it.
     @inlinable public var count: Int { machine.count }
@@ -52,16 +50,16 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
     @inlinable public var isEmpty: Bool { machine.count == 0 }
     /// How many bytes its elements have.
     @inlinable public var bytes: Int { machine.bytes }
-    /// Whether it takes nothing any more.
+    /// Whether the queue has been closed to new elements.
     @inlinable public var isClosed: Bool { machine.isClosed }
-    /// Whether the queue was up to its high watermark and not down to its low one since.
+    /// Whether the queue has reached its high watermark and not yet fallen to its low one.
     @inlinable public var isPressured: Bool { machine.isPressured }
-    /// What it has seen so far.
+    /// The queue's counters.
     @inlinable public var statistics: QueueStatistics { machine.statistics }
 
     // MARK: Sending
 
-    /// Sends the element if there is room; else hands it back, with the reason.
+    /// Sends the element. If it is refused, returns it with the reason.
     @inlinable
     public mutating func trySend(_ element: consuming Element, lane: Int = 0) -> Refused<Element>? {
         let bytes = size?(element) ?? 0
@@ -74,11 +72,11 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
         return nil
     }
 
-    /// Sends the element, making room by shedding into `shed` where there is none: the oldest of the lowest
-    /// lane first, none of a lane above the element's own.
+    /// Sends the element, evicting others into `shed` if the queue is full. Eviction starts with the oldest
+    /// element of the lowest-priority lane, and never touches a higher-priority lane than `lane`.
     ///
-    /// Refused as `full`, with nothing shed, when that would not do, or when `shed` has no room for all that
-    /// would have to go.
+    /// If eviction cannot free enough space, or `shed` cannot hold the evicted elements, nothing is evicted
+    /// and the element is refused as `full`.
     @inlinable
     public mutating func trySend(
         _ element: consuming Element, lane: Int = 0, shedding shed: inout RingBuffer<Element>
@@ -90,8 +88,7 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
         return Refused(&slot, refusal)
     }
 
-    /// Moves elements from the front of `ring` into the queue, in order, as many as there is room for; the
-    /// rest stays.
+    /// Moves as many elements as fit from the front of `ring` into the queue. The rest stay in `ring`.
     @inlinable
     public mutating func trySend(from ring: inout RingBuffer<Element>, lane: Int = 0) -> QueueSent {
         let sent = machine.add(from: &ring, lane: lane, size: size)
@@ -101,7 +98,7 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
 
     // MARK: Receiving
 
-    /// Takes the element whose turn it is; nil when there is none.
+    /// Returns the next element, or nil if the queue is empty.
     @inlinable
     public mutating func tryReceive() -> Element? {
         let element = machine.take()
@@ -109,7 +106,7 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
         return element
     }
 
-    /// Moves elements into `ring` until it is full or the queue empty; gives how many.
+    /// Moves elements into `ring` until it is full or the queue is empty. Returns the number moved.
     @inlinable
     public mutating func tryReceiveBatch(into ring: inout RingBuffer<Element>) -> Int {
         let moved = machine.take(into: &ring)
@@ -117,9 +114,9 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
         return moved
     }
 
-    /// Takes all that is in the queue at once, whose turn it is first.
+    /// Removes all elements in delivery order.
     ///
-    /// One allocation, of as many slots as there are elements.
+    /// Allocates a ring sized for the elements.
     @inlinable
     public mutating func drain() -> RingBuffer<Element> {
         var ring = RingBuffer<Element>(capacity: machine.count)
@@ -130,7 +127,7 @@ public struct LocalQueue<Element: ~Copyable>: ~Copyable {
 
     // MARK: Closing
 
-    /// Takes no more elements; what is left can be received. Closing twice is fine.
+    /// Closes the queue to new elements. The remaining ones can still be received. Idempotent.
     @inlinable
     public mutating func close() {
         machine.close()

@@ -1,25 +1,25 @@
-// What a queue is told and what it answers: its bounds, its policy when full, refusals, counters.
-// Must not know how elements are kept.
+// A queue's limits, overflow policies, refusals and counters.
 
 /// The bounds of a queue, its lanes and its watermarks.
 public struct QueueLimits: Sendable, Equatable {
-    /// Elements in the queue at most, at least 1.
+    /// The maximum number of elements, at least 1.
     public var messagesMax: Int
-    /// Bytes in the queue at most, at least 1. The queue's `size` counts them; without one nothing counts.
+    /// The maximum total size in bytes, at least 1. It applies only if the queue has a `size` function.
     public var bytesMax: Int
-    /// Lanes, 1 to 64. Lane 0 goes first.
+    /// The number of priority lanes, 1 to 64. Lane 0 has the highest priority.
     public var lanes: Int
-    /// Every so many elements one is taken from a lower lane, each of them in its turn; at least 2.
+    /// Prevents starvation: every `laneStride`-th element comes from a lower lane, in rotation. At least 2.
     ///
-    /// So a lane that has elements gives at least one of any `laneStride * (lanes - 1)` that are taken, and
-    /// lane 0 at least `laneStride - 1` of any `laneStride`. Otherwise the first lane that has some gives.
+    /// All other elements come from the highest-priority non-empty lane. A non-empty lane thus supplies at
+    /// least one of every `laneStride * (lanes - 1)` elements, and lane 0 at least `laneStride - 1` of every
+    /// `laneStride`.
     public var laneStride: Int
-    /// The queue is pressured from this part of `messagesMax` or of `bytesMax` on, above 0, at most 1.
+    /// The fraction of `messagesMax` or `bytesMax` at which pressure starts, above 0 and at most 1.
     public var highWatermark: Double
-    /// It is so until both messages and bytes are down to this part again, at least 0, below `highWatermark`.
+    /// The fraction to which both must fall for pressure to end, at least 0 and below `highWatermark`.
     public var lowWatermark: Double
 
-    /// One lane, no bound on bytes, pressure from three quarters down to half.
+    /// Creates limits. The defaults are one lane, no byte limit, and watermarks of 75% and 50%.
     @inlinable
     public init(
         messagesMax: Int, bytesMax: Int = .max, lanes: Int = 1, laneStride: Int = 8,
@@ -44,23 +44,23 @@ public struct QueueLimits: Sendable, Equatable {
     }
 }
 
-/// What becomes of an element for which there is no room.
+/// What to do with an element when the queue is full.
 public enum QueueOverflow: String, Sendable, CaseIterable {
     /// Its sender waits.
     case wait = "queue"
-    /// It is handed back.
+    /// The element is returned to its sender.
     case reject
-    /// Others make room: the oldest of the lowest lane first, none of a lane above its own.
+    /// Other elements are evicted, oldest of the lowest lane first, but none from a higher-priority lane.
     case shed
 }
 
 /// Why an element was not taken.
 public enum QueueRefusal: String, Error, Sendable, CaseIterable {
-    /// There is no room now, or others wait for it.
+    /// The queue is full, or other senders are already waiting.
     case full
-    /// It is larger than all of the queue's bytes: it never fits.
+    /// The element exceeds `bytesMax`, so it can never fit.
     case tooLarge
-    /// The queue takes nothing any more.
+    /// The queue is closed.
     case closed
     /// The sending task was cancelled while it waited for room.
     case cancelled
@@ -81,7 +81,7 @@ extension QueueRefusal: CustomStringConvertible {
 public struct Refused<Element: ~Copyable>: ~Copyable {
     /// Why it was not taken.
     public let reason: QueueRefusal
-    /// What was not taken.
+    /// The refused element.
     public var element: Element
 
     @inlinable
@@ -90,14 +90,14 @@ public struct Refused<Element: ~Copyable>: ~Copyable {
         self.reason = reason
     }
 
-    /// What is left in `slot` after a try that ended with `reason`; nil after one that went well.
+    /// Takes the element from `slot` if `reason` is set. Returns nil after a successful send.
     @inlinable
     init?(_ slot: inout Element?, _ reason: QueueRefusal?) {
         guard let reason, let element = slot.take() else { return nil }
         self.init(element, reason)
     }
 
-    /// The element, for another try or another place.
+    /// Returns the element, for example to send it again.
     @inlinable
     public consuming func take() -> Element { element }
 }
@@ -106,12 +106,12 @@ extension Refused: Sendable where Element: Sendable & ~Copyable {}
 
 /// How much of a batch was sent.
 public struct QueueSent: Sendable, Equatable {
-    /// How many were sent, from the first on.
+    /// The number of leading elements that were sent.
     public var count: Int
-    /// Why the next one was not; nil when all were sent.
+    /// Why the next element was refused, or nil if all were sent.
     public var refusal: QueueRefusal?
 
-    /// What a batch came to.
+    /// Creates a batch result.
     @inlinable
     public init(count: Int, refusal: QueueRefusal?) {
         self.count = count
@@ -119,9 +119,9 @@ public struct QueueSent: Sendable, Equatable {
     }
 }
 
-/// What a queue has seen since it was made.
+/// A queue's counters since its creation.
 ///
-/// At all times `sentCount` is `receivedCount`, `shedCount` and what is in the queue together.
+/// `sentCount` always equals `receivedCount` + `shedCount` + the current number of elements.
 public struct QueueStatistics: Sendable, Equatable {
     /// The most elements that ever were in the queue.
     public var depthMessagesMax = 0
@@ -131,9 +131,9 @@ public struct QueueStatistics: Sendable, Equatable {
     public var sentCount = 0
     /// Elements given to receivers.
     public var receivedCount = 0
-    /// Elements dropped to make room, and handed to the sender that needed it.
+    /// Elements evicted by shedding sends.
     public var shedCount = 0
-    /// Elements handed back to their sender, each time.
+    /// Refusals. An element that is refused twice counts twice.
     public var refusedCount = 0
     /// Sends that had to wait for room.
     public var sendWaitCount = 0
@@ -142,7 +142,7 @@ public struct QueueStatistics: Sendable, Equatable {
     /// How often the queue became pressured.
     public var pressuredCount = 0
 
-    /// All at nought.
+    /// Creates statistics with all counts at zero.
     @inlinable
     public init() {}
 }

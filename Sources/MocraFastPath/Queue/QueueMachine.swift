@@ -1,15 +1,14 @@
-// The rules of a queue: what is taken in, what goes out next, what makes room, when it is under pressure.
-// Must not know who waits, on which thread anything happens, or how large an element is.
+// A queue's admission, ordering, eviction and pressure rules, without threads or waiting.
 
-/// A queue bounded by messages and by bytes, with lanes, two watermarks and an end.
+/// A closable queue with priority lanes and watermarks, bounded by messages and bytes.
 ///
-/// Both forms of a queue stand on it: `LocalQueue` as it is, `BoundedQueue` behind a lock and with waiting.
-/// Each change of contents is followed by `updatePressure`, once for all that one event moves.
+/// `LocalQueue` uses it directly, and `BoundedQueue` adds a lock and waiting. Call `updatePressure` once
+/// after each event that changes the contents.
 ///
-/// Moving a batch has two halves, so that a queue behind a lock can move the elements between two turns of
-/// the lock: reserve and commit, detach and give back. In between the elements count as in the queue.
+/// A batch moves in two phases, `reserve` and `commit` or `detach` and `giveBack`, so that its elements can
+/// be moved outside the lock. They count as queued in between.
 ///
-/// Complexity: O(1) an element, O(room of `shed`) to make room. Allocates when it is made, and never after.
+/// Complexity: O(1) per element, and O(free space in `shed`) to evict. Only `init` allocates.
 @usableFromInline
 package struct QueueMachine<Element: ~Copyable>: ~Copyable {
     @usableFromInline package let limits: QueueLimits
@@ -20,7 +19,7 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
     @usableFromInline var slots: QueueSlots<Element>
     @usableFromInline var turns: QueueTurns
     @usableFromInline package var bytes = 0
-    /// Elements that were promised room and are being moved there.
+    /// Elements with reserved slots that are not yet committed.
     @usableFromInline package var reserved = 0
     @usableFromInline package var isClosed = false
     @usableFromInline package var isPressured = false
@@ -38,20 +37,20 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
         turns = QueueTurns(lanes: limits.lanes, stride: limits.laneStride)
     }
 
-    /// At least 1 when rounded up; a bound that no number of bytes reaches has parts that none reaches.
+    /// A fraction of `whole`, at least 1 if rounded up. The clamp keeps `Int.max` from overflowing.
     @inlinable
     static func part(_ part: Double, of whole: Int, _ rule: FloatingPointRoundingRule) -> Int {
         let value = (part * Double(whole)).rounded(rule)
         return value >= Double(whole) ? whole : max(Int(value), rule == .up ? 1 : 0)
     }
 
-    /// Elements in the queue, those that are just being moved in or out among them.
+    /// The number of elements, including those being moved in or out.
     @inlinable package var count: Int { slots.used }
     /// Elements that can be taken now.
     @inlinable package var readyCount: Int { slots.count }
     @inlinable package func count(lane: Int) -> Int { slots.count(lane: lane) }
 
-    /// Why an element of so many bytes is not taken now; nil when it is.
+    /// Why an element of this size would be refused now, or nil if it would be accepted.
     @inlinable
     package func refusal(bytes size: Int) -> QueueRefusal? {
         precondition(size >= 0, "an element's size must not be negative")
@@ -73,7 +72,7 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
         return nil
     }
 
-    /// Takes an element that is not refused.
+    /// Inserts an element for which `refusal` returned nil.
     @inlinable
     package mutating func insert(_ element: consuming Element, bytes size: Int, lane: Int) {
         var chain = QueueChain()
@@ -98,8 +97,8 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
         return sent
     }
 
-    /// The first half of `add(from:)`: room for as many of the first elements as there is, which count as in
-    /// the queue from now on. The caller fills the chain, and then commits it.
+    /// Reserves slots for as many leading elements as fit, which count as queued from now on. The caller
+    /// fills the chain and then commits it.
     @inlinable
     package mutating func reserve(
         for ring: borrowing RingBuffer<Element>, size: (@Sendable (borrowing Element) -> Int)?,
@@ -125,15 +124,15 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
         return chain
     }
 
-    /// The second half: what is in the chain can be taken, even when the queue was closed meanwhile.
+    /// Makes a filled chain available to receivers, even if the queue has closed since `reserve`.
     @inlinable
     package mutating func commit(_ chain: QueueChain, lane: Int) {
         slots.add(chain, to: lane)
         reserved -= chain.count
     }
 
-    /// As `add`, but makes room by shedding into `shed`: the oldest of the lowest lane first, none of a lane
-    /// above the element's own. Sheds nothing when that is not enough, or more than `shed` has room for.
+    /// Like `add`, but evicts into `shed` if needed: oldest of the lowest lane first, and none from a
+    /// higher-priority lane. Evicts nothing if that would not free enough, or would overflow `shed`.
     @inlinable
     package mutating func add(
         _ slot: inout Element?, bytes size: Int, lane: Int, shedding shed: inout RingBuffer<Element>
@@ -166,17 +165,17 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
 
     // MARK: Out
 
-    /// Takes the element whose turn it is.
+    /// Removes the next element.
     @inlinable
     package mutating func take() -> Element? {
         if slots.count == 0 { return nil }
         let chain = detach(atMost: 1)
         giveBack(chain)
-        // The slot is free already, but nobody uses it before this returns; so the element moves only once.
+        // The slot is already free, but cannot be reused before this returns. This saves a second move.
         return unsafe (slots.places.elements + chain.first).move()
     }
 
-    /// Moves elements behind those in `ring` until it is full or none is ready; gives how many.
+    /// Appends elements to `ring` until it is full or none is ready. Returns the number moved.
     @inlinable
     package mutating func take(into ring: inout RingBuffer<Element>) -> Int {
         let chain = detach(atMost: ring.capacity - ring.count)
@@ -185,8 +184,8 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
         return chain.count
     }
 
-    /// The first half of `take(into:)`: those whose turn it is, which stay in the queue's memory and in its
-    /// count. The caller empties the chain, and then gives it back.
+    /// Detaches the next elements, which keep their slots and still count as queued. The caller empties the
+    /// chain and then calls `giveBack`.
     @inlinable
     package mutating func detach(atMost most: Int) -> QueueChain {
         var chain = QueueChain()
@@ -201,7 +200,7 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
         return chain
     }
 
-    /// The second half: the elements are the receiver's, and their room is free.
+    /// Frees an emptied chain's slots and counts its elements as received.
     @inlinable
     package mutating func giveBack(_ chain: QueueChain) {
         slots.giveBack(chain)
@@ -211,13 +210,12 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
 
     // MARK: State
 
-    /// Nothing is taken in any more.
     @inlinable
     package mutating func close() {
         isClosed = true
     }
 
-    /// Enters pressure at a high watermark, leaves it when down to both low ones; gives whether that changed.
+    /// Updates `isPressured` from the watermarks, and returns whether it changed.
     @inlinable
     package mutating func updatePressure() -> Bool {
         if isPressured {

@@ -1,7 +1,6 @@
-// Where a queue's elements lie: slots that all lanes share, each lane a chain through them.
-// Must not know of bounds in bytes, of order between lanes, or of threads.
+// A queue's storage: an array of slots that all lanes share. Each lane is a linked list through it.
 
-/// Slots linked one to the next, which belong to one who fills or empties them. Says where, and owns nothing.
+/// A linked run of slots, held by the caller that fills or empties them. It owns no memory.
 @usableFromInline
 package struct QueueChain: Sendable, Equatable {
     @usableFromInline var first = -1
@@ -15,12 +14,12 @@ package struct QueueChain: Sendable, Equatable {
 
 /// The memory of the slots.
 ///
-/// Unchecked: a slot is touched by its owner alone, which is the queue under its lock, or, between two turns
-/// of the lock, the one caller that has the slot in its chain.
+/// Unchecked: only a slot's owner accesses it. That is the queue under its lock, or the one caller whose
+/// chain contains the slot.
 @safe
 @usableFromInline
 struct QueuePlaces<Element: ~Copyable>: @unchecked Sendable {
-    /// What is kept beside an element.
+    /// A slot's link and its element's size.
     @usableFromInline
     struct Note {
         /// Of the next slot in the chain; -1 at the end.
@@ -73,7 +72,7 @@ struct QueuePlaces<Element: ~Copyable>: @unchecked Sendable {
         }
     }
 
-    /// The last of the slots from `slot` on that are neighbours in the chain and in memory: one move.
+    /// The last slot of the run from `slot` that is contiguous in both the chain and memory.
     @inlinable
     func lastOfRun(_ slot: Int, atMost most: Int) -> Int {
         var last = slot
@@ -84,12 +83,12 @@ struct QueuePlaces<Element: ~Copyable>: @unchecked Sendable {
 
 /// At most `capacity` elements in lanes; first in, first out in each lane.
 ///
-/// Shape: three allocations, made once. Slots given back are the next ones used, so that a queue which stays
-/// short stays in the cache, and slots which were never needed are never touched. Chains keep their order, so
-/// that the elements of a batch stay neighbours and are one move.
+/// Shape: three allocations, made once. Freed slots are reused first, so a short queue stays in cache and
+/// unneeded slots are never touched. Chains keep their order, so a batch stays contiguous and moves with one
+/// copy.
 ///
-/// Ownership: owns the elements in its lanes. A chain that was claimed is filled and then added; one that was
-/// detached is emptied and then given back: in between it is the caller's.
+/// Ownership: owns the elements in its lanes. A chain belongs to the caller from `claim` until `add`, and
+/// from `detach` until `giveBack`.
 @safe
 @usableFromInline
 struct QueueSlots<Element: ~Copyable>: ~Copyable {
@@ -150,7 +149,7 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
 
     // MARK: In
 
-    /// Adds so many free slots to a chain, for elements of so many bytes each.
+    /// Appends `count` free slots to a chain, for elements of `bytes` each.
     @inlinable
     mutating func claim(_ count: Int, bytes: Int, onto chain: inout QueueChain) {
         precondition(count <= capacity - used, "an element is added only where there is room")
@@ -202,7 +201,7 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
 
     // MARK: Out
 
-    /// Moves the oldest slots of a lane, which has so many, to the end of a chain.
+    /// Moves a lane's oldest `removed` slots to the end of a chain.
     @inlinable
     mutating func detach(_ removed: Int, from lane: Int, onto chain: inout QueueChain) {
         let there = count(lane: lane)
@@ -235,7 +234,7 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
         count -= removed
     }
 
-    /// Makes the emptied slots of a chain free. They keep their order, so that neighbours stay neighbours.
+    /// Frees an emptied chain's slots. They keep their order, so contiguous runs are preserved.
     @inlinable
     mutating func giveBack(_ chain: QueueChain) {
         if chain.count == 0 { return }
@@ -244,10 +243,10 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
         used -= chain.count
     }
 
-    /// How many of the oldest elements of the lowest lanes, down from the last one to `lane`, must go so that
-    /// `messages` and `bytes` of them are gone; nil when they have not so much, or when it takes over `most`.
+    /// The number of elements to evict to free both `messages` and `bytes`, oldest first from the last lane
+    /// up to `lane`. Returns nil if those lanes hold too little, or more than `most` would be evicted.
     ///
-    /// Complexity: O(lanes + most); lanes that go whole are not looked through.
+    /// Complexity: O(lanes + most). A lane that is evicted entirely is not traversed.
     @inlinable
     func shedCount(downTo lane: Int, messages: Int, bytes: Int, atMost most: Int) -> Int? {
         precondition(lane >= 0 && lane < laneCount, "the queue has no such lane")
@@ -274,5 +273,5 @@ struct QueueSlots<Element: ~Copyable>: ~Copyable {
     }
 }
 
-// The guard: the slots belong to this value alone, so it goes where its elements may go.
+// This value owns its slots exclusively, so it is sendable if its elements are.
 extension QueueSlots: @unchecked Sendable where Element: Sendable & ~Copyable {}

@@ -1,22 +1,21 @@
-// A task that waits at a bounded queue, and the lists that keep such tasks in order.
-// Knows nothing of when a wait begins or ends: BoundedQueue decides that under its lock.
+// Waiters and waiter lists. `BoundedQueue` starts and ends the waits under its lock.
 
-/// One wait of one task. Used again for later waits of the same queue, so that waiting needs no new memory.
+/// One task's wait. The queue reuses the object, so waiting does not allocate.
 ///
-/// Unchecked: the queue's lock guards every field, but for `continuation` and the links of a waiter that
-/// `QueueWaiterList.resumeAll` is about to resume: between lock and resumption nobody else reaches those.
+/// Unchecked: the queue's lock guards every field. The exception is `QueueWaiterList.resumeAll`, which has
+/// exclusive access to `continuation` and the links after unlocking.
 @safe
 @usableFromInline
 final class QueueWaiter<Element: ~Copyable & Sendable>: @unchecked Sendable {
     @usableFromInline
     enum Kind: Equatable {
-        /// For room.
+        /// Waits for space.
         case sender
-        /// For one element, or for as many as `batch` has room for.
+        /// Waits for one element, or for as many as fit in `batch`.
         case receiver
-        /// For pressure to begin, or to end.
+        /// Waits for pressure to start (true) or end (false).
         case pressure(Bool)
-        /// For a closed queue to be empty.
+        /// Waits for a closed queue to drain.
         case finish
     }
 
@@ -33,13 +32,13 @@ final class QueueWaiter<Element: ~Copyable & Sendable>: @unchecked Sendable {
 
     @usableFromInline var kind = Kind.sender
     @usableFromInline var phase = Phase.starting
-    /// Counts the waits, so that a cancellation that comes late cannot end another wait than its own.
+    /// A generation counter, which keeps a late cancellation from ending the object's next wait.
     @usableFromInline var ticket = 0
     /// What a sender brings or a receiver of one element gets.
     @usableFromInline var element: Element?
     @usableFromInline var bytes = 0
     @usableFromInline var lane = 0
-    /// The own ring of a receiver of several, lent for the time of the wait.
+    /// A batch receiver's ring, borrowed for the duration of the wait.
     @usableFromInline var batch: RingBuffer<Element>?
 
     @usableFromInline var continuation: UnsafeContinuation<Void, Never>?
@@ -71,7 +70,7 @@ struct QueueWait<Element: ~Copyable & Sendable>: Sendable {
     }
 }
 
-/// Waiters in the order of their arrival, linked through themselves: no allocation, and removal in O(1).
+/// An intrusive FIFO list of waiters, with no allocation and O(1) removal.
 @usableFromInline
 struct QueueWaiterList<Element: ~Copyable & Sendable>: ~Copyable, Sendable {
     @usableFromInline var head: QueueWaiter<Element>?
@@ -122,7 +121,7 @@ struct QueueWaiterList<Element: ~Copyable & Sendable>: ~Copyable, Sendable {
     }
 }
 
-/// Waiting senders: a list a lane, and whose turn it is.
+/// Waiting senders, in one list per lane.
 @safe
 @usableFromInline
 struct QueueSenders<Element: ~Copyable & Sendable>: ~Copyable {
@@ -148,7 +147,7 @@ struct QueueSenders<Element: ~Copyable & Sendable>: ~Copyable {
 
     @inlinable var isEmpty: Bool { occupied == 0 }
 
-    /// Whose turn it is for the next room.
+    /// The sender to admit next.
     @inlinable var next: QueueWaiter<Element>? {
         if occupied == 0 { return nil }
         return unsafe lists[turns.lane(occupied: occupied)].head
@@ -167,7 +166,7 @@ struct QueueSenders<Element: ~Copyable & Sendable>: ~Copyable {
         if unsafe lists[waiter.lane].isEmpty { occupied &= ~(1 << UInt64(waiter.lane)) }
     }
 
-    /// The turn of `next` was used: its element is in the queue.
+    /// Removes `next` and consumes its turn.
     @inlinable
     mutating func removeNext(_ waiter: QueueWaiter<Element>) {
         remove(waiter)

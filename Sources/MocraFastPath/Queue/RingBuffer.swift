@@ -1,11 +1,10 @@
-// A first-in first-out buffer of fixed capacity in one allocation, for elements that need not be copyable.
-// Must not know of threads: whoever shares one guards it.
+// A fixed-capacity FIFO buffer that supports noncopyable elements. It is not thread-safe.
 
 /// A ring of at most `capacity` elements; a push on a full ring hands the element back.
 ///
 /// Shape: one allocation of `capacity` slots, made once and never moved; none for a capacity of 0.
 ///
-/// Ownership: owns its elements and destroys those that are left with itself.
+/// Ownership: owns its elements, and destroys any that remain when it is destroyed.
 @safe
 public struct RingBuffer<Element: ~Copyable>: ~Copyable {
     @usableFromInline let slots: UnsafeMutablePointer<Element>
@@ -22,7 +21,7 @@ public struct RingBuffer<Element: ~Copyable>: ~Copyable {
     public init(capacity: Int) {
         precondition(capacity >= 0, "capacity must not be negative")
         self.capacity = capacity
-        // Without slots nothing ever looks there: the address only has to be one.
+        // An empty ring never dereferences this pointer, so any aligned address works.
         unsafe slots =
             capacity > 0
             ? .allocate(capacity: capacity)
@@ -72,7 +71,7 @@ public struct RingBuffer<Element: ~Copyable>: ~Copyable {
         return element
     }
 
-    /// All of this ring, memory and elements, which leaves an empty one without slots. Complexity: O(1).
+    /// Moves this ring's storage and elements out, leaving a ring of capacity 0. Complexity: O(1).
     @inlinable
     mutating func lend() -> RingBuffer {
         var lent = RingBuffer(capacity: 0)
@@ -80,40 +79,40 @@ public struct RingBuffer<Element: ~Copyable>: ~Copyable {
         return lent
     }
 
-    // MARK: For moves from and to a queue, without a stop between
+    // MARK: Bulk moves to and from a queue
 
-    /// The oldest element's place; `dropMoved` is due once it, and some of the `firstRun`, were moved out.
+    /// The oldest element's address. Move out up to `firstRun` elements, then call `dropMoved`.
     @inlinable
     var firstPlace: UnsafeMutablePointer<Element> {
         precondition(!isEmpty, "an empty ring has no first element")
         return unsafe slots + first
     }
 
-    /// The place of the element that `offset` others are before.
+    /// The address of the element at `offset` from the front.
     @inlinable
     func place(_ offset: Int) -> UnsafeMutablePointer<Element> {
         precondition(offset >= 0 && offset < filled, "the ring has no such element")
         return unsafe slots + slot(offset)
     }
 
-    /// How many of the first elements lie side by side.
+    /// The number of leading elements that are contiguous in memory.
     @inlinable var firstRun: Int { min(filled, capacity - first) }
 
     @inlinable
     mutating func dropMoved(_ count: Int = 1) {
         filled -= count
-        // An emptied ring begins again at its start: the next batch lies side by side.
+        // An emptied ring restarts at slot 0, so that the next batch is contiguous.
         first = filled == 0 ? 0 : slot(count)
     }
 
-    /// The place behind the last element; `addMoved` is due once some of the `nextRun` were moved there.
+    /// The first free slot's address. Move in up to `nextRun` elements, then call `addMoved`.
     @inlinable
     var nextPlace: UnsafeMutablePointer<Element> {
         precondition(!isFull, "a full ring has no place for another element")
         return unsafe slots + slot(count)
     }
 
-    /// How many places behind the last element lie side by side.
+    /// The number of contiguous free slots from `nextPlace`.
     @inlinable
     var nextRun: Int { first + filled < capacity ? capacity - first - filled : capacity - filled }
 
@@ -129,5 +128,5 @@ public struct RingBuffer<Element: ~Copyable>: ~Copyable {
     }
 }
 
-// The ring owns its slots alone, so it goes where its elements may go.
+// The ring owns its slots exclusively, so it is sendable if its elements are.
 extension RingBuffer: @unchecked Sendable where Element: Sendable & ~Copyable {}
