@@ -1,5 +1,4 @@
-// A host outside ASCII in the form that DNS knows: UTS #46 as the URL Standard's "domain to ASCII" runs it.
-// Must not know of URLs; hosts that are all ASCII never come here (URLHostParser.swift).
+// The URL Standard's "domain to ASCII" (UTS #46). URLHostParser.swift calls it only for non-ASCII hosts.
 
 /// Unicode IDNA Compatibility Processing.
 ///
@@ -13,11 +12,11 @@ enum IDNA {
     private static let viramaClass: UInt8 = 9
     private static let prefix: [UInt32] = "xn--".unicodeScalars.map(\.value)
 
-    /// `domain`, mapped, normalised and checked, with each label outside ASCII as `xn--` and Punycode.
+    /// Maps, normalises and validates `domain`, and encodes each non-ASCII label as `xn--` plus Punycode.
     ///
-    /// What the result's ASCII bytes may be is the caller's to check.
+    /// The caller must check the result for forbidden ASCII characters.
     ///
-    /// Complexity: O(n log n), but O(n²) within a label outside ASCII, whose length is bounded.
+    /// Complexity: O(n log n), but O(n²) within a non-ASCII label, whose length is bounded.
     static func toASCII(_ domain: some Sequence<Unicode.Scalar>) throws(IDNAFault) -> [UInt8] {
         let tables = IDNATables.shared
         let text = IDNANormalization.composed(mapped(domain, tables), tables)
@@ -26,8 +25,8 @@ enum IDNA {
         return try encoded(labels)
     }
 
-    /// The mapping step. What is disallowed stays as it is, for normalising may still make it a part of
-    /// something else.
+    /// The mapping step. Disallowed code points are kept, because normalisation may still compose them into
+    /// valid ones.
     private static func mapped(_ domain: some Sequence<Unicode.Scalar>, _ tables: IDNATables) -> [UInt32] {
         var result: [UInt32] = []
         result.reserveCapacity(domain.underestimatedCount)
@@ -41,7 +40,7 @@ enum IDNA {
         return result
     }
 
-    /// `body` for each label of `text`, those of no length among them.
+    /// Calls `body` for each label of `text`, including empty ones.
     private static func forEachLabel(
         _ text: [UInt32], _ body: (ArraySlice<UInt32>) throws(IDNAFault) -> Void
     ) throws(IDNAFault) {
@@ -54,7 +53,7 @@ enum IDNA {
 
     // MARK: - Labels
 
-    /// Checks every label; the same text with labels in `xn--` form replaced by what they stand for.
+    /// Validates every label, and returns the text with its `xn--` labels decoded.
     private static func decodedLabels(
         _ text: [UInt32], _ tables: IDNATables
     ) throws(IDNAFault) -> [UInt32] {
@@ -76,12 +75,12 @@ enum IDNA {
         return result
     }
 
-    /// What a label that starts with `xn--` stands for, when that is how it would be written.
+    /// Decodes an `xn--` label, rejecting one that is not in canonical form.
     private static func decodedLabel(
         _ label: ArraySlice<UInt32>, _ tables: IDNATables
     ) throws(IDNAFault) -> [UInt32] {
         guard label.count <= WebURL.labelScalarsMax else { throw .labelTooLong }
-        // What decodes to nothing, to ASCII alone, or to a prefix once more, has no need of the prefix.
+        // An encoder never prefixes text that is empty, all ASCII or already prefixed.
         guard label.allSatisfy({ $0 < 0x80 }),
             let decoded = Punycode.decoded(label.dropFirst(prefix.count)),
             decoded.contains(where: { $0 >= 0x80 }), !decoded.starts(with: prefix),
@@ -90,7 +89,7 @@ enum IDNA {
         return decoded
     }
 
-    /// The validity criteria that a label can meet by itself.
+    /// Checks the validity criteria that do not depend on other labels.
     private static func check(_ label: ArraySlice<UInt32>, _ tables: IDNATables) throws(IDNAFault) {
         var hasJoiner = false
         for code in label {

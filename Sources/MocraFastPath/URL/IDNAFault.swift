@@ -1,7 +1,4 @@
-// Why a host outside ASCII has no form that DNS could look up.
-// Knows nothing of URLs, nor of the tables that decided.
-
-/// What UTS #46 found wrong in a host that is not all ASCII.
+/// Why UTS #46 rejected a non-ASCII host.
 public enum IDNAFault: Error, Sendable, Hashable {
     /// A code point that no host may contain, now or after mapping.
     case disallowed(UInt32)
@@ -9,16 +6,16 @@ public enum IDNAFault: Error, Sendable, Hashable {
     case leadingMark(UInt32)
     /// A zero width joiner or non-joiner where it joins nothing (RFC 5892, appendix A).
     case joiner
-    /// The label's directions do not go together (RFC 5893, the Bidi rule).
+    /// A label violates the Bidi rule for right-to-left text (RFC 5893).
     case direction
-    /// A label that starts with `xn--` is no Punycode, or that of a text that would not be written so.
+    /// An `xn--` label is not valid Punycode, or is not in canonical form.
     case punycode
     /// A label that is not ASCII, or its `xn--` form, is longer than `WebURL.labelScalarsMax`.
     case labelTooLong
 }
 
 extension IDNAFault: CustomStringConvertible {
-    /// The end of a sentence that starts with what is wrong: "… has a label that …".
+    /// A phrase to follow the host in a message, such as "has a label that …".
     public var description: String {
         switch self {
         case .disallowed(let code): "contains U+\(Self.hex(code)), which no host name may"

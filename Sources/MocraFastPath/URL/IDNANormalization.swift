@@ -1,10 +1,6 @@
-// Unicode Normalization Form C over the tables' version of Unicode, in a time that no input stretches.
-// Must not know what the text is part of.
-
-/// Normalisation of code points (UAX #15), as mapping a host needs it.
+/// Unicode Normalization Form C (UAX #15) for host mapping, with bounded time on any input.
 ///
-/// Swift's own strings compare by their canonical form but do not show it, and theirs would be of another
-/// version of Unicode than the mapping.
+/// Swift strings do not expose their normal form, and may use a different Unicode version than the mapping.
 enum IDNANormalization {
     /// NFC of `text`; itself, without a copy, when every code point of it is inert.
     ///
@@ -25,7 +21,7 @@ enum IDNANormalization {
     private static func decompose(_ text: [UInt32], _ tables: IDNATables) -> [Item] {
         var items: [Item] = []
         items.reserveCapacity(text.count + text.count / 2)
-        // The marks since the last starter, which are brought into their order when the next one comes.
+        // The start of the marks after the last starter. They are sorted when the next starter arrives.
         var marksStart = 0
         for code in text {
             append(code, to: &items, &marksStart, tables)
@@ -63,7 +59,7 @@ enum IDNANormalization {
             items[$0 - 1].combiningClass <= items[$0].combiningClass
         }
         if isOrdered { return }
-        // By class, then by place: that makes any sort a stable one.
+        // Including the position in the key makes the sort stable.
         let sorted = items[start...].enumerated().sorted { left, right in
             (left.element.combiningClass, left.offset) < (right.element.combiningClass, right.offset)
         }
@@ -76,7 +72,7 @@ enum IDNANormalization {
         var result: [UInt32] = []
         result.reserveCapacity(items.count)
         var starter: Int?
-        // The class of what was written last since the starter; nought when nothing was.
+        // The combining class of the last mark written since the starter, or 0 if there is none.
         var lastClass: UInt8 = 0
         for item in items {
             // A mark is blocked from its starter by one of its own class or a higher one between them.
@@ -106,7 +102,7 @@ enum IDNANormalization {
     private static let trailing: Range<UInt32> = 0x11A8..<0x11C3
     private static let trailingCount: UInt32 = 28
 
-    /// A syllable's last step: one with a final consonant into syllable and consonant, else into its two.
+    /// Decomposes a syllable by one step: LVT into LV and T, or LV into L and V.
     private static func hangulDecomposition(_ code: UInt32) -> (UInt32, UInt32)? {
         guard syllables.contains(code) else { return nil }
         let index = code - syllables.lowerBound

@@ -1,8 +1,5 @@
-// Punycode: text outside ASCII as letters, digits and hyphens, and back (RFC 3492).
-// Must not know the prefix `xn--`, nor what may stand in a label.
-
-/// The Bootstring of RFC 3492 with Punycode's parameters. Decoding is quadratic in the worst case, so whoever
-/// calls bounds the length.
+/// Punycode (RFC 3492), without the `xn--` prefix. Decoding is quadratic in the worst case, so the caller
+/// must bound the length.
 enum Punycode {
     private static let base: UInt32 = 36
     private static let thresholdMin: UInt32 = 1
@@ -12,13 +9,13 @@ enum Punycode {
     private static let biasStart: UInt32 = 72
     private static let codeStart: UInt32 = 0x80
 
-    /// The text that `bytes`, ASCII in lower case, spells; nil when they spell none.
+    /// Decodes lowercase ASCII Punycode. Returns nil if it is invalid.
     ///
-    /// Complexity: O(n²), by moving what stands behind each insertion.
+    /// Complexity: O(n²), because each insertion shifts the rest.
     static func decoded(_ bytes: ArraySlice<UInt32>) -> [UInt32]? {
         var result: [UInt32] = []
         var rest = bytes
-        // A hyphen at the very start ends nothing, and is no digit either.
+        // A leading hyphen is not a delimiter, and fails below as an invalid digit.
         if let hyphen = bytes.lastIndex(of: UInt32(UInt8(ascii: "-"))), hyphen > bytes.startIndex {
             result = Array(bytes[..<hyphen])
             rest = bytes[(hyphen + 1)...]
@@ -53,14 +50,14 @@ enum Punycode {
         return result
     }
 
-    /// Appends the Punycode of `text`; false when its numbers do not fit, which no short text reaches.
+    /// Appends the Punycode of `text`. Returns false on overflow, which short text cannot cause.
     ///
-    /// RFC 3492 walks over the whole text for each code point; here what a walk would have passed is counted
-    /// instead, so that a text of nothing but different code points costs no square.
+    /// RFC 3492 scans the whole text for each distinct code point. Prefix counts replace that scan here, to
+    /// avoid quadratic time.
     ///
     /// Complexity: O(n log n).
     static func encode(_ text: ArraySlice<UInt32>, into output: inout [UInt8]) -> Bool {
-        // The places of code points that are written already, and those that are not, by code and place.
+        // `written` marks the positions already encoded. `places` holds the rest, as (code, position).
         var written = PrefixCounts(count: text.count)
         var places: [UInt64] = []
         for (place, code) in text.enumerated() {

@@ -1,9 +1,8 @@
-// What UTS #46 and normalisation ask of a code point, unpacked once from the generated text.
-// Must not know what a label or a host is.
+// Code point data for UTS #46 and normalisation, decoded once from the generated text.
 
 /// The tables behind `IDNA`, all of `IDNATableText.unicodeVersion`.
 ///
-/// Shape: under 0.5 MiB, made when the first host outside ASCII comes by, never changed and never freed.
+/// Shape: under 0.5 MiB, built for the first non-ASCII host, then immutable and never freed.
 struct IDNATables: Sendable {
     static let shared = IDNATables()
 
@@ -11,7 +10,7 @@ struct IDNATables: Sendable {
         case valid, ignored, mapped, disallowed
     }
 
-    /// Joining_Type, as far as the rule for the zero width non-joiner tells types apart.
+    /// The Joining_Type values that the zero width non-joiner rule distinguishes.
     enum Joining {
         static let left: UInt8 = 2
         static let right: UInt8 = 3
@@ -32,8 +31,8 @@ struct IDNATables: Sendable {
             default: .disallowed
             }
         }
-        /// Whether normalising never changes it nor moves anything over it: NFC_Quick_Check=Yes and
-        /// a combining class of nought.
+        /// Whether normalisation neither changes it nor reorders around it: NFC_Quick_Check=Yes and combining
+        /// class 0.
         var isInert: Bool { bits & 1 << 2 != 0 }
         /// Whether its general category is a Mark.
         var isMark: Bool { bits & 1 << 3 != 0 }
@@ -56,7 +55,7 @@ struct IDNATables: Sendable {
         static let nonspacingMark = BidiClasses(rawValue: 1 << 10)
     }
 
-    /// The code points that the tables cover, one stretch behind the other; no other is valid.
+    /// The two code point ranges that the tables cover, stored consecutively. All others are invalid.
     private static let firstStretch: UInt32 = 0x34000
     private static let secondStart: UInt32 = 0xE0000
     private static let secondStretch: UInt32 = 0x1000
@@ -135,7 +134,7 @@ extension IDNATables {
         return mappedTargets[Int(mappedStarts[index])..<Int(mappedStarts[index + 1])]
     }
 
-    /// The canonical decomposition by one step; the second is nought when there is only one. Without Hangul.
+    /// One step of canonical decomposition, excluding Hangul. The second value is 0 for a singleton.
     func decomposition(_ code: UInt32) -> (UInt32, UInt32)? {
         guard let index = Self.index(of: code, in: decomposedKeys) else { return nil }
         return decomposedPairs[index]
@@ -182,7 +181,7 @@ private struct IDNADigits {
         }
     }
 
-    /// A number that is written as its distance from `last`, the sign in the lowest bit.
+    /// Reads a zigzag-encoded delta from `last`.
     mutating func next(from last: UInt32) -> UInt32 {
         let distance = next()
         return distance & 1 == 0 ? last + distance / 2 : last - (distance / 2 + 1)

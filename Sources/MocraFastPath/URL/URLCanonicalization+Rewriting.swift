@@ -1,8 +1,8 @@
-// The rules of canonicalisation that write a URL anew: needless encoding, query parameters, trailing slashes.
-// Must not know which rules are on by default, nor anything of the other rules (URLCanonicalization.swift).
+// The canonicalisation rules that rebuild the URL: unreserved characters, query parameters and trailing
+// slashes.
 
 extension WebURL {
-    /// The URL after those of `rules` that are in `rewriting`; itself when nothing changes.
+    /// Applies the rules that are also in `rewriting`. Returns `self` if nothing changes.
     func rewritten(_ rules: URLCanonicalization, _ tracking: URLTrackingParameters) -> WebURL {
         let source = Array(href.utf8)
         var layout = layout
@@ -44,8 +44,8 @@ extension WebURL {
 
     /// `bytes` with encoded unreserved characters decoded.
     ///
-    /// A stray percent sign (`%`, `%4`) must not be completed by what is decoded behind it: that would be
-    /// another triplet, with another meaning, and a second pass would go on with it.
+    /// Decoding must not supply hex digits to a stray `%` or `%4`. That would create a new escape, which
+    /// changes the meaning and breaks idempotence.
     private static func unreservedDecoded(_ bytes: ArraySlice<UInt8>) -> [UInt8] {
         var output: [UInt8] = []
         output.reserveCapacity(bytes.count)

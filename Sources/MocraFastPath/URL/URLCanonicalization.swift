@@ -1,13 +1,12 @@
-// The rules by which a crawl takes two URLs for one, beyond what the URL Standard's serialiser already does.
-// Must not know which rules a configuration chose, nor what a fingerprint is for.
-// Rules that change more than letters' case and the end: URLCanonicalization+Rewriting.swift.
+// Rules that make equivalent URLs equal, beyond the URL Standard's serialisation. Those that rebuild the URL
+// are in URLCanonicalization+Rewriting.swift.
 
 import Glibc
 
-/// What to make equal before URLs are compared; the names are those of `frontier.canonicalize`.
+/// Normalisations to apply before URLs are compared. The names match `frontier.canonicalize`.
 ///
-/// The first five never change what a server sees but for an empty query's question mark. The others guess at
-/// what a server makes of its URLs, so each is off unless asked for.
+/// The first five produce equivalent requests, except for an empty query's question mark. The others make
+/// assumptions about how a server treats its URLs, so they are off by default.
 public struct URLCanonicalization: OptionSet, Sendable, Hashable {
     public let rawValue: UInt16
 
@@ -17,7 +16,7 @@ public struct URLCanonicalization: OptionSet, Sendable, Hashable {
 
     /// Drops the fragment, which no server ever sees.
     public static let fragment = URLCanonicalization(rawValue: 1 << 0)
-    /// Drops a port that is the scheme's own. The parser has done so already: a URL never shows one.
+    /// Drops the scheme's default port. The parser always does this.
     public static let defaultPort = URLCanonicalization(rawValue: 1 << 1)
     /// Resolves `.` and `..` in the path. The parser has done so already, percent-encoded ones included.
     public static let dotSegments = URLCanonicalization(rawValue: 1 << 2)
@@ -26,29 +25,29 @@ public struct URLCanonicalization: OptionSet, Sendable, Hashable {
     /// Drops the question mark of an empty query.
     public static let emptyQuery = URLCanonicalization(rawValue: 1 << 4)
 
-    /// Decodes letters, digits, `-`, `.`, `_` and `~` that are percent-encoded without need (RFC 3986
-    /// §6.2.2.2): `%7Ea` becomes `~a`. One that would make a triplet of a stray percent sign stays.
+    /// Decodes percent-encoded letters, digits, `-`, `.`, `_` and `~` (RFC 3986 §6.2.2.2): `%7Ea` becomes
+    /// `~a`. A character stays encoded if it would complete a stray percent sign's escape.
     public static let unreserved = URLCanonicalization(rawValue: 1 << 5)
-    /// Removes the query parameters that only follow a visitor around (`URLTrackingParameters`), and with the
-    /// last parameter the question mark.
+    /// Removes tracking parameters (`URLTrackingParameters`), and the question mark if none remain.
     public static let trackingParameters = URLCanonicalization(rawValue: 1 << 6)
-    /// Orders query parameters by their names' bytes, those of one name as they were; drops empty ones.
+    /// Sorts query parameters stably by the bytes of their names, and drops empty ones.
     public static let queryOrder = URLCanonicalization(rawValue: 1 << 7)
-    /// Drops slashes at the path's end, but for the one that is the whole path.
+    /// Drops trailing slashes, except for the root path's.
     public static let trailingSlash = URLCanonicalization(rawValue: 1 << 8)
 
-    /// The five that are on without being asked for.
+    /// The five rules that are on by default.
     public static let `default`: URLCanonicalization = [
         .fragment, .defaultPort, .dotSegments, .percentCase, .emptyQuery,
     ]
-    /// What needs a URL to be written anew part by part.
+    /// The rules that rebuild the URL component by component.
     static let rewriting: URLCanonicalization = [
         .unreserved, .trackingParameters, .queryOrder, .trailingSlash,
     ]
 }
 
 extension WebURL {
-    /// The URL after `rules`; itself, without an allocation, when they change nothing.
+    /// Applies `rules`. Returns `self` if they change nothing, which for the default rules needs no
+    /// allocation.
     ///
     /// Idempotent. The result is again in the serialised form of the URL Standard. `tracking` says which
     /// parameters `URLCanonicalization.trackingParameters` removes.
@@ -58,7 +57,7 @@ extension WebURL {
         _ rules: URLCanonicalization = .default, tracking: URLTrackingParameters = .common
     ) -> WebURL {
         let plain = withPlainRules(rules)
-        // Afterwards, since the order of parameters must not change with their letters' case.
+        // Rewriting comes second, so that parameter order does not depend on the case of escapes.
         return rules.isDisjoint(with: .rewriting) ? plain : plain.rewritten(rules, tracking)
     }
 
@@ -71,7 +70,7 @@ extension WebURL {
         guard dropsFragment || dropsQuestionMark || raisesCase else { return self }
 
         var layout = layout
-        // The only byte that ever goes from the middle is the question mark; what is cut is cut at the end.
+        // Only the question mark is removed from the middle. Any other removal is a truncation.
         let removed = dropsQuestionMark ? Int(layout.pathEnd) : nil
         if dropsQuestionMark { layout.queryEnd = layout.pathEnd }
         let capacity = end - (dropsQuestionMark ? 1 : 0)
@@ -86,7 +85,7 @@ extension WebURL {
 
     private static func hasLowerCaseTriplet(_ bytes: Span<UInt8>, _ end: Int) -> Bool {
         var index = unsafe bytes.withUnsafeBufferPointer { bytes -> Int in
-            // Most have none.
+            // Most URLs have no percent sign.
             guard end > 0, let start = unsafe UnsafeRawPointer(bytes.baseAddress),
                 let found = unsafe memchr(start, Int32(UInt8(ascii: "%")), end)
             else { return end }

@@ -1,14 +1,11 @@
-// Why a text is not a URL that this library can fetch.
-// Knows nothing of the parser's states, of sockets or of crawling.
-
-/// What kept a text from becoming a `WebURL`.
+/// Why a string could not be parsed as a `WebURL`.
 ///
-/// Associated strings are excerpts of at most 256 bytes of the input: they come from the network, so whoever
-/// shows them elsewhere escapes them as that place needs. `description` already does.
+/// Associated strings are excerpts of at most 256 bytes of untrusted input. Escape them before display;
+/// `description` already does.
 public enum URLError: Error, Sendable, Equatable {
-    /// Nothing is left after trimming, and there is no base to stand for it.
+    /// The input is empty after trimming, and there is no base URL.
     case empty
-    /// A URL of another kind than http and https (`mailto`, `javascript`, `ftp`, …), in lower case.
+    /// A scheme other than http and https, such as `mailto`, given in lower case.
     case unsupportedScheme(String)
     /// A relative reference without a base to resolve it against.
     case missingScheme
@@ -18,7 +15,7 @@ public enum URLError: Error, Sendable, Equatable {
     case invalidPort(String)
     /// The text, or the URL it serialises to, is over `WebURL.lengthBytesMax`.
     case tooLong
-    /// A host with characters outside ASCII that has no valid form in ASCII (UTS #46), and why.
+    /// A non-ASCII host that UTS #46 cannot convert to ASCII, and the reason.
     case internationalHost(String, IDNAFault)
 }
 

@@ -1,5 +1,4 @@
-// The 128-bit identity of a URL: what seen-sets and request keys are made of.
-// The only file that imports the xxHash library; it must not know what the bytes mean.
+// The 128-bit URL identity used in seen-sets and request keys. This is the only file that imports xxHash.
 
 import CXXHash
 
@@ -30,11 +29,11 @@ public struct URLFingerprint: Sendable, Hashable {
 }
 
 extension URLFingerprint {
-    /// Unknown outside of the process, so that whoever chooses URLs cannot choose where they go in a table.
+    /// Per-process random keys, so that chosen URLs cannot force hash table collisions.
     private static let secrets = (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max))
 
-    /// What dictionaries and sets ask for. The bits are well mixed already, so one multiplication does what
-    /// the library's hasher takes ten times as long for.
+    /// The hash that `Dictionary` and `Set` use. The bits are already well mixed, so one multiplication
+    /// replaces `Hasher`, which takes ten times as long.
     public func _rawHashValue(seed: Int) -> Int {
         let product = (low ^ Self.secrets.0).multipliedFullWidth(
             by: high ^ Self.secrets.1 ^ UInt64(truncatingIfNeeded: seed))

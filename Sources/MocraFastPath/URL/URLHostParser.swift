@@ -1,11 +1,10 @@
-// The host parser of the URL Standard (§3.5) for special URLs: names, IPv4 numbers, IPv6 literals.
-// Must not know of the rest of the URL, nor resolve anything.
+// The URL Standard's host parser (§3.5) for special URLs: domains, IPv4 addresses and IPv6 literals.
 
 extension URLParser {
-    /// Appends the serialised host that `range` of the input spells.
+    /// Parses the host in `range` and appends its serialisation.
     ///
-    /// Errors: also `tooLong` with `bytesMissing` set, when the output has no room for the host's ASCII form
-    /// and for what follows it in the input.
+    /// Errors: includes `tooLong` with `bytesMissing` set, if the output cannot hold the host's ASCII form
+    /// and the rest of the input.
     static func parseHost(
         _ input: Span<UInt8>, _ range: Range<Int>, _ bytesMissing: inout Int,
         into output: inout OutputSpan<UInt8>
@@ -34,7 +33,7 @@ extension URLParser {
         }
     }
 
-    /// A domain that is percent-encoded or outside ASCII, apart so that the plain ones stay short.
+    /// The slow path for percent-encoded and non-ASCII domains, kept separate from the common case.
     @inline(never)
     private static func parseEncodedDomain(
         _ input: Span<UInt8>, _ range: Range<Int>, _ bytesMissing: inout Int,
@@ -50,7 +49,7 @@ extension URLParser {
         for byte in domain { output.append(byte) }
     }
 
-    /// Appends a domain that is nothing but allowed ASCII, in lower case; false when it is more than that.
+    /// Appends the domain in lower case. Returns false if it has a forbidden or non-ASCII byte.
     private static func appendPlainDomain(
         _ input: Span<UInt8>, _ range: Range<Int>, to output: inout OutputSpan<UInt8>
     ) -> Bool {
@@ -63,12 +62,11 @@ extension URLParser {
         return true
     }
 
-    /// A domain after percent-decoding in ASCII and lower case; `excerpt` is for the error.
+    /// Converts a percent-decoded domain to lowercase ASCII. `excerpt` is used in errors.
     ///
-    /// One that is all ASCII is only put into lower case: the Standard keeps it whatever its `xn--` labels
-    /// stand for, because names are in use that IDNA refuses (URL Standard §3.3, beStrict=false; so do the
-    /// cases `xn--a` and `xn--zn7c.com` of toascii.json). Ill-formed UTF-8 decodes to U+FFFD, which UTS #46
-    /// disallows.
+    /// An all-ASCII domain is only lowercased, even if its `xn--` labels are invalid, because real names
+    /// exist that IDNA rejects (URL Standard §3.3, beStrict=false; see `xn--a` and `xn--zn7c.com` in
+    /// toascii.json). Ill-formed UTF-8 decodes to U+FFFD, which UTS #46 disallows.
     static func domainToASCII(_ decoded: [UInt8], _ excerpt: String) throws(URLError) -> [UInt8] {
         let domain: [UInt8]
         if decoded.allSatisfy({ $0 < 0x80 }) {
@@ -107,7 +105,7 @@ extension URLParser {
         return !last.isEmpty && domain[last.lowerBound].isASCIIDigit
     }
 
-    /// The last label, but for an empty one behind a dot at the end.
+    /// The range of the last label, ignoring a trailing dot.
     @inline(__always)
     private static func lastLabel(_ domain: Span<UInt8>) -> Range<Int> {
         var end = domain.count
@@ -165,7 +163,7 @@ extension URLParser {
         var value: UInt64 = 0
         for index in start..<range.upperBound {
             guard let digit = bytes[index].hexDigitValue, UInt64(digit) < radix else { return nil }
-            // Held at 2³², which no place accepts, however long the number is.
+            // Saturates at 2³², which is invalid in every position, so long numbers cannot overflow.
             value = min(value * radix + UInt64(digit), 1 << 32)
         }
         return value

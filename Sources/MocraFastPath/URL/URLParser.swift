@@ -1,16 +1,16 @@
-// The basic URL parser of the URL Standard (§4.4) for http and https, from bytes to a serialised WebURL.
-// Writes the serialisation as it reads; must not know what a URL is parsed for. Hosts: URLHostParser.swift.
+// The URL Standard's basic URL parser (§4.4) for http and https. It writes the serialisation as it reads.
+// Hosts are parsed in URLHostParser.swift.
 
-/// One parse: the layout found so far, and where each state's output goes.
+/// The state of one parse.
 ///
 /// The Standard's states become functions on ranges of the input, since a special URL's parts can be cut
 /// out by their delimiters. Each returns the position at which the next state starts.
 struct URLParser {
     var layout = WebURL.Layout()
-    /// How much more room a host outside ASCII needed than the output had; then the parse starts again.
+    /// The extra output capacity that a non-ASCII host needs. If set, the parse restarts with more.
     var bytesMissing = 0
 
-    /// A scheme, slashes and an IPv4 address spelt out, beyond what the input's own bytes become.
+    /// Extra output capacity for a scheme, slashes and an expanded IPv4 address.
     static let bytesSpare = 64
 
     /// Trims, repairs and cleans the input where it needs it, then runs the states over it.
@@ -28,16 +28,16 @@ struct URLParser {
         return try run(text.span, base: base)
     }
 
-    /// The input repaired and cleaned, and its query in the form that it has in the URL, which the states
-    /// then leave as it is.
+    /// Repairs invalid UTF-8, removes tabs and newlines, and encodes the query, which the states then leave
+    /// unchanged.
     ///
-    /// The query of a special URL, be it relative, is between the first question mark, unless a number sign
-    /// comes before it, and the first number sign.
+    /// Even in a relative reference, the query runs from the first `?` to the first `#`, unless the `#` comes
+    /// first.
     @inline(never)
     private static func prepared(
         _ input: Span<UInt8>, _ encoding: URLQueryEncoding
     ) throws(URLError) -> [UInt8] {
-        // Repaired before anything is taken out, since a tab between two bytes does not join them.
+        // Repair first, so that removing a tab cannot join two invalid bytes into a valid sequence.
         let repaired = Array(decodedWithReplacement(input).utf8)
         guard repaired.count <= WebURL.lengthBytesMax else { throw .tooLong }
         var text = withoutTabsAndNewlines(repaired.span)
@@ -53,7 +53,7 @@ struct URLParser {
     }
 
     private static func run(_ input: Span<UInt8>, base: WebURL?) throws(URLError) -> WebURL {
-        // Each byte becomes at most three, but for those of a host outside ASCII.
+        // Each input byte produces at most three, except in a non-ASCII host.
         var capacity = 3 * input.count + (base?.href.utf8.count ?? 0) + bytesSpare
         while true {
             var parser = URLParser()
@@ -75,7 +75,7 @@ struct URLParser {
             var output = unsafe OutputSpan(buffer: buffer, initializedCount: 0)
             try parse(input, base: base, into: &output)
             guard output.count <= WebURL.lengthBytesMax else { throw .tooLong }
-            // All that the states write is ASCII, so no validation is due.
+            // The states write only ASCII, so validation is unnecessary.
             return unsafe String(copying: UTF8Span(unchecked: output.span, isKnownASCII: true))
         }
         return WebURL(href: href, layout: layout)
@@ -100,7 +100,7 @@ extension URLParser {
         for index in bytes.indices {
             let byte = bytes[index]
             all |= byte
-            // Without branches, so that the compiler can make vectors of it.
+            // Branch-free, so that the compiler can vectorise the loop.
             found |= (byte == 0x09 ? 1 : 0) | (byte == 0x0A ? 1 : 0) | (byte == 0x0D ? 1 : 0)
         }
         return (found != 0, all < 0x80)
@@ -151,7 +151,7 @@ extension URLParser {
         case .https: layout.isSecure = true
         case .other: throw .unsupportedScheme(Self.excerpt(input, 0..<colon).lowercased())
         }
-        // `http:path` is relative to a base of the same scheme, and a sloppy `http://path` for all others.
+        // `http:path` is relative to a base with the same scheme. Otherwise it means `http://path`.
         if let base, base.isSecure == layout.isSecure {
             try parseRelative(input, from: colon + 1, base: base, into: &output)
         } else {
@@ -186,7 +186,7 @@ extension URLParser {
         return input[4] | 0x20 == UInt8(ascii: "s") ? .https : .other
     }
 
-    /// Special authority slashes, special authority ignore slashes, and all that follows.
+    /// The "special authority slashes" and "special authority ignore slashes" states, and all later ones.
     private mutating func parseAbsolute(
         _ input: Span<UInt8>, from start: Int, into output: inout OutputSpan<UInt8>
     ) throws(URLError) {
@@ -199,7 +199,7 @@ extension URLParser {
         parseQueryAndFragment(input, from: position, into: &output)
     }
 
-    /// Relative and relative slash.
+    /// The "relative" and "relative slash" states.
     private mutating func parseRelative(
         _ input: Span<UInt8>, from start: Int, base: WebURL, into output: inout OutputSpan<UInt8>
     ) throws(URLError) {
@@ -231,7 +231,7 @@ extension URLParser {
         }
     }
 
-    /// Authority, host and port.
+    /// The "authority", "host" and "port" states.
     private mutating func parseAuthority(
         _ input: Span<UInt8>, from start: Int, into output: inout OutputSpan<UInt8>
     ) throws(URLError) -> Int {
@@ -302,7 +302,7 @@ extension URLParser {
         output.appendDecimal(value)
     }
 
-    /// Path start and path. Writes a leading slash in any case.
+    /// The "path start" and "path" states. Always writes a leading slash.
     private mutating func parsePath(
         _ input: Span<UInt8>, from start: Int, into output: inout OutputSpan<UInt8>
     ) -> Int {

@@ -1,5 +1,4 @@
-// Percent-encode sets of the URL Standard and the byte tests that its states share.
-// Pure functions on bytes: knows nothing of URLs' parts.
+// The URL Standard's percent-encode sets, and byte tests that the parsers share.
 
 /// A set of ASCII bytes in two words, so that a test is a shift and a mask.
 struct ASCIISet: Sendable, Equatable {
@@ -28,7 +27,7 @@ struct ASCIISet: Sendable, Equatable {
         return (word &>> UInt64(byte & 0x3F)) & 1 != 0 && byte < 0x80
     }
 
-    /// Whether the byte is a member or outside ASCII: the question of every percent-encode set.
+    /// Whether the byte needs percent-encoding: it is a member, or is not ASCII.
     @inline(__always)
     func containsOrIsNotASCII(_ byte: UInt8) -> Bool {
         let word = byte & 0x40 == 0 ? low : high
@@ -60,9 +59,9 @@ extension ASCIISet {
 
     /// What ends a run of plain bytes in a path: the bytes to encode, the separators and the terminators.
     static let pathBreak = path.adding("/\\")
-    /// What may not stand in the host of a scheme without rules of its own.
+    /// The Standard's forbidden host code points, which apply to opaque hosts.
     static let forbiddenHost = ASCIISet("\u{0}\t\n\r #/:<>?@[\\]^|")
-    /// What may not stand in a domain after percent-decoding, `%` among them.
+    /// The Standard's forbidden domain code points, checked after percent-decoding.
     static let forbiddenDomain = control.adding(" #/:<>?@[\\]^|%")
 }
 
@@ -84,7 +83,7 @@ extension UInt8 {
         return letter < 6 ? letter + 10 : nil
     }
 
-    /// A solidus or, in the schemes that this library knows, a reverse solidus.
+    /// Whether this is `/` or `\`, which special schemes treat alike.
     @inline(__always)
     var isURLSlash: Bool { self == UInt8(ascii: "/") || self == UInt8(ascii: "\\") }
 
@@ -103,7 +102,7 @@ extension OutputSpan<UInt8> {
         append(.upperHexDigit(byte & 0x0F))
     }
 
-    /// Appends the bytes of `range`, those of `set` and all outside ASCII percent-encoded.
+    /// Appends the bytes of `range`, percent-encoding members of `set` and non-ASCII bytes.
     @inline(__always)
     mutating func append(_ bytes: Span<UInt8>, _ range: Range<Int>, encoding set: ASCIISet) {
         for index in range {
@@ -147,7 +146,7 @@ func percentDecoded(_ bytes: Span<UInt8>, _ range: Range<Int>) -> [UInt8] {
     return result
 }
 
-/// The bytes as text, those of `set` and all outside ASCII percent-encoded.
+/// Returns the bytes as a string, percent-encoding members of `set` and non-ASCII bytes.
 func percentEncoded(_ bytes: some Sequence<UInt8>, _ set: ASCIISet) -> String {
     var result: [UInt8] = []
     for byte in bytes {

@@ -1,7 +1,4 @@
-// "Percent-encode after encoding" for the query of a special URL: text to a page's bytes to ASCII.
-// Must not know where in a URL the query is, nor where the indexes come from.
-
-/// One query on its way into another encoding than UTF-8.
+/// Implements "percent-encode after encoding" for a query in an encoding other than UTF-8.
 ///
 /// Source: URL Standard §1.3; Encoding Standard §6.1 ("encode or fail"), §9 to §14 (the encoders).
 struct URLQueryEncoder {
@@ -19,7 +16,7 @@ struct URLQueryEncoder {
     /// `text` as ASCII in which only members of the special-query percent-encode set and bytes from 0x80 are
     /// percent-encoded; a character that the encoding lacks is a numeric character reference.
     ///
-    /// An encoding that this system lacks is written as UTF-8; a test takes an index away by `indexOf`.
+    /// Falls back to UTF-8 if this system lacks the encoding. Tests simulate that with `indexOf`.
     ///
     /// Complexity: O(n); the result is at most 14 times as long as the text's UTF-8.
     static func encode(
@@ -100,10 +97,10 @@ struct URLQueryEncoder {
         append(UInt8(pointer % 10 + 0x30))
     }
 
-    /// §12.2. What a page could switch the character set with is an error in the name of U+FFFD.
+    /// §12.2. SO, SI and ESC could switch the character set, so they are reported as U+FFFD.
     private mutating func encodeISO2022JP(_ scalar: UInt32) {
         if scalar < 0x80 {
-            // Roman is ASCII but for these two.
+            // JIS-Roman equals ASCII except for these two bytes.
             let isForeign = state == .jis0208 || (state == .roman && (scalar == 0x5C || scalar == 0x7E))
             if isForeign { change(to: .ascii) }
             let isSwitch = scalar == 0x0E || scalar == 0x0F || scalar == 0x1B
@@ -146,7 +143,7 @@ struct URLQueryEncoder {
 
     // MARK: Output
 
-    /// Whether the encoding has the character.
+    /// Appends the character's bytes from the index. Returns false if it has none.
     private mutating func appendIndexed(_ scalar: UInt32) -> Bool {
         let entry = index?.entry(of: scalar) ?? 0
         if entry >= 0x100 { append(UInt8(entry >> 8)) }
@@ -162,7 +159,7 @@ struct URLQueryEncoder {
         }
     }
 
-    /// The reference is written past the encoder, so it is ASCII whatever its state (§6.1).
+    /// Writes a numeric character reference. It bypasses the encoder, so it is always ASCII (§6.1).
     private mutating func fail(_ scalar: UInt32) {
         output += (percentEncodes ? "%26%23\(scalar)%3B" : "&#\(scalar);").utf8
     }

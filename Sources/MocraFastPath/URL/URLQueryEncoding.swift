@@ -1,21 +1,19 @@
-// In which character encoding a URL's query is written: the encodings of the web, by the labels of pages.
-// Must not know how text becomes their bytes (URLQueryEncoder.swift), nor how a page's encoding is found.
+// The web's character encodings and their labels. URLQueryEncoder.swift does the encoding.
 
 /// The character encoding of the page that a link comes from, for the link's query.
 ///
-/// A form of a page in Shift_JIS, and a link written in it, expect the query's characters in Shift_JIS; path
-/// and fragment are UTF-8 whatever the page is. A character that the encoding lacks becomes the reference
-/// `&#8364;`, percent-encoded: `%26%238364%3B`.
+/// Forms and links on a Shift_JIS page encode their query in Shift_JIS; the path and fragment are always
+/// UTF-8. A character that the encoding lacks becomes a percent-encoded reference: `&#8364;` is written as
+/// `%26%238364%3B`.
 ///
-/// Shape: one byte. The index of an encoding is made from the C library's iconv when it is first needed (up
-/// to some milliseconds), kept as long as the process lives (129 KiB at most; gb18030 has two), and shared;
-/// no iconv descriptor outlives the making.
+/// Shape: one byte. An encoding's index is built from iconv on first use, which takes a few milliseconds, and
+/// is cached for the life of the process (at most 129 KiB; gb18030 has two). No iconv descriptor stays open.
 ///
-/// Errors: where the C library lacks an encoding's module (a slim container, a system that ships them in a
-/// package of their own: glibc-gconv-extra), queries are written in UTF-8: a crawl goes on, and one link
-/// in a wrong encoding is better than a page without links. `isAvailable` tells, for a line in the log.
+/// Errors: if the C library lacks an encoding's module, as in slim containers without glibc-gconv-extra,
+/// queries fall back to UTF-8. A wrongly encoded link is better than a page without links. Check
+/// `isAvailable` to log this.
 ///
-/// Isolation: usable from any thread; no lock is taken once an index is there.
+/// Isolation: any thread. No lock is taken once the index exists.
 ///
 /// Source: Encoding Standard (encoding.spec.whatwg.org) §4.2 (labels) and §4.3 (output encodings); URL
 /// Standard §1.3 (percent-encode after encoding) and §4.4 (query state).
@@ -24,19 +22,18 @@ public struct URLQueryEncoding: Sendable, Hashable {
 
     init(_ kind: Kind) { self.kind = kind }
 
-    /// What every URL is written in that does not come from a page of an older encoding.
+    /// The encoding of every URL that does not come from a page in a legacy encoding.
     public static var utf8: URLQueryEncoding { URLQueryEncoding(.utf8) }
 
     /// Every encoding that a query can be written in, UTF-8 first.
     public static var all: [URLQueryEncoding] { Kind.allCases.map { URLQueryEncoding($0) } }
 
-    /// The encoding for the queries of a page that declares `label`; letter case and ASCII white space
-    /// around it are ignored, and nil stands for an unknown label.
+    /// Finds the query encoding for a page that declares `label`, ignoring case and surrounding ASCII white
+    /// space. Returns nil for an unknown label.
     ///
-    /// Pages in UTF-16, and in the encodings that the Encoding Standard replaces for safety's sake, have
-    /// their queries in UTF-8.
+    /// UTF-16 and the Encoding Standard's "replacement" encodings map to UTF-8.
     ///
-    /// Complexity: a look-up; the table of labels is made at the first one.
+    /// Complexity: one dictionary lookup. The first call builds the table of labels.
     public init?(label: String) {
         let isSpace: (UInt8) -> Bool = {
             $0 == 0x20 || $0 == 0x09 || $0 == 0x0A || $0 == 0x0C || $0 == 0x0D
@@ -52,8 +49,8 @@ public struct URLQueryEncoding: Sendable, Hashable {
     /// The Encoding Standard's name: `Shift_JIS`, `windows-1252`.
     public var name: String { Self.rows[Int(kind.rawValue)].name }
 
-    /// Whether this system can write it; makes its index when it can and that has not been done. Who parses
-    /// on a loop's thread asks beforehand elsewhere, since that takes some milliseconds.
+    /// Whether this system supports the encoding. The first call builds its index, which takes a few
+    /// milliseconds, so call it on another thread before parsing on a loop.
     public var isAvailable: Bool {
         switch kind {
         case .utf8, .xUserDefined: true
@@ -65,7 +62,7 @@ public struct URLQueryEncoding: Sendable, Hashable {
     /// The text in this encoding. A character that it lacks becomes a numeric character reference.
     package func bytes(of text: String) -> [UInt8] { URLQueryEncoder.bytes(of: text, in: self) }
 
-    /// Whether ASCII may come out as other than itself, since its bytes switch between character sets.
+    /// Whether the encoding switches character sets, so that even ASCII input may change.
     var isStateful: Bool { kind == .iso2022JP }
 }
 
@@ -86,7 +83,7 @@ extension URLQueryEncoding {
         case windows1256, windows1257, windows1258, xMacCyrillic
         case gbk, gb18030, big5, eucJP, iso2022JP, shiftJIS, eucKR, xUserDefined
 
-        /// The encoding whose index this one shares: a direction of writing, or a wrapping of the same set.
+        /// The encoding whose index this one uses. They differ only in text direction or byte framing.
         var index: Kind {
             switch self {
             case .iso88598I: .iso88598
@@ -127,8 +124,8 @@ extension URLQueryEncoding {
         return kinds
     }()
 
-    /// A line an encoding: the Standard's name, the charset that glibc's iconv is asked for, the labels.
-    /// Those of "replacement" and UTF-16 are UTF-8's, as "get an output encoding" says.
+    /// One line per encoding: the Standard's name, glibc's iconv charset, then the labels. The labels of
+    /// "replacement" and UTF-16 are listed under UTF-8, as "get an output encoding" requires.
     private static let table = """
         UTF-8 - unicode-1-1-utf-8 unicode11utf8 unicode20utf8 utf-8 utf8 x-unicode20utf8 csiso2022kr \
         hz-gb-2312 iso-2022-cn iso-2022-cn-ext iso-2022-kr replacement unicodefffe utf-16be csunicode \

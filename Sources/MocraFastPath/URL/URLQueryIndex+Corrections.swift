@@ -1,10 +1,9 @@
-// Where the indexes of the Encoding Standard and the charsets of glibc's iconv are not of one mind.
-// Facts alone: what each is applied to is URLQueryIndex.swift's part.
+// Differences between the Encoding Standard's indexes and glibc's iconv, applied by URLQueryIndex.swift.
 
 /// Found by comparing every entry of the Standard's index files (as of 2026) with what glibc 2.36 decodes.
 /// They hold whatever a later glibc says, since they are the Standard's side.
 extension URLQueryIndex {
-    /// What sequences of bytes stand for in the Standard.
+    /// Byte sequences, with the code points that the Standard assigns them.
     static func corrections(of kind: URLQueryEncoding.Kind) -> [UInt16: UInt32] {
         switch kind {
         // glibc has box drawing where Belarusian has its short u.
@@ -25,7 +24,7 @@ extension URLQueryIndex {
         }
     }
 
-    /// Pictures of controls, and places that later editions of the Hong Kong characters gave up.
+    /// Control pictures, and positions that later editions of HKSCS dropped.
     private static let big5: [UInt16: UInt32] = {
         var result: [UInt16: UInt32] = [
             0xC6CF: 0x5EF4, 0xC6D3: 0x65E0, 0xC6D5: 0x7676, 0xC6D7: 0x96B6, 0xC6DF: 0x4EDD, 0xFB48: 0x5605,
@@ -35,13 +34,13 @@ extension URLQueryIndex {
         return result
     }()
 
-    /// Characters that an encoder treats apart from the index, as the encoders of §10 to §12 say.
+    /// Characters that the encoders of §10 to §12 special-case instead of using the first index entry.
     static func preferred(of kind: URLQueryEncoding.Kind) -> [(scalar: UInt32, entry: UInt16)] {
         switch kind {
         // Yen and overline are where Roman has them; the minus is the full-width one.
         case .shiftJIS: [(0xA5, 0x5C), (0x203E, 0x7E), (0x2212, 0x817C)]
         case .eucJP: [(0xA5, 0x5C), (0x203E, 0x7E), (0x2212, 0xA1DD)]
-        // "Index Big5 pointer": the last one.
+        // "Index Big5 pointer" uses the last pointer for these.
         case .big5:
             [
                 (0x2550, 0xF9F9), (0x255E, 0xF9E9), (0x2561, 0xF9EB), (0x256A, 0xF9EA), (0x5341, 0xA451),

@@ -1,18 +1,16 @@
-// The indexes of the Encoding Standard, from characters to bytes, made once from what the C library's iconv
-// decodes. The only file of the folder that calls iconv; must not know of URLs.
+// The Encoding Standard's indexes from characters to bytes, built with iconv. No other URL file calls iconv.
 
 import Glibc
 import Synchronization
 
-/// The bytes of each character that an encoding has, but for ASCII.
+/// An immutable map from an encoding's non-ASCII characters to their bytes.
 ///
-/// Made by decoding every sequence that the encoding has, in the order of the Standard's pointers, so that of
-/// two sequences for a character the first is kept, and corrected where glibc's charset and the Standard's
-/// index are not of one mind (URLQueryIndex+Corrections.swift). Immutable from then on.
+/// It is built by decoding every byte sequence in the Standard's pointer order, so the first of two sequences
+/// for a character wins. URLQueryIndex+Corrections.swift lists where glibc differs from the Standard.
 ///
 /// Source: Encoding Standard §5 (indexes), §9 to §13 (what each encoder makes of a pointer).
 final class URLQueryIndex: Sendable {
-    /// Where in `entries` the 256 scalars from a multiple of 256 on begin; the first 256 entries are empty.
+    /// For each page of 256 scalars, its page number in `entries`. Page 0 is all zeros.
     private let pages: [UInt16]
     private let entries: [UInt16]
     private let beyond: [UInt32: UInt16]
@@ -31,8 +29,8 @@ final class URLQueryIndex: Sendable {
         beyond = builder.beyond
     }
 
-    /// One byte, or two with the first in the upper half; in the index of gb18030 the pointer of four bytes,
-    /// plus one. 0 when the encoding lacks the character.
+    /// The character's one or two bytes, with the lead byte in the high half, or 0 if it has none. In the
+    /// gb18030 index, the four-byte pointer plus one.
     func entry(of scalar: UInt32) -> UInt16 {
         guard scalar < 0x10000 else { return beyond[scalar] ?? 0 }
         return entries[Int(pages[Int(scalar >> 8)]) << 8 | Int(scalar & 0xFF)]
@@ -44,17 +42,17 @@ final class URLQueryIndex: Sendable {
         AtomicLazyReference()
     }
 
-    /// The index of an encoding, which is made at the first call; nil when this system's iconv lacks it.
+    /// Returns an encoding's index, building it on first use. Nil if iconv lacks the encoding.
     ///
-    /// Threads that meet at the first call each make one, and all go on with the same. A failure is not kept:
-    /// it may be one of memory or descriptors, and asking again costs less than a parse.
+    /// Racing threads each build one, and all use the first that is stored. A failure is not cached: it may
+    /// be a temporary lack of memory or descriptors, and retrying costs less than a parse.
     static func shared(_ kind: URLQueryEncoding.Kind) -> URLQueryIndex? {
         let slot = Int(kind.rawValue)
         if let index = slots[slot].load() { return index }
         return make(kind, charset: kind.charset).map { slots[slot].storeIfNil($0) }
     }
 
-    /// `charset` is a parameter so that a test can name one that is nowhere.
+    /// `charset` is a parameter so that tests can name one that does not exist.
     static func make(_ kind: URLQueryEncoding.Kind, charset: String) -> URLQueryIndex? {
         guard let decoder = CharsetDecoder(charset) else { return nil }
         var builder = Builder(corrections: corrections(of: kind))
@@ -83,12 +81,12 @@ extension URLQueryIndex {
     private struct Builder {
         var entries = [UInt16](repeating: 0, count: 0x10000)
         var beyond: [UInt32: UInt16] = [:]
-        /// What sequences of one or two bytes stand for, in the place of what iconv says.
+        /// Code points that override iconv's, by one- or two-byte sequence.
         let corrections: [UInt16: UInt32]
 
         init(corrections: [UInt16: UInt32]) { self.corrections = corrections }
 
-        /// Keeps what is there already: the first pointer of a character is the one.
+        /// Adds an entry unless the character has one, because its first pointer wins.
         mutating func add(_ scalar: UInt32?, _ entry: UInt16) {
             guard let scalar, scalar >= 0x80 else { return }
             if scalar >= 0x10000 {
@@ -154,7 +152,7 @@ extension URLQueryIndex {
             for offset in UInt16(0)..<63 { add(0xFF61 + UInt32(offset), 0x8EA1 + offset) }
         }
 
-        /// The pointers of four bytes below those of the planes beyond the first, which need no index.
+        /// Adds the four-byte pointers of the Basic Multilingual Plane. Other planes are computed directly.
         mutating func addFourBytes(_ decoder: borrowing CharsetDecoder) {
             for pointer in 0..<39_420 {
                 let scalar = decoder.scalar([
@@ -167,7 +165,7 @@ extension URLQueryIndex {
     }
 }
 
-/// One descriptor of iconv, for the time that an index is made.
+/// An iconv descriptor, open only while an index is being built.
 @safe private struct CharsetDecoder: ~Copyable {
     private let descriptor: iconv_t
 
@@ -193,8 +191,8 @@ extension URLQueryIndex {
             unsafe withUnsafeMutableBytes(of: &output) { target in
                 var next = unsafe source.baseAddress?.assumingMemoryBound(to: CChar.self)
                 var free = unsafe target.baseAddress?.assumingMemoryBound(to: CChar.self)
-                // What an earlier sequence left behind goes first; a character that iconv holds back, since a
-                // combining one might follow, comes out with the last call.
+                // The first call resets the shift state. The last flushes a character that iconv holds back
+                // in case a combining mark follows.
                 unsafe iconv(descriptor, nil, nil, nil, nil)
                 let result = unsafe iconv(descriptor, &next, &inputLeft, &free, &outputLeft)
                 isWhole = result != -1 && inputLeft == 0

@@ -1,7 +1,6 @@
-// Changing one part of a URL as the attributes of the URL Standard's `URL` interface do (§6.2).
-// Must not know how a part is parsed: each setter runs the parser from one of its states.
+// The setters of the URL Standard's `URL` interface (§6.2). Most run the parser with a state override.
 
-/// Each returns whether the text was taken; when not, the URL is as it was, as the Standard asks.
+/// Each setter returns whether it accepted the text. If not, the URL is unchanged, as the Standard requires.
 extension URLRecord {
     /// Changes the scheme; what follows a colon is ignored. A special scheme stays special.
     @discardableResult

@@ -1,11 +1,8 @@
-// A URL of any scheme as the URL Standard keeps one: its parts, its serialisation, and what may change.
-// Must not know what can be fetched; the hot path parses http and https alone (WebURL.swift).
-
 /// The URL Standard's URL record, for every scheme there is.
 ///
-/// For links that are noted but not fetched (`mailto:`, `file:`, `data:`, …), for changing a part, and as the
-/// plain twin that `WebURL`'s parser is checked against. Parsing keeps each part apart and costs several
-/// allocations; where http and https are all that matters, use `WebURL`.
+/// Use it for links that are recorded but not fetched (`mailto:`, `file:`, `data:`, …) and to modify a
+/// component. It is also the reference that `WebURL`'s parser is tested against. Parsing allocates several
+/// times, so prefer `WebURL` for http and https.
 ///
 /// Source: URL Standard (url.spec.whatwg.org) §4.1–4.5.
 public struct URLRecord: Sendable, Hashable {
@@ -17,11 +14,11 @@ public struct URLRecord: Sendable, Hashable {
     public internal(set) var password = ""
     /// As serialised: nil when the URL has no authority, empty for `file:///`.
     public internal(set) var host: String?
-    /// nil when none is stated or when it is the scheme's own.
+    /// The port, or nil if it is absent or the scheme's default.
     public internal(set) var port: UInt16?
     /// The path of a URL such as `mailto:a@b`, which has no segments; then `segments` is empty.
     public internal(set) var opaquePath: String?
-    /// The path's segments, percent-encoded, those of no length among them.
+    /// The path's percent-encoded segments, including empty ones.
     public internal(set) var segments: [String] = []
     /// Without its question mark; nil when there is none.
     public internal(set) var query: String?
@@ -30,10 +27,10 @@ public struct URLRecord: Sendable, Hashable {
 
     init() {}
 
-    /// Parses `string`, resolved against `base` when it is relative; `queryEncoding` is that of the page
-    /// which the text is a link in, and holds for the special schemes but `ws` and `wss` (§4.4, query state).
+    /// Parses `string`, resolving it against `base` if it is relative. `queryEncoding` is the encoding of the
+    /// page that contains the link. It applies to special schemes other than `ws` and `wss` (§4.4).
     ///
-    /// Errors: `URLError`, with the same bound on length as `WebURL`; whatever the text, parsing ends.
+    /// Errors: `URLError`, with the same length limit as `WebURL`. Parsing terminates on any input.
     ///
     /// Complexity: O(n).
     public init(
@@ -85,8 +82,8 @@ extension URLRecord {
     /// Whether there is a user name or a password.
     public var hasCredentials: Bool { !username.isEmpty || !password.isEmpty }
 
-    /// `scheme://host` or `scheme://host:port` where the URL has an origin that can be named, else nil; a
-    /// `blob:` URL has the origin of the http or https URL in its path.
+    /// `scheme://host[:port]`, or nil if the origin is opaque. A `blob:` URL has the origin of the http or
+    /// https URL in its path.
     public var origin: String? {
         if scheme == "blob" {
             guard let opaquePath, let inner = try? URLRecord(opaquePath) else {
@@ -97,7 +94,7 @@ extension URLRecord {
         return isSpecial && scheme != "file" ? scheme + "://" + authority : nil
     }
 
-    /// Whether the scheme is one of those that the Standard knows by name.
+    /// Whether the scheme is special in the URL Standard: http, https, ws, wss, ftp or file.
     public var isSpecial: Bool { Self.isSpecial(scheme) }
 
     static func isSpecial(_ scheme: String) -> Bool { scheme == "file" || defaultPort(scheme) != nil }

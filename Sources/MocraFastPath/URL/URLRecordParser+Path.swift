@@ -1,5 +1,4 @@
-// The URL Standard's parser from the path on, and its host parser for any scheme.
-// Must not know the states before (URLRecordParser.swift) but by what they left in `url` and `buffer`.
+// The URL Standard's parser states from the path onward, and its host parser for any scheme.
 
 extension URLRecordParser {
     mutating func pathStart(_ byte: UInt8?) {
@@ -87,7 +86,7 @@ extension URLRecordParser {
             }
             return
         }
-        // As a whole, since the state of ISO-2022-JP's encoder goes from character to character.
+        // Encodes the whole query at once, because ISO-2022-JP's encoder is stateful.
         if encoding != .utf8 {
             buffer = URLQueryEncoder.encode(String(decoding: buffer, as: UTF8.self), as: encoding)
         }
@@ -119,8 +118,8 @@ extension URLRecordParser {
 // MARK: - Host
 
 extension URLRecord {
-    /// The host that `text` spells, as serialised: a domain or an address where the scheme is special, else
-    /// an opaque one (§3.5).
+    /// Parses and serialises a host: a domain or address for special schemes, otherwise an opaque host
+    /// (§3.5).
     static func parsedHost(_ text: [UInt8], isSpecial: Bool) throws(URLError) -> String {
         let excerpt = URLParser.excerpt(text.span, 0..<text.count)
         if text.first == UInt8(ascii: "[") {
@@ -141,7 +140,7 @@ extension URLRecord {
         }
     }
 
-    /// A text of at most 64 bytes of ASCII.
+    /// Returns what `write` produces, which must be at most 64 ASCII bytes.
     private static func written(_ write: (inout OutputSpan<UInt8>) -> Void) -> String {
         unsafe String(unsafeUninitializedCapacity: 64) { buffer in
             var output = unsafe OutputSpan(buffer: buffer, initializedCount: 0)

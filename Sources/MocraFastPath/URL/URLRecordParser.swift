@@ -1,9 +1,9 @@
-// The basic URL parser of the URL Standard (§4.4), every state of it, for any scheme and for the setters.
-// Made to be read beside the Standard; must not know what can be fetched. Later states: +Path.swift.
+// The URL Standard's complete basic URL parser (§4.4), for any scheme and for the setters. It follows the
+// Standard state by state. The later states are in URLRecordParser+Path.swift.
 
 /// One run of the state machine over bytes.
 ///
-/// Where the Standard looks at code points only ASCII decides, so bytes will do.
+/// The Standard branches only on ASCII code points, so bytes are sufficient.
 struct URLRecordParser {
     /// The Standard's states, in its order.
     enum State {
@@ -12,7 +12,7 @@ struct URLRecordParser {
         case port, file, fileSlash, fileHost, pathStart, path, opaquePath, query, fragment
     }
 
-    /// What a state says about the run.
+    /// Whether parsing continues after a state.
     enum Step { case goOn, stop }
 
     let input: [UInt8]
@@ -28,7 +28,7 @@ struct URLRecordParser {
     private var sawPassword = false
     private var isInsideBrackets = false
 
-    /// A whole URL.
+    /// Prepares to parse a whole URL.
     init(_ text: [UInt8], base: URLRecord?, queryEncoding: URLQueryEncoding) {
         let isEdge: (UInt8) -> Bool = { $0 <= 0x20 }
         let end = text.lastIndex { !isEdge($0) }.map { $0 + 1 } ?? 0
@@ -37,7 +37,7 @@ struct URLRecordParser {
             Array(trimmed), base: base, override: nil, queryEncoding: queryEncoding, url: URLRecord())
     }
 
-    /// A part of `url`. A query set so is UTF-8, since no page's encoding comes with it (§6.2).
+    /// Prepares to change one component of `url`. A query is encoded as UTF-8, since there is no page (§6.2).
     init(_ text: [UInt8], changing url: URLRecord, from state: State) {
         self.init(text, base: nil, override: state, queryEncoding: .utf8, url: url)
     }
@@ -53,7 +53,7 @@ struct URLRecordParser {
         state = override ?? .schemeStart
     }
 
-    /// Runs to the end of the input, which counts as one more character. What comes out is in `url`.
+    /// Parses the input, followed by an end-of-input marker. The result is in `url`.
     mutating func run() throws(URLError) {
         while true {
             let byte = pointer < input.count ? input[pointer] : nil
@@ -90,7 +90,7 @@ struct URLRecordParser {
         return .goOn
     }
 
-    /// On to `next`, which looks at the same character `again` or at the one that follows.
+    /// Moves to state `next`. With `again`, that state sees the current character again.
     mutating func go(_ next: State, again: Bool = false) {
         state = next
         if again { pointer -= 1 }
@@ -101,7 +101,7 @@ struct URLRecordParser {
         pointer + 1 < input.count && input[pointer + 1] == byte
     }
 
-    /// A slash of this URL's scheme.
+    /// Whether `byte` is `/`, or `\` in a special URL.
     func isSlash(_ byte: UInt8?) -> Bool {
         byte == UInt8(ascii: "/") || (url.isSpecial && byte == UInt8(ascii: "\\"))
     }
@@ -262,7 +262,7 @@ extension URLRecordParser {
         }
     }
 
-    /// All before an `@`; one that came before it was a part of the credentials.
+    /// Moves the buffer before an `@` into the credentials. An earlier `@` becomes part of them.
     private mutating func takeCredentials() {
         var text = buffer[...]
         if sawAt { url.password += sawPassword ? "%40" : "" }
@@ -310,7 +310,7 @@ extension URLRecordParser {
             buffer.append(byte)
             return .goOn
         }
-        // A host's setter has changed the host already, and that holds whatever follows the colon.
+        // The host setter has already changed the host, and that stands even if the port is invalid.
         let mayFail = override != .host
         guard endsAuthority(byte) || override != nil else {
             throw .invalidPort(excerpt(buffer + [byte ?? 0]))

@@ -1,20 +1,18 @@
-// The part of a host that somebody registered: what sites, cookies and budgets are counted by.
-// The only file that imports libpsl; it must not know what the answer is for.
+// Registrable domains, by which sites, cookies and budgets are grouped. This is the only file that imports
+// libpsl.
 
 import CPSL
 
 extension WebURL {
-    /// The registrable domain of the host, as in `href`: `example.co.uk` of `www.example.co.uk`.
+    /// The host's registrable domain: `example.co.uk` for `www.example.co.uk`. A trailing dot is omitted.
     ///
-    /// nil for an address, for a host that is a public suffix itself (`co.uk`, `github.io`, a single label),
-    /// and for one that is no name in DNS: too long, or with an empty label. Under a top level domain that
-    /// the list does not know, that label alone is the public suffix. A dot at the end is not part of it.
+    /// Nil for an IP address, a public suffix (`co.uk`, `github.io`, a single label), or an invalid DNS name
+    /// (too long, or with an empty label). An unlisted top-level domain counts as a public suffix.
     ///
-    /// Complexity: bounded, since the host is.
+    /// Complexity: bounded by the maximum length of a DNS name.
     ///
-    /// Source: the Public Suffix List as it was compiled into the libpsl that the process runs with. It is
-    /// renewed with that package (Debian: libpsl5) and nothing is read at run time; both sections count, so
-    /// that names handed out by a private registry (`github.io`) are apart from each other.
+    /// Source: the Public Suffix List compiled into the installed libpsl (Debian: libpsl5); no file is read
+    /// at run time. The list's private section also applies, so sites under `github.io` are distinct.
     public var registrableDomain: Substring? {
         guard !hostIsAddress else { return nil }
         var host = host
@@ -35,7 +33,7 @@ extension WebURL {
 
     /// How many bytes at the end of `host` are its registrable domain.
     private static func registrableLength(_ host: Substring) -> Int? {
-        // A list compiled in is a constant of the library: no lock, and never freed.
+        // The built-in list is constant, so it needs no lock and is never freed.
         guard let list = unsafe psl_builtin() else { return nil }
         return unsafe host.withCString { text in
             guard let found = unsafe psl_registrable_domain(list, text) else { return nil }

@@ -1,14 +1,12 @@
-// The form of a URL that sorts a site's hosts and pages together, as the indexes of web archives use it.
-// Must not know of archives, nor which URLs are taken for one (URLCanonicalization.swift).
-
 extension WebURL {
     /// The sort-friendly form (SURT): `https://www.example.com:8443/a?b#c` is `com,example,www:8443)/a?b`.
     ///
-    /// The labels of a name stand from the last to the first, separated by commas, so that all hosts of a
-    /// domain are neighbours and a domain is a prefix: `com,example)`, `com,example:` and `com,example,`
-    /// begin all there is under `example.com`. Scheme, credentials and fragment are left out, and so is a dot
-    /// at the end of the name: http and https are one, and the form does not lead back to the URL. An address
-    /// is one label (`127.0.0.1)/`, `[::1])/`). Path and query are as in `href`: canonicalise first.
+    /// Host labels are reversed and joined by commas, so a domain's hosts sort together. Every URL under
+    /// `example.com` starts with `com,example)`, `com,example:` or `com,example,`. An IP address is not
+    /// reversed (`127.0.0.1)/`, `[::1])/`).
+    ///
+    /// The scheme, credentials, fragment and a trailing dot are dropped, so the URL cannot be recovered. The
+    /// path and query are copied from `href`, so canonicalise first.
     ///
     /// Complexity: O(n), one allocation.
     public var sortForm: String {

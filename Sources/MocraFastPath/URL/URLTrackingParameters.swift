@@ -1,20 +1,16 @@
-// Which query parameters only follow a visitor from an advertisement or a mail to a page.
-// Must not know how a query is taken apart.
-
-/// Names of query parameters, whole or by their start, letters' case aside.
+/// A case-insensitive set of tracking parameter names and name prefixes.
 public struct URLTrackingParameters: Sendable, Hashable {
     private let names: Set<String>
     private let prefixes: [String]
 
-    /// A name that ends in a star stands for all that start with what is before it: `utm_*`.
+    /// Creates a set. A name that ends in `*` is a prefix, as in `utm_*`.
     public init(_ names: [String]) {
         let lowered = names.map { $0.lowercased() }
         self.names = Set(lowered.filter { !$0.hasSuffix("*") })
         prefixes = Set(lowered.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }).sorted()
     }
 
-    /// What advertising networks, mailers and web statistics add to links. None of these is known to choose
-    /// what a page shows.
+    /// Parameters added by ad networks, mailers and analytics. None is known to affect a page's content.
     public static let common = URLTrackingParameters([
         // Google Analytics and Ads, and what took over their names.
         "utm_*", "gclid", "gclsrc", "dclid", "gbraid", "wbraid", "gad_source", "gad_campaignid", "srsltid",
@@ -31,9 +27,9 @@ public struct URLTrackingParameters: Sendable, Hashable {
         "wickedid", "rb_clickid", "s_cid", "ml_subscriber", "ml_subscriber_hash",
     ])
 
-    /// Whether a parameter of this name is one of them; percent-encoding in the name is seen through.
+    /// Whether the name, after percent-decoding, is in the set.
     ///
-    /// Complexity: O(the name's length × the number of starts).
+    /// Complexity: O(the name's length × the number of prefixes).
     public func contains(_ name: String) -> Bool {
         contains(encodedName: Array(name.utf8)[...])
     }

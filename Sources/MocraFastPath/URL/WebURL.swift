@@ -1,10 +1,7 @@
-// An http or https URL, parsed and serialised as the URL Standard says, and what a fetch asks of it.
-// Must not know of sockets, of crawling, or of Foundation's URL.
-
 /// An absolute http or https URL in the serialised form of the WHATWG URL Standard.
 ///
-/// Shape: one native string, all ASCII, and the borders of its parts as offsets; a part is a substring.
-/// Equality and hashing are those of `href`.
+/// Shape: one ASCII string and the offsets of its components, which are returned as substrings. Equality and
+/// hashing use `href`.
 ///
 /// Complexity: parsing is linear, with one allocation for the result when the input is well-formed UTF-8
 /// without tabs or line breaks.
@@ -13,10 +10,10 @@
 public struct WebURL: Sendable {
     /// The longest text that is parsed and the longest URL that results, in bytes (64 KiB).
     public static let lengthBytesMax = 65_536
-    /// The longest label of a host that is read or written in `xn--` form, in code points.
+    /// The maximum length, in code points, of a host label that is converted to or from `xn--` form.
     ///
-    /// The Standard has no such bound, but DNS ends at 63 bytes a label, and Punycode takes a time that
-    /// grows with the square of the length.
+    /// The Standard has no such limit, but DNS labels have at most 63 bytes, and Punycode takes quadratic
+    /// time.
     public static let labelScalarsMax = 1_024
 
     /// The serialised URL: ASCII, with its fragment. A host outside ASCII is in its `xn--` form.
@@ -69,10 +66,10 @@ public struct WebURL: Sendable {
         )
     }
 
-    /// Parses `string`, resolved against `base` when it is relative; `queryEncoding` is that of the page
-    /// which the text is a link in.
+    /// Parses `string`, resolving it against `base` if it is relative. `queryEncoding` is the encoding of the
+    /// page that contains the link.
     ///
-    /// Errors: `URLError`; whatever the text, parsing ends and nothing traps.
+    /// Errors: `URLError`. No input can make parsing hang or trap.
     public init(
         _ string: String, base: WebURL? = nil, queryEncoding: URLQueryEncoding = .utf8
     ) throws(URLError) {
@@ -82,15 +79,15 @@ public struct WebURL: Sendable {
         try self.init(utf8: string.utf8.span, base: base, queryEncoding: queryEncoding)
     }
 
-    /// Parses the UTF-8 text `bytes`, resolved against `base` when it is relative; `queryEncoding` is that
-    /// of the page which the text is a link in, however the text came to be UTF-8.
+    /// Parses UTF-8 `bytes`, resolving them against `base` if they are relative. `queryEncoding` is the
+    /// original encoding of the page that contains the link.
     ///
-    /// Ill-formed UTF-8 is read as the Encoding Standard decodes it, with U+FFFD for each broken sequence.
+    /// Each ill-formed UTF-8 sequence is read as U+FFFD, as in the Encoding Standard.
     ///
-    /// Errors: `URLError`; whatever the bytes, parsing ends and nothing traps.
+    /// Errors: `URLError`. No input can make parsing hang or trap.
     ///
-    /// Complexity: an encoding other than UTF-8 costs nothing where the text is ASCII, but for ISO-2022-JP;
-    /// else it costs a few allocations and, once a process, the making of the encoding's index.
+    /// Complexity: a legacy encoding costs nothing for ASCII input, except ISO-2022-JP. Otherwise it costs a
+    /// few allocations, and builds the encoding's index once per process.
     public init(
         utf8 bytes: Span<UInt8>, base: WebURL? = nil, queryEncoding: URLQueryEncoding = .utf8
     ) throws(URLError) {
@@ -139,7 +136,7 @@ extension WebURL {
 
     /// The password, percent-encoded; empty when there is none.
     public var password: Substring {
-        // `user@host` has one byte between the two borders, `user:secret@host` the colon and the `@` besides.
+        // Only `@` separates the two offsets in `user@host`; in `user:secret@host`, `:secret@` does.
         let start = Int(layout.usernameEnd) + 1
         let end = Int(layout.hostStart) - 1
         return start < end ? part(start, end) : part(end, end)
@@ -148,7 +145,7 @@ extension WebURL {
     /// The host as serialised: a name in lower case, an IPv4 address, or an IPv6 address in brackets.
     public var host: Substring { part(Int(layout.hostStart), Int(layout.hostEnd)) }
 
-    /// The port that the URL states, unless it is the scheme's own.
+    /// The explicit port, or nil if it is absent or the scheme's default.
     public var port: UInt16? { layout.hostEnd == layout.pathStart ? nil : layout.port }
 
     /// The port to connect to: the stated one, else 443 for https and 80 for http.
