@@ -1,6 +1,4 @@
-// Bytes in text: base64, for what JSON cannot hold.
-
-/// The standard alphabet with padding.
+/// Base64 with the standard alphabet and padding.
 ///
 /// Source: RFC 4648, section 4.
 package enum Base64 {
@@ -44,7 +42,7 @@ package enum Base64 {
                 word = word << 6 | value
             }
             word <<= 6 * UInt32(padding)
-            // Bits that are not used have to be nought, so that one text stands for one value.
+            // Unused bits must be zero, so that each value has exactly one encoding.
             guard padding == 0 || word & (1 << (8 * UInt32(padding)) - 1) == 0 else { return nil }
             bytes.append(UInt8(word >> 16))
             if padding < 2 { bytes.append(UInt8(word >> 8 & 255)) }

@@ -1,9 +1,8 @@
-// The identity of a payload by its content.
-// The only file that imports OpenSSL in Swift.
+// Content hashes, computed with OpenSSL.
 
 import COpenSSL
 
-/// SHA-256 of some bytes: equal hashes mean equal bytes, whoever chose them.
+/// A SHA-256 hash, which identifies content even if the content is untrusted.
 ///
 /// Source: FIPS 180-4.
 public struct ContentHash: Sendable, Hashable {
@@ -30,7 +29,7 @@ public struct ContentHash: Sendable, Hashable {
         bytes = digest
     }
 
-    /// Reads 64 hexadecimal digits; nil if they are none.
+    /// Parses 64 hexadecimal digits. Returns nil for any other text.
     public init?(_ text: some StringProtocol) {
         var bytes: [UInt8] = []
         var upper: UInt8?
@@ -56,11 +55,10 @@ extension ContentHash: CustomStringConvertible {
     }
 }
 
-/// The hash of content that comes in pieces.
+/// An incremental SHA-256 hasher.
 @safe package struct ContentHasher: ~Copyable {
     private let context: OpaquePointer
 
-    /// Nothing yet.
     package init() {
         guard let context = unsafe EVP_MD_CTX_new(), unsafe EVP_DigestInit_ex(context, EVP_sha256(), nil) == 1
         else { preconditionFailure("OpenSSL failed to compute SHA-256") }
@@ -83,8 +81,7 @@ extension ContentHash: CustomStringConvertible {
     }
 }
 
-/// SHA-1 of some bytes, by which archives of the web know content. Nothing may rest on it where somebody
-/// gains by two contents with one hash.
+/// A SHA-1 digest, as web archives use to identify content. Do not rely on its collision resistance.
 ///
 /// Source: FIPS 180-4.
 package struct SHA1Digest: Sendable, Hashable {
@@ -135,7 +132,7 @@ package struct SHA1Digest: Sendable, Hashable {
     package static func == (left: SHA1Digest, right: SHA1Digest) -> Bool { left.words == right.words }
 
     package func hash(into hasher: inout Hasher) {
-        // Any part of it is as good as random.
+        // A digest is uniformly distributed, so one word is enough.
         hasher.combine(words.0)
     }
 }

@@ -1,10 +1,10 @@
-// An envelope as JSON: the twin of the MessagePack form, for people and for other languages.
+// The JSON form of an envelope, for people and for other languages.
 
 extension Envelope {
     /// The envelope as one JSON object on one line.
     ///
-    /// A payload that is a JSON object itself, as messages are under this codec, stands in it as `message`;
-    /// any other as base64 under `payload`, `zstd` or `blob`.
+    /// A payload that is itself a JSON object, as messages are in this codec, is embedded as `message`. Any
+    /// other is written under `payload` or `zstd` as base64, or under `blob` as its hash.
     public func encodedJSON() -> [UInt8] {
         var fields = FieldWriter(.json)
         fields.write(0, "version", Self.version)
@@ -107,16 +107,16 @@ extension Envelope {
         }
     }
 
-    /// Whether it can stand in a JSON text as it is and come out the same.
+    /// Whether the bytes are a JSON object that can be embedded verbatim and read back unchanged.
     private static func isJSONObject(_ bytes: [UInt8]) -> Bool {
         guard bytes.first == UInt8(ascii: "{"), bytes.last == UInt8(ascii: "}"), isUTF8(bytes.span) else {
             return false
         }
-        // Between its values there may be line ends, and an envelope is one line.
+        // JSON allows line breaks between values, but an envelope must be one line.
         guard !bytes.contains(0x0a), !bytes.contains(0x0d) else { return false }
         var reader = JSONReader(bytes.span)
         do throws(EnvelopeError) {
-            // One level deeper than it stands now.
+            // It will be nested one level inside the envelope.
             try reader.skipValue(depth: 1)
         } catch {
             return false
@@ -141,7 +141,7 @@ extension Envelope {
         }
     }
 
-    /// Reads the envelope that fills `bytes`, in whichever codec; `EnvelopeCodec(of:)` tells which.
+    /// Decodes an envelope that spans all of `bytes`, detecting the codec with `EnvelopeCodec(of:)`.
     public init(_ bytes: Span<UInt8>) throws(EnvelopeError) {
         switch EnvelopeCodec(of: bytes) {
         case .messagePack: try self.init(messagePack: bytes)

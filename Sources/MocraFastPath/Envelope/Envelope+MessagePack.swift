@@ -1,16 +1,16 @@
-// An envelope as MessagePack. What it reads back is in EnvelopeView.swift.
+// Encodes envelopes as MessagePack. EnvelopeView.swift decodes them.
 
 extension Envelope {
-    /// Writes the envelope to the start of `output`, and gives how many bytes it takes. No allocation.
+    /// Writes the envelope to the start of `output` without allocating, and returns its length.
     ///
-    /// Errors: `noRoom`, whose offset is the size that is needed; what was written then is worth nothing.
+    /// Errors: `noRoom`, whose offset is the required size. The output is then unusable.
     public func encode(into output: consuming MutableSpan<UInt8>) throws(MessagePackError) -> Int {
         var writer = MessagePackWriter(output)
         write(to: &writer)
         return try writer.finish()
     }
 
-    /// The envelope as MessagePack, in memory of its own.
+    /// The envelope as MessagePack, in a new array.
     public func encodedMessagePack() -> [UInt8] {
         let size = encodedByteCount
         return unsafe [UInt8](unsafeUninitializedCapacity: size) { buffer, count in

@@ -1,19 +1,18 @@
-// What travels through a queue: who it is for, where it comes from, and what is in it.
-// Must not know any queue or broker, nor what modules do with it.
+// The broker-independent message format of queues.
 
 /// What an envelope carries.
 public enum EnvelopeKind: UInt8, Sendable, Hashable, CaseIterable {
-    /// Starts a node: `TaskMessage`.
+    /// Starts a step: `TaskMessage`.
     case task = 1
     /// A URL to fetch: `RequestMessage`.
     case request = 2
-    /// What a server answered: `ResponseMessage`.
+    /// A server's response: `ResponseMessage`.
     case response = 3
-    /// What one node hands to the next: `ParseMessage`.
+    /// One step's input to the next: `ParseMessage`.
     case parse = 4
-    /// What failed and may be tried again: `ErrorMessage`.
+    /// A retryable failure: `ErrorMessage`.
     case error = 5
-    /// What failed for good, with all that is needed to do it again: `DeadLetterMessage`.
+    /// A permanent failure, with the data needed to requeue it: `DeadLetterMessage`.
     case deadLetter = 6
 }
 
@@ -38,53 +37,52 @@ extension EnvelopeKind: CustomStringConvertible {
 
 /// Where the payload is, and in which form. A `byteCount` is not negative.
 public enum EnvelopePayload: Sendable, Hashable {
-    /// As it was made.
+    /// Uncompressed bytes.
     case inline([UInt8])
-    /// Packed by zstd; `byteCount` is the size of what comes out.
+    /// Compressed with zstd. `byteCount` is the uncompressed size.
     case zstd([UInt8], byteCount: Int)
     /// In a blob store, under its hash.
     case blob(ContentHash, byteCount: Int)
 }
 
-/// One message with all that routing, limits, retries and traces need.
+/// A queue message: a payload with metadata for routing, limits, retries and tracing.
 ///
-/// Shape: in MessagePack a map whose keys are the numbers of `EnvelopeField`, ascending; in JSON an object
-/// with their names. What is empty, nought or absent is not written. Fields that a reader does not know are
-/// passed over, so that newer writers may add some; a change that older readers must not pass over raises
-/// `version`. Strings are UTF-8.
+/// Shape: in MessagePack, a map keyed by `EnvelopeField` numbers in ascending order; in JSON, an object keyed
+/// by name. Empty, zero and nil fields are omitted. Readers skip unknown fields, so writers may add some; an
+/// incompatible change raises `version`. Strings are UTF-8.
 ///
 /// Units: times in milliseconds since 1970-01-01 00:00:00 UTC.
 public struct Envelope: Sendable, Hashable {
-    /// The form that is written here, and the highest that is read.
+    /// The format version that is written, and the highest that can be read.
     public static let version = 1
 
     /// What the payload is.
     public var kind: EnvelopeKind
-    /// What is higher goes first; 0 is normal.
+    /// Higher values are delivered first; 0 is normal.
     public var priority: Int16 = 0
-    /// Not to be handled earlier; 0: at once.
+    /// The earliest time to process the message; 0 means immediately.
     public var notBefore: UInt64 = 0
     /// The deployment that the message belongs to.
     public var namespace: String
-    /// The crawler's name.
+    /// The module's name.
     public var module: String
-    /// The key of the node within the module.
+    /// The key of the step within the module.
     public var node: String
-    /// For whom the run is.
+    /// The account that the run belongs to.
     public var account: String = ""
-    /// Where the account is.
+    /// The platform that the account belongs to.
     public var platform: String = ""
-    /// The message's own identity.
+    /// The message's unique ID.
     public var id: UUIDv7
-    /// The execution of the module that this is part of.
+    /// The ID of the run that the message belongs to.
     public var run: UUIDv7?
-    /// Of the module that made the message; 0: none.
+    /// The version of the module that created the message, or 0.
     public var moduleVersion: UInt32 = 0
-    /// Of the account's profile; 0: none.
+    /// The version of the account's profile, or 0.
     public var profileVersion: UInt32 = 0
-    /// Of the node's configuration; 0: none.
+    /// The version of the node configuration, or 0.
     public var configurationVersion: UInt32 = 0
-    /// How often it was tried before; 0 at first.
+    /// The number of earlier attempts.
     public var attempt: UInt32 = 0
     /// When the message was made.
     public var created: UInt64
@@ -93,7 +91,7 @@ public struct Envelope: Sendable, Hashable {
     /// What it carries.
     public var payload: EnvelopePayload
 
-    /// A message of this kind; everything else is as a fresh one has it.
+    /// Creates an envelope with default values for the other fields.
     public init(
         _ kind: EnvelopeKind, namespace: String, module: String, node: String, id: UUIDv7, created: UInt64,
         payload: EnvelopePayload = .inline([])
@@ -108,9 +106,9 @@ public struct Envelope: Sendable, Hashable {
     }
 }
 
-/// The numbers of the fields in MessagePack. A number is never used again for something else.
+/// The MessagePack field numbers. A number is never reused.
 ///
-/// What a router needs comes first, so that it need not read on.
+/// Routing fields come first, so that a router can stop reading early.
 enum EnvelopeField {
     static let version = 0
     static let kind = 1
@@ -135,6 +133,6 @@ enum EnvelopeField {
     static let payload = 18
     static let zstd = 19
     static let blob = 20
-    /// The size of the payload where it is packed or elsewhere.
+    /// The uncompressed size of a compressed or blob payload.
     static let byteCount = 21
 }

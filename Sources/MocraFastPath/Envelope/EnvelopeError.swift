@@ -1,5 +1,3 @@
-// Why bytes are no envelope, or not one that can be used here.
-
 /// What is wrong with an envelope, with a message in it, or with the blob that it points to.
 public enum EnvelopeError: Error, Sendable, Equatable {
     /// The bytes are not MessagePack, or a value is not what it has to be.
@@ -8,27 +6,27 @@ public enum EnvelopeError: Error, Sendable, Equatable {
     case json(JSONFault, offset: Int)
     /// Neither a MessagePack map nor a JSON object.
     case unknownCodec
-    /// The fields of a map do not ascend; a field that stands there twice is one of these.
+    /// A map's field numbers are out of order or repeated.
     case unordered(field: Int, offset: Int)
     /// Made by a newer mocra, in a form that this one cannot read.
     case unsupportedVersion(Int)
-    /// No kind that is known here, by its number or its name.
+    /// An unknown kind, given by its number or name.
     case unknownKind(String)
-    /// A field that every envelope or message of this kind has.
+    /// A required field is missing.
     case missing(String)
-    /// A field's value has the right type, but means nothing.
+    /// A field has the right type but an invalid value.
     case invalid(String)
     /// The message is of another kind than the one that was asked for.
     case otherKind(expected: EnvelopeKind, found: EnvelopeKind)
-    /// The payload does not unpack, or not to the size that the envelope says.
+    /// The payload cannot be decompressed, or its size differs from the declared one.
     case damagedPayload
-    /// The payload is over this many bytes, packed or not.
+    /// The payload's uncompressed size exceeds `bytesMax`.
     case tooLarge(bytesMax: Int)
     /// The payload lies in a blob store, and none was given.
     case noBlobStore
-    /// The blob store has none of this hash.
+    /// The blob store has no blob with this hash.
     case missingBlob(ContentHash)
-    /// What the blob store has is not what was put there.
+    /// The stored blob does not match its hash or size.
     case damagedBlob(ContentHash)
     /// The blob store cannot read or write; the text names the file and says why.
     case blobStore(String)
@@ -40,15 +38,15 @@ public enum JSONFault: Sendable, Equatable {
     case truncated
     /// Another character was expected there.
     case unexpected
-    /// A string that is not UTF-8, has a control character, or an escape that is none.
+    /// A string has invalid UTF-8, a control character or an invalid escape.
     case invalidString
-    /// More arrays and objects within each other than a reader takes.
+    /// Arrays and objects are nested too deeply.
     case tooDeep
     /// The value is of another type, or its number does not fit.
     case mismatch
     /// An object has this name twice.
     case duplicateName
-    /// Something stands behind the object.
+    /// Extra data follows the object.
     case trailing
 }
 

@@ -1,10 +1,9 @@
-// What a message is, and how it gets into an envelope and out again.
-// Must not know which messages there are.
+// Typed messages, and how payloads are stored in envelopes.
 
 /// A typed message that an envelope carries.
 ///
-/// Shape: a map or an object of its own, its fields in the order of their numbers; what is empty is left out,
-/// what is not known is passed over.
+/// Shape: a map or object with its fields in numeric order. Empty fields are omitted, and unknown ones are
+/// skipped.
 public protocol EnvelopeMessage: Sendable, Hashable {
     /// The kind of the envelopes that carry it.
     static var kind: EnvelopeKind { get }
@@ -18,21 +17,21 @@ public protocol EnvelopeMessage: Sendable, Hashable {
 
 /// Where large payloads are kept, under the hash of their content.
 public protocol BlobStore: Sendable {
-    /// Keeps the content; the same content twice is kept once. When it returns, a crash does not lose it.
+    /// Stores the content durably before returning. Identical content is stored once.
     func put(_ content: Span<UInt8>, as hash: ContentHash) throws(EnvelopeError)
 
-    /// The content of this hash, which the store has checked. `missingBlob`, `damagedBlob`, or `tooLarge`
-    /// where it has more than so many bytes.
+    /// Returns the content, verified against its hash. Throws `missingBlob`, `damagedBlob`, or `tooLarge` if
+    /// it exceeds `bytesMax`.
     func get(_ hash: ContentHash, bytesMax: Int) throws(EnvelopeError) -> [UInt8]
 }
 
-/// From which sizes on payloads are packed or kept elsewhere, and what is accepted.
+/// Size thresholds for compressing, offloading and rejecting payloads.
 public struct EnvelopeLimits: Sendable, Hashable {
-    /// Payloads of more bytes are packed by zstd, where that makes them smaller: `compression_threshold`.
+    /// Larger payloads are compressed with zstd if that shrinks them (`compression_threshold`).
     public var compressionThresholdBytes: Int
-    /// Payloads of more bytes go to the blob store: `blob_storage.threshold`.
+    /// Larger payloads go to the blob store (`blob_storage.threshold`).
     public var blobThresholdBytes: Int
-    /// A payload with more bytes, unpacked, is refused: what a few packed bytes may cost.
+    /// The maximum uncompressed payload size, which guards against decompression bombs.
     public var payloadBytesMax: Int
 
     /// The defaults are those of the configuration.
@@ -47,13 +46,12 @@ public struct EnvelopeLimits: Sendable, Hashable {
 }
 
 extension Envelope {
-    /// Puts `content` into the envelope: as it is, packed, or into the blob store, by its size.
+    /// Stores `content` inline, compressed or in the blob store, depending on its size.
     ///
-    /// Without a store what would go there is packed. Errors: `tooLarge`, and what the store throws; the
-    /// envelope then is as before.
+    /// Without a blob store, large content is compressed instead. Errors: `tooLarge`, or the store's error.
+    /// The envelope is then unchanged.
     ///
-    /// Isolation: hashing, packing and the store's writing happen in the call; large payloads are not for a
-    /// loop's thread.
+    /// Isolation: hashing, compression and disk writes block, so keep large payloads off a loop's thread.
     public mutating func setPayload(
         _ content: [UInt8], limits: EnvelopeLimits = EnvelopeLimits(), blobs: (any BlobStore)? = nil
     ) throws(EnvelopeError) {
@@ -84,10 +82,9 @@ extension Envelope {
         return .zstd(packed, byteCount: content.count)
     }
 
-    /// The payload as it was put in.
+    /// Returns the original payload, decompressing it or reading its blob if needed.
     ///
-    /// Errors: `tooLarge` before more than `payloadBytesMax` is made, `damagedPayload`, `noBlobStore`, and
-    /// what the store throws.
+    /// Errors: `tooLarge`, checked before allocating; `damagedPayload`; `noBlobStore`; or the store's error.
     ///
     /// Isolation: as `setPayload`.
     public func payloadContent(
@@ -116,7 +113,7 @@ extension Envelope {
         do throws(EnvelopeError) {
             content = try blobs.get(hash, bytesMax: byteCount)
         } catch {
-            // Larger than what was put there.
+            // The blob is larger than the envelope declares.
             if case .tooLarge = error { throw .damagedBlob(hash) }
             throw error
         }
@@ -124,7 +121,7 @@ extension Envelope {
         return content
     }
 
-    /// How many bytes the payload has, unpacked.
+    /// The payload's uncompressed size.
     public var payloadByteCount: Int {
         switch payload {
         case .inline(let bytes): bytes.count

@@ -1,9 +1,7 @@
-// What a router reads of an envelope: its first fields and no more.
-
-/// To whom an envelope goes, and when.
+/// An envelope's routing fields, read without decoding the rest.
 ///
-/// Only what stands before `account` is looked at: a route says nothing about whether the rest is sound, and
-/// its strings are not checked to be UTF-8.
+/// Only the fields before `account` are read. The rest is not validated, and strings are not checked for
+/// valid UTF-8.
 ///
 /// Ownership: borrows the input.
 ///
@@ -11,15 +9,15 @@
 public struct EnvelopeRoute: ~Escapable {
     /// What the payload is.
     public private(set) var kind = EnvelopeKind.task
-    /// What is higher goes first.
+    /// Higher values are delivered first.
     public private(set) var priority: Int16 = 0
-    /// Milliseconds since 1970; 0: at once.
+    /// The earliest time to process the message, in milliseconds since 1970; 0 means immediately.
     public private(set) var notBefore: UInt64 = 0
     /// The deployment.
     public private(set) var namespace: Span<UInt8>
-    /// The crawler's name.
+    /// The module's name.
     public private(set) var module: Span<UInt8>
-    /// The key of the node within the module.
+    /// The key of the step within the module.
     public private(set) var node: Span<UInt8>
 
     /// Reads the route of the envelope, in MessagePack, at the start of `bytes`.
@@ -70,9 +68,9 @@ public struct EnvelopeRoute: ~Escapable {
         return EnvelopeView.firstMissing(of: EnvelopeView.routeFields, in: seen).map(EnvelopeError.missing)
     }
 
-    /// Takes the fields as they are written, as far as they are there.
+    /// The fast path: reads the fields that are in the order and encoding that `Envelope` writes.
     ///
-    /// By value: behind a reference the place would be in memory again.
+    /// The reader is passed by value to keep its position in a register.
     @_lifetime(self: copy start)
     @_lifetime(copy start)
     private mutating func readWritten(_ start: WrittenFieldReader) -> WrittenFieldReader {

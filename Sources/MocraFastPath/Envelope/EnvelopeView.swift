@@ -1,11 +1,10 @@
-// An envelope read where it lies, without copying or allocating.
-// Must not know JSON, nor what is in the payload.
+// Zero-copy decoding of MessagePack envelopes.
 
 /// The form of a payload, and its bytes as they lie in the envelope.
 public enum EnvelopePayloadForm: Sendable, Equatable {
     /// The bytes are the payload.
     case inline
-    /// The bytes are packed by zstd.
+    /// The bytes are the payload, compressed with zstd.
     case zstd
     /// The bytes are the hash of a blob.
     case blob
@@ -19,43 +18,43 @@ public enum EnvelopePayloadForm: Sendable, Equatable {
 public struct EnvelopeView: ~Escapable {
     /// What the payload is.
     public private(set) var kind = EnvelopeKind.task
-    /// What is higher goes first.
+    /// Higher values are delivered first.
     public private(set) var priority: Int16 = 0
-    /// Milliseconds since 1970; 0: at once.
+    /// The earliest time to process the message, in milliseconds since 1970; 0 means immediately.
     public private(set) var notBefore: UInt64 = 0
-    /// UTF-8, checked, as are the other strings.
+    /// The deployment's name. Like all strings here, it is validated UTF-8.
     public private(set) var namespace: Span<UInt8>
-    /// The crawler's name.
+    /// The module's name.
     public private(set) var module: Span<UInt8>
-    /// The key of the node within the module.
+    /// The key of the step within the module.
     public private(set) var node: Span<UInt8>
-    /// For whom the run is.
+    /// The account that the run belongs to.
     public private(set) var account: Span<UInt8>
-    /// Where the account is.
+    /// The platform that the account belongs to.
     public private(set) var platform: Span<UInt8>
-    /// The message's own identity.
+    /// The message's unique ID.
     public private(set) var id = UUIDv7(high: 0, low: 0)
-    /// The execution of the module.
+    /// The ID of the run that the message belongs to.
     public private(set) var run: UUIDv7?
-    /// Of the module; 0: none.
+    /// The version of the module that created the message, or 0.
     public private(set) var moduleVersion: UInt32 = 0
-    /// Of the account's profile; 0: none.
+    /// The version of the account's profile, or 0.
     public private(set) var profileVersion: UInt32 = 0
-    /// Of the node's configuration; 0: none.
+    /// The version of the node configuration, or 0.
     public private(set) var configurationVersion: UInt32 = 0
-    /// How often it was tried before.
+    /// The number of earlier attempts.
     public private(set) var attempt: UInt32 = 0
-    /// Milliseconds since 1970.
+    /// The creation time, in milliseconds since 1970.
     public private(set) var created: UInt64 = 0
     /// Trace (16 bytes), span (8) and flags (1); empty where there is no trace.
     public private(set) var trace: Span<UInt8>
-    /// What vendors add to the trace.
+    /// The W3C `tracestate` value.
     public private(set) var traceState: Span<UInt8>
     /// What `payload` holds.
     public private(set) var payloadForm = EnvelopePayloadForm.inline
-    /// The payload in its form; empty where there is none.
+    /// The payload in the form given by `payloadForm`, or empty.
     public private(set) var payload: Span<UInt8>
-    /// The size of the payload, unpacked.
+    /// The payload's uncompressed size.
     public private(set) var payloadByteCount = 0
 
     private var seen: UInt32 = 0
@@ -86,7 +85,7 @@ public struct EnvelopeView: ~Escapable {
             WrittenFieldReader(reader.input, from: reader.offset, count: count))
         seen = written.seen
         reader.position = written.position
-        // What is left is unknown, wrong, or has another form.
+        // The slow path, for fields that are unknown, invalid or encoded differently.
         var last = 31 - seen.leadingZeroBitCount
         for _ in 0..<written.left {
             let start = reader.offset
@@ -118,9 +117,9 @@ public struct EnvelopeView: ~Escapable {
         return nil
     }
 
-    /// Takes what an `Envelope` of this version with a payload of its own has, as far as it is there.
+    /// The fast path: reads the fields as this version's `Envelope` writes them with an inline payload.
     ///
-    /// By value: behind a reference the place would be in memory again.
+    /// The reader is passed by value to keep its position in a register.
     @_lifetime(self: copy start)
     @_lifetime(copy start)
     private mutating func readWritten(_ start: WrittenFieldReader) -> WrittenFieldReader {
@@ -184,7 +183,7 @@ public struct EnvelopeView: ~Escapable {
         }
     }
 
-    /// What must be there is, and what excludes each other is not there together.
+    /// Checks for required fields and for conflicts between fields.
     private func check() throws(EnvelopeError) {
         if let name = Self.firstMissing(of: Self.required, in: seen) { throw .missing(name) }
         guard seen & Self.bit(EnvelopeField.trace) == 0 || isTrace else { throw .invalid("trace") }
@@ -205,7 +204,7 @@ public struct EnvelopeView: ~Escapable {
 
     private static func bit(_ field: Int) -> UInt32 { 1 << UInt32(field) }
 
-    /// What every route has.
+    /// The fields that a route requires.
     static var routeFields: UInt32 {
         bit(EnvelopeField.version) | bit(EnvelopeField.kind)
     }
@@ -235,7 +234,7 @@ public struct EnvelopeView: ~Escapable {
 }
 
 extension Envelope {
-    /// Reads the envelope that fills `bytes`, in MessagePack, into memory of its own.
+    /// Decodes a MessagePack envelope that spans all of `bytes`, copying its contents.
     public init(messagePack bytes: Span<UInt8>) throws(EnvelopeError) {
         self.init(try EnvelopeView(bytes))
     }
@@ -267,7 +266,7 @@ extension Envelope {
 }
 
 extension MessagePackReader {
-    /// The fault, if it is no version that is read here.
+    /// Reads the version, and returns an error if it is unsupported.
     @_lifetime(self: copy self)
     mutating func readVersion() throws(MessagePackError) -> EnvelopeError? {
         let version = try readInteger(as: Int.self)
@@ -275,7 +274,7 @@ extension MessagePackReader {
         return version < 1 ? .invalid("version") : nil
     }
 
-    /// The fault, if it is no kind that is known.
+    /// Reads the kind, and returns an error if it is unknown.
     @_lifetime(self: copy self)
     mutating func readKind(_ kind: inout EnvelopeKind) throws(MessagePackError) -> EnvelopeError? {
         let number = try readInteger(as: Int.self)
@@ -298,7 +297,7 @@ extension UUIDv7 {
 }
 
 extension TraceContext {
-    /// Nil unless there are 25 bytes that mean something.
+    /// Returns nil unless the bytes are a valid 25-byte trace context.
     init?(stored bytes: Span<UInt8>, state: String) {
         guard bytes.count == 25 else { return nil }
         self.init(

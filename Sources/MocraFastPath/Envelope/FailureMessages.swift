@@ -1,23 +1,21 @@
-// What did not work: the messages of errors and of dead letters.
-
 /// A failure that may be tried again.
 public struct ErrorMessage: EnvelopeMessage {
     /// The kind of the envelopes that carry it.
     public static let kind = EnvelopeKind.error
 
-    /// What failed: an envelope's id.
+    /// The ID of the envelope that failed.
     public var failed: UUIDv7?
-    /// Its name in the list of error kinds, for example `timeout_connect`.
+    /// The error kind, for example `timeout_connect`.
     public var error: String = ""
-    /// Whose fault it is; nil: nobody's, or not known.
+    /// Who caused the failure, or nil if unknown or not applicable.
     public var blame: Blame?
-    /// One line for a person.
+    /// A one-line, human-readable description.
     public var text: String = ""
-    /// What was fetched; "": nothing was.
+    /// The URL that was fetched, or empty.
     public var url: String = ""
-    /// The status, where a server answered; 0: none did.
+    /// The HTTP status, or 0 if there was no response.
     public var status: UInt16 = 0
-    /// The envelope that failed, whole; empty where it is known elsewhere.
+    /// The encoded envelope that failed, or empty if it is stored elsewhere.
     public var envelope: [UInt8] = []
 
     /// An empty message, to be filled in.
@@ -51,18 +49,18 @@ public struct ErrorMessage: EnvelopeMessage {
     }
 }
 
-/// One attempt that failed, as a dead letter remembers it.
+/// One failed attempt in a dead letter's history.
 public struct FailedAttempt: Sendable, Hashable {
     /// When it failed. Milliseconds since 1970.
     public var time: UInt64
-    /// The error's name in the list of error kinds.
+    /// The error kind, for example `timeout_connect`.
     public var error: String
-    /// One line for a person.
+    /// A one-line, human-readable description.
     public var text: String
-    /// The status, where a server answered; 0: none did.
+    /// The HTTP status, or 0 if there was no response.
     public var status: UInt16
 
-    /// An attempt with what is known of it.
+    /// Creates a record of a failed attempt.
     public init(time: UInt64, error: String, text: String = "", status: UInt16 = 0) {
         self.time = time
         self.error = error
@@ -71,34 +69,34 @@ public struct FailedAttempt: Sendable, Hashable {
     }
 }
 
-/// A failure for good, with all that is needed to do it again.
+/// A permanent failure, with the original envelope so that it can be requeued.
 public struct DeadLetterMessage: EnvelopeMessage {
     /// The kind of the envelopes that carry it.
     public static let kind = EnvelopeKind.deadLetter
 
-    /// Why it is here and not tried again: `policy`, `attempts`, `poison` and so on; free text.
+    /// Why retries stopped, as free text such as `policy`, `attempts` or `poison`.
     public var reason: String = ""
-    /// The last error's name in the list of error kinds.
+    /// The kind of the last error.
     public var error: String = ""
-    /// Whose fault it is; nil: nobody's, or not known.
+    /// Who caused the failure, or nil if unknown or not applicable.
     public var blame: Blame?
-    /// One line for a person.
+    /// A one-line, human-readable description.
     public var text: String = ""
     /// How often it was tried.
     public var attempts: UInt32 = 0
-    /// Milliseconds since 1970.
+    /// The time of the first failure, in milliseconds since 1970.
     public var firstFailed: UInt64 = 0
-    /// Milliseconds since 1970.
+    /// The time of the last failure, in milliseconds since 1970.
     public var lastFailed: UInt64 = 0
-    /// The envelope that failed, whole, in the codec it had.
+    /// The envelope that failed, in its original codec.
     public var envelope: [UInt8] = []
-    /// What was fetched; "": nothing was.
+    /// The URL that was fetched, or empty.
     public var url: String = ""
-    /// The page that led there; "": none did, or it is not known.
+    /// The URL of the page that linked to it, or empty if there is none or it is unknown.
     public var parent: String = ""
-    /// The machine on which it failed last.
+    /// The node on which it last failed.
     public var nodeID: String = ""
-    /// The attempts, the first one first; of many only the last ones.
+    /// The attempts, oldest first. A long history keeps only the most recent.
     public var history: [FailedAttempt] = []
     /// What caused the last error, the outermost first.
     public var causes: [String] = []

@@ -1,14 +1,11 @@
-// Reads the fields of a message, or of an envelope in JSON, in either codec.
-// Must not know which messages there are.
-
-/// One map or object. Fields are asked for in ascending order of their numbers; those that nobody asks for
-/// are passed over, those that are not there are empty.
+/// Reads one message, or a JSON envelope, in either codec. Request fields in ascending numeric order.
+/// Unrequested fields are skipped, and missing ones read as empty.
 struct FieldReader: ~Escapable {
     let codec: EnvelopeCodec
     private var reader: MessagePackReader
-    /// Pairs of the map that were not begun.
+    /// Map entries not yet started.
     private var left = 0
-    /// The number of the field whose value stands next in the map; nil: none was begun.
+    /// The field whose key has been read but whose value has not, if any.
     private var next: Int?
     private var last = -1
     private var text: JSONReader
@@ -64,7 +61,7 @@ struct FieldReader: ~Escapable {
         if let position = members.duplicate() { throw .json(.duplicateName, offset: position) }
     }
 
-    /// What is left has to be sound, and nothing may follow.
+    /// Validates the remaining fields and rejects trailing data.
     @_lifetime(self: copy self)
     mutating func finish() throws(EnvelopeError) {
         guard codec == .messagePack else { return }
@@ -171,8 +168,7 @@ struct FieldReader: ~Escapable {
         return fields
     }
 
-    /// Of each attempt time, error, text and status; what a newer writer adds behind them is refused, as the
-    /// order of an array is its meaning.
+    /// Reads [time, error, text, status] arrays. They are positional, so extra elements are an error.
     @_lifetime(self: copy self)
     mutating func readAttempts(_ number: Int, _ name: String) throws(EnvelopeError) -> [FailedAttempt] {
         guard try find(number, name) else { return [] }
@@ -194,7 +190,7 @@ struct FieldReader: ~Escapable {
         return attempts
     }
 
-    /// The bytes of a JSON value as they stand; nil if it is not there. In JSON alone.
+    /// A JSON value's raw bytes, or nil if the field is missing. JSON only.
     @_lifetime(self: copy self)
     mutating func readJSON(_ name: String) throws(EnvelopeError) -> [UInt8]? {
         guard let start = members.value(of: name) else { return nil }
@@ -210,7 +206,7 @@ struct FieldReader: ~Escapable {
 
     private var disorder: EnvelopeError?
 
-    /// Begins the next pair; false at the end, or where the order is broken.
+    /// Reads the next key. Returns false at the end of the map, or if the key is out of order.
     @_lifetime(self: copy self)
     private mutating func begin() throws(MessagePackError) -> Bool {
         guard left > 0, disorder == nil else { return false }
@@ -225,7 +221,7 @@ struct FieldReader: ~Escapable {
         return true
     }
 
-    /// Stands before the value of this field, if it is there.
+    /// Moves to this field's value. Returns false if the field is missing.
     @_lifetime(self: copy self)
     private mutating func find(_ number: Int, _ name: String) throws(EnvelopeError) -> Bool {
         if codec == .json {
@@ -250,9 +246,9 @@ struct FieldReader: ~Escapable {
         return false
     }
 
-    // MARK: What values are made of
+    // MARK: Arrays and scalars
 
-    /// Elements that are left in an array of MessagePack; in JSON whether the first is yet to come.
+    /// `left` counts the remaining MessagePack elements. `isFresh` marks the start of a JSON array.
     private struct ArrayState {
         var left = 0
         var isFresh = true
@@ -271,7 +267,7 @@ struct FieldReader: ~Escapable {
         }
     }
 
-    /// Whether another element comes, which then stands next.
+    /// Moves to the array's next element. Returns false at its end.
     @_lifetime(self: copy self)
     private mutating func advance(_ array: inout ArrayState) throws(EnvelopeError) -> Bool {
         defer { array.isFresh = false }

@@ -1,14 +1,13 @@
-// Writes the fields of a message, or of an envelope in JSON, in the codec that the queue has.
-// Must not know which messages there are.
+// Writes a message in either codec, or an envelope in JSON.
 
 /// How envelopes and their messages are written: `queue_codec`.
 public enum EnvelopeCodec: Sendable, Hashable, CaseIterable {
-    /// A map with numbers for names: small and fast, between services.
+    /// A MessagePack map with numeric keys. Compact and fast, for use between services.
     case messagePack
-    /// An object with names in words, binary data in Base64: for people and other languages.
+    /// A JSON object with named keys and base64 binary data, for people and other languages.
     case json
 
-    /// The codec of what begins so; nil if it is neither. JSON may have white space before it.
+    /// Detects the codec from the first bytes, or returns nil. JSON may start with white space.
     public init?(of bytes: Span<UInt8>) {
         var start = 0
         // White space may stand before JSON; in MessagePack it would be a small number.
@@ -39,7 +38,7 @@ struct FieldWriter {
         }
     }
 
-    /// What was written, complete.
+    /// Closes the map or object and returns its bytes.
     consuming func finish() -> [UInt8] {
         switch codec {
         case .messagePack:
@@ -122,7 +121,7 @@ struct FieldWriter {
         endArray()
     }
 
-    /// An array of arrays of two: header fields may come more than once.
+    /// Writes [name, value] pairs rather than a map, because header names can repeat.
     mutating func write(_ number: UInt8, _ name: StaticString, _ fields: [HeaderField]) {
         guard !fields.isEmpty else { return }
         begin(number, name)
@@ -138,7 +137,7 @@ struct FieldWriter {
         endArray()
     }
 
-    /// An array of arrays of four.
+    /// Writes each attempt as [time, error, text, status].
     mutating func write(_ number: UInt8, _ name: StaticString, _ attempts: [FailedAttempt]) {
         guard !attempts.isEmpty else { return }
         begin(number, name)
@@ -158,14 +157,14 @@ struct FieldWriter {
         endArray()
     }
 
-    /// A JSON value as it is. In JSON alone.
+    /// Writes a raw JSON value. JSON only.
     mutating func writeJSON(_ name: StaticString, _ text: [UInt8]) {
         precondition(codec == .json, "MessagePack cannot hold a JSON value")
         begin(0, name)
         bytes.append(contentsOf: text)
     }
 
-    // MARK: What values are made of
+    // MARK: Arrays and scalars
 
     private mutating func begin(_ number: UInt8, _ name: StaticString) {
         switch codec {

@@ -1,22 +1,18 @@
-// Large payloads as files, one a content, under the hash of the content.
-// Must not know envelopes.
-
 import Glibc
 
-/// A blob store in a folder: `ab/abcdef…`, by the first byte of the hash.
+/// A content-addressed blob store in a directory. A blob's path is `ab/abcdef…`, from its hash.
 ///
-/// A file is written beside its place, synced, and moved there; its folder is synced too. So a crash leaves
-/// either the whole content or none, and perhaps a `.new` file that nobody reads. What is
-/// read is checked against its hash.
+/// Each blob is written to a temporary file, synced and renamed, and then its directory is synced. A crash
+/// leaves the whole blob or none, and possibly an unused `.new` file. Reads verify the hash.
 ///
-/// Equal contents are one file. So `remove` is for who knows that no other message has the same payload, and
-/// that nobody puts it meanwhile: the store counts no references.
+/// Identical content shares one file, and references are not counted. Call `remove` only if no other message
+/// has the same payload and nothing is storing it concurrently.
 ///
-/// Isolation: any thread, any process; the same content may be put by many at once. Calls block on the disk.
+/// Isolation: any thread or process, including concurrent puts of the same content. Calls block on the disk.
 public struct FileBlobStore: BlobStore {
     private let folder: String
 
-    /// A store in this folder, which is made if it is not there (its parent has to be).
+    /// Opens the store, creating `folder` if needed. Its parent must exist.
     public init(folder: String) throws(EnvelopeError) {
         var path = folder
         while path.count > 1, path.hasSuffix("/") { path.removeLast() }
@@ -24,13 +20,13 @@ public struct FileBlobStore: BlobStore {
         try Self.makeFolder(path)
     }
 
-    /// Returns when content and name are synced.
+    /// Stores the content, and returns once the file and its directory entry are synced.
     public func put(_ content: Span<UInt8>, as hash: ContentHash) throws(EnvelopeError) {
         let path = path(of: hash)
         let parent = parent(of: hash)
         try Self.makeFolder(parent)
         if isStored(content, hash) {
-            // Who put it may not have come to sync its name.
+            // The writer that created it may not have synced the directory.
             return try Self.sync(folder: parent)
         }
         let temporary = "\(path).\(getpid()).\(hexadecimal(UInt64.random(in: 0...UInt64.max))).new"
@@ -38,7 +34,7 @@ public struct FileBlobStore: BlobStore {
             try Self.write(content, to: temporary)
             guard unsafe rename(temporary, path) == 0 else { throw Self.failure("rename to", path) }
         } catch {
-            // The content is not there either way; what matters is why.
+            // Cleanup is best effort. The write error is the one to report.
             _ = unsafe unlink(temporary)
             throw error
         }
@@ -68,11 +64,11 @@ public struct FileBlobStore: BlobStore {
         guard unsafe unlink(path) == 0 || errno == ENOENT else { throw Self.failure("delete", path) }
     }
 
-    /// Whether the content lies there, sound: what was damaged is written again.
+    /// Whether an intact copy is stored. A corrupt one is rewritten.
     private func isStored(_ content: Span<UInt8>, _ hash: ContentHash) -> Bool {
         var status = stat()
         guard unsafe stat(path(of: hash), &status) == 0, status.st_size == content.count else { return false }
-        // What cannot be read is as good as not there: it is replaced, or the error comes from writing.
+        // An unreadable file counts as missing. Rewriting it either fixes it or reports the error.
         return (try? get(hash, bytesMax: content.count)) != nil
     }
 
@@ -88,7 +84,7 @@ public struct FileBlobStore: BlobStore {
         guard unsafe mkdir(path, 0o700) == 0 || errno == EEXIST else {
             throw failure("create the directory", path)
         }
-        // Of a folder that was there too: who made it may not have come to sync its name.
+        // Sync even if the directory existed, because its creator may not have.
         let slash = path.lastIndex(of: "/")
         try sync(folder: slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? ".")
     }
@@ -118,7 +114,7 @@ public struct FileBlobStore: BlobStore {
                 let got = unsafe Glibc.read(descriptor, buffer.baseAddress! + count, byteCount - count)
                 if got < 0, errno == EINTR { continue }
                 if got < 0 { fault = failure("read", path) }
-                // A file that became shorter is found by its hash.
+                // If the file has shrunk, the hash check will fail.
                 guard got > 0 else { return }
                 count += got
             }

@@ -1,11 +1,10 @@
-// Content packed into frames that stand by themselves, so that a file of them is read as one and can be cut
-// behind each. The only file that imports libdeflate in Swift.
+// Compresses content into independent frames. A file of them decodes as one stream and can be truncated after
+// any frame. This is the only Swift file that imports libdeflate.
 
 import CDeflate
 import CZstd
 
-/// Packs pieces of content: each into a member of gzip (RFC 1952) or a frame of zstd (RFC 8878), with its
-/// checksum.
+/// Compresses each chunk into a gzip member (RFC 1952) or zstd frame (RFC 8878), with a checksum.
 ///
 /// Ownership: owns the library's working memory, about a megabyte. Isolation: one thread at a time.
 @safe package struct FramePacker: ~Copyable {
@@ -19,8 +18,8 @@ import CZstd
     private let gzip: OpaquePointer?
     private let zstd: OpaquePointer?
 
-    /// - Parameter level: As the library counts; nil for its default.
-    /// - Returns: nil when there is no memory.
+    /// - Parameter level: The library's compression level, or nil for its default.
+    /// - Returns: nil if allocation fails.
     package init?(_ format: Format, level: Int32? = nil) {
         self.format = format
         switch format {
@@ -43,8 +42,8 @@ import CZstd
         if let zstd = unsafe zstd { unsafe ZSTD_freeCCtx(zstd) }
     }
 
-    /// Appends one frame with the content, which may be empty; false when there is no memory for it, and
-    /// nothing is appended then.
+    /// Appends one frame of `content`, which may be empty. Returns false and appends nothing if allocation
+    /// fails.
     package mutating func pack(_ content: Span<UInt8>, into frames: inout [UInt8]) -> Bool {
         let room =
             switch format {

@@ -1,20 +1,19 @@
-// gzip undone member by member, for files in which each member is a thing of its own. Must not know what the
-// members mean. The only file that imports zlib in Swift.
+// Decompresses gzip files in which each member is a separate record.
 
 import CZlib
 
-/// Undoes the members of a gzip file (RFC 1952) one by one, and says where each ends.
+/// Decompresses a gzip file (RFC 1952) one member at a time, and reports where each ends.
 ///
-/// Any input ends in content or in `isCorrupt`, in time linear in input and content; memory is the window of
-/// 32 KiB. Isolation: one thread at a time.
+/// Any input yields content or `isCorrupt`, in time linear in input and output, with a 32 KiB window.
+/// Isolation: one thread at a time.
 @safe package struct GzipMemberReader: ~Copyable {
-    /// What a call came to.
+    /// The result of one `read`.
     package struct Progress: Sendable, Equatable {
-        /// Bytes of the input that are done with.
+        /// The number of input bytes consumed.
         package var consumed = 0
-        /// The member is whole, its checksum is right, and what follows is another one's.
+        /// The member ended with a valid checksum. Remaining input belongs to the next one.
         package var isEnd = false
-        /// What came is no gzip, or damaged. Final.
+        /// The input is not gzip or is corrupt, so the member cannot be read further.
         package var isCorrupt = false
     }
 
@@ -24,7 +23,7 @@ import CZlib
     package init?() {
         let stream = UnsafeMutablePointer<z_stream>.allocate(capacity: 1)
         unsafe stream.initialize(to: z_stream())
-        // 15 bits of window; 16 more ask for gzip alone.
+        // A 15-bit window. Adding 16 accepts only the gzip format.
         let status = unsafe inflateInit2_(
             stream, 15 + 16, ZLIB_VERSION, Int32(MemoryLayout<z_stream>.size))
         unsafe self.stream = stream
@@ -36,12 +35,12 @@ import CZlib
         unsafe stream.deallocate()
     }
 
-    /// Begins with the next member, whatever became of the last one.
+    /// Resets the decoder for a new member, abandoning the current one.
     package mutating func restart() {
         unsafe inflateReset(stream)
     }
 
-    /// Undoes a piece of the member, and appends at most `room` bytes of its content, more than nought.
+    /// Decompresses part of the member and appends at most `room` bytes, which must be positive.
     package mutating func read(
         _ input: Span<UInt8>, into content: inout [UInt8], room: Int
     ) -> Progress {
@@ -55,7 +54,7 @@ import CZlib
                 let status = unsafe inflate(stream, Z_NO_FLUSH)
                 progress.consumed = unsafe min(input.count, Int(UInt32.max)) - Int(stream.pointee.avail_in)
                 progress.isEnd = status == Z_STREAM_END
-                // No progress is no damage: there was nothing to read, or no room.
+                // `Z_BUF_ERROR` means only that input or output space ran out.
                 progress.isCorrupt = status != Z_OK && status != Z_STREAM_END && status != Z_BUF_ERROR
                 count = unsafe min(room, Int(UInt32.max)) - Int(stream.pointee.avail_out)
             }

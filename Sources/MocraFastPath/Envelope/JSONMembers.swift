@@ -1,37 +1,34 @@
-// Which names an object in JSON has, and where their values begin.
-// Must not know what the values are.
-
-/// The members of one object, in the order in which they stand.
+/// An index of a JSON object's member names and value offsets, in document order.
 ///
-/// Shape: two allocations, which grow with the number of members and with their names.
+/// Shape: two growing arrays, for the members and for their names.
 ///
-/// Complexity: a look-up is O(1) for who asks in the order in which the members stand, O(n) otherwise.
+/// Complexity: a lookup is O(1) if members are requested in document order, and O(n) otherwise.
 struct JSONMembers {
     private struct Member {
         /// Where the name begins in `names`.
         var start: Int
         var count: Int
-        /// Of the name; two names that differ may have the same.
+        /// A hash of the name, which may collide.
         var mix: UInt32
         var value: Int
     }
 
-    /// Each of so few names is compared with each other faster than it is hashed.
+    /// Up to this many members, comparing names pairwise is faster than building a set.
     private static let comparedMax = 48
 
     private var members: [Member] = []
-    /// All names, one behind the other, without their escapes.
+    /// All names, unescaped and concatenated.
     private var names: [UInt8] = []
     /// Where the next look-up begins.
     private var next = 0
 
-    /// Remembers that the value of `name` begins at `value`; false when one of the first members has that
-    /// name already. Later ones are for `duplicate` to find.
+    /// Records that the value of `name` starts at `value`. Returns false for a duplicate among the first
+    /// `comparedMax` members; `duplicate()` finds later ones.
     ///
-    /// Names are compared by their bytes: as texts, different ones may be equal.
+    /// Names are compared as bytes, because `String` treats canonically equivalent names as equal.
     mutating func append(_ name: Span<UInt8>, value: Int) -> Bool {
         if members.isEmpty {
-            // As an envelope or a message has them; more is grown as usual.
+            // Enough for a typical envelope or message.
             members.reserveCapacity(24)
             names.reserveCapacity(256)
         }
@@ -75,7 +72,7 @@ struct JSONMembers {
         return nil
     }
 
-    /// Where the value begins whose name an earlier one has as well; nil when all differ.
+    /// The value offset of the first member that repeats a name, if `append` could have missed it.
     func duplicate() -> Int? {
         guard members.count > Self.comparedMax else { return nil }
         var seen = Set<ArraySlice<UInt8>>(minimumCapacity: members.count)

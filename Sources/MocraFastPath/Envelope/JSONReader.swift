@@ -1,5 +1,4 @@
-// Reads JSON where it lies: as much of it as envelopes need.
-// Must not know envelopes.
+// A minimal in-place JSON reader for envelopes.
 
 /// Reads one JSON text from its start to its end.
 ///
@@ -7,7 +6,7 @@
 ///
 /// Source: RFC 8259.
 struct JSONReader: ~Escapable {
-    /// Arrays and objects within each other.
+    /// The maximum nesting depth of arrays and objects.
     static let depthMax = 128
 
     let input: Span<UInt8>
@@ -35,7 +34,7 @@ struct JSONReader: ~Escapable {
         return nil
     }
 
-    /// Whether this byte stands next; if so, it is read.
+    /// Consumes `byte` if it is next, and returns whether it was.
     @_lifetime(self: copy self)
     mutating func take(_ byte: UInt8) -> Bool {
         guard peek() == byte else { return false }
@@ -93,7 +92,7 @@ struct JSONReader: ~Escapable {
         throw fault(.truncated)
     }
 
-    /// Passes over a string, checking its grammar. Whether its bytes are those of the text it stands for.
+    /// Validates and skips a string. Returns true if it contains no escapes.
     @_lifetime(self: copy self)
     mutating func skipString() throws(EnvelopeError) -> Bool {
         guard peek() == UInt8(ascii: "\"") else { throw fault(.mismatch) }
@@ -137,7 +136,7 @@ struct JSONReader: ~Escapable {
         return scalar
     }
 
-    /// Behind `\u`: four digits, or eight with another escape between them for what is beyond U+FFFF.
+    /// Reads the four digits after `\u`, and a second escape if they start a surrogate pair.
     @_lifetime(self: copy self)
     private mutating func readCodePoint() throws(EnvelopeError) -> Unicode.Scalar {
         let start = position
@@ -225,7 +224,7 @@ struct JSONReader: ~Escapable {
         }
     }
 
-    /// One digit at least. Whether the first is nought, and how many there are.
+    /// Skips one or more digits. Returns whether the first is 0, and their count.
     @_lifetime(self: copy self)
     private mutating func skipDigits() throws(EnvelopeError) -> (isZero: Bool, count: Int) {
         let start = position

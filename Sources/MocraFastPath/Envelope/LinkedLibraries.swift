@@ -1,10 +1,8 @@
-// What this program was linked with, for whoever reports a fault.
-
 import COpenSSL
 import CZlib
 import CZstd
 
-/// Versions of the libraries below the fast path.
+/// The versions of the fast path's C libraries, for bug reports.
 package enum LinkedLibraries {
     /// Name and version, as the loaded library says it.
     package static var all: [(name: String, version: String)] {

@@ -1,22 +1,19 @@
-// The trace that a message belongs to, as it travels between processes.
-// Must not know any tracing library.
-
-/// Where in which trace a message was made.
+/// The trace and span that created a message, independent of any tracing library.
 ///
 /// Source: W3C Trace Context, Level 1, sections 3.2 and 3.3.
 public struct TraceContext: Sendable, Hashable {
-    /// The trace, 128 bits; never both nought.
+    /// The upper 64 bits of the trace ID. The whole ID is never zero.
     public let traceHigh: UInt64
     /// The lower 64 bits of the trace.
     public let traceLow: UInt64
-    /// The span that made the message; never nought.
+    /// The ID of the span that created the message, never zero.
     public let span: UInt64
     /// Bit 0: sampled.
     public let flags: UInt8
-    /// What vendors add, as it came; "": nothing.
+    /// The `tracestate` value, unchanged, or empty.
     public var state: String
 
-    /// Nil when trace or span is nought, which means none.
+    /// Returns nil if the trace ID or the span ID is zero, which is invalid.
     @inlinable
     public init?(traceHigh: UInt64, traceLow: UInt64, span: UInt64, flags: UInt8, state: String = "") {
         guard traceHigh | traceLow != 0, span != 0 else { return nil }
@@ -27,7 +24,7 @@ public struct TraceContext: Sendable, Hashable {
         self.state = state
     }
 
-    /// Reads a `traceparent`; nil if it is none. Of a version above 00 the known fields are read.
+    /// Parses a `traceparent`, or returns nil if it is invalid. Extra fields of later versions are ignored.
     public init?(parent: some StringProtocol, state: String = "") {
         let bytes = Array(parent.utf8)
         guard bytes.count >= 55, bytes.count == 55 || bytes[55] == UInt8(ascii: "-") else { return nil }

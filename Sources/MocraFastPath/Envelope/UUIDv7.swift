@@ -1,10 +1,9 @@
-// Identifiers that sort by the time they were made, and how one follows the other.
-// Must not know what they name; time and randomness come from the caller.
+// Time-ordered identifiers. The caller supplies the time and the randomness.
 
 /// 128 bits in the layout of RFC 9562; those that mocra makes are of version 7.
 ///
-/// Shape: bits that were read are taken as they are, whatever version they claim. The order is that of the
-/// bytes, which for version 7 is the order of making, to the millisecond.
+/// Shape: parsing accepts any UUID version. Values sort by their bytes, which for version 7 is creation
+/// order, to the millisecond.
 public struct UUIDv7: Sendable, Hashable {
     /// The first eight bytes, the milliseconds since 1970 in the upper 48 bits.
     public let high: UInt64
@@ -24,7 +23,7 @@ public struct UUIDv7: Sendable, Hashable {
     /// 1 to 15; 7 for those made here.
     @inlinable public var version: Int { Int(high >> 12 & 0x0f) }
 
-    /// Reads the form `0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d`, in either case; nil if it is none.
+    /// Parses the form `0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d`, ignoring case. Returns nil for other text.
     public init?(_ text: some StringProtocol) {
         var words: (high: UInt64, low: UInt64) = (0, 0)
         var digits = 0
@@ -70,22 +69,22 @@ extension UUIDv7: CustomStringConvertible {
 
 /// Makes identifiers, each greater than the one before, whatever the clock does.
 ///
-/// Shape: 48 bits of milliseconds, 12 bits that count within one and begin at a random number below 2,048,
-/// 62 random bits. Where 12 bits are not enough, or the clock goes back, the time of the last identifier goes
-/// on, a millisecond ahead where it must.
+/// Shape: 48 bits of milliseconds, a 12-bit counter that starts at a random value below 2,048, and 62 random
+/// bits. If the clock goes back, the last timestamp is reused. If the counter overflows, the timestamp
+/// advances by one millisecond.
 ///
 /// Source: RFC 9562, sections 5.7 and 6.2 (method 1, counter rollover).
 public struct UUIDv7Machine: Sendable, Equatable {
     private var milliseconds: UInt64 = 0
     private var counter: UInt64 = 0
 
-    /// Before its first identifier.
+    /// Creates a machine that has issued no identifier.
     public init() {}
 
-    /// The next identifier.
+    /// Returns the next identifier.
     ///
-    /// - Parameter now: The time since 1970; of more than 48 bits the lowest count.
-    /// - Parameter random: 128 bits that nobody can guess, in two words.
+    /// - Parameter now: Milliseconds since 1970. Only the low 48 bits are used.
+    /// - Parameter random: 128 unpredictable bits, in two words.
     public mutating func next(milliseconds now: UInt64, random: (UInt64, UInt64)) -> UUIDv7 {
         let now = now & (1 << 48 - 1)
         if now > milliseconds {
@@ -110,7 +109,7 @@ func hexadecimal(_ word: UInt64) -> String {
     return String(repeating: "0", count: 16 - digits.count) + digits
 }
 
-/// What the digit is worth; nil if it is none.
+/// The value of a hexadecimal digit, or nil for any other byte.
 func hexadecimalValue(_ byte: UInt8) -> UInt8? {
     switch byte {
     case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")

@@ -1,5 +1,3 @@
-// The clock, the random numbers and the lock around UUIDv7Machine.
-
 import Glibc
 import Synchronization
 
@@ -10,7 +8,7 @@ import Synchronization
 public final class UUIDv7Generator: Sendable {
     private let machine = Guarded(UUIDv7Machine())
 
-    /// A generator of its own order.
+    /// Creates a generator with its own monotonic sequence.
     public init() {}
 
     /// The next identifier. Complexity: O(1), one call for the time and two for random numbers.

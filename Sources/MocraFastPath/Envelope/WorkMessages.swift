@@ -1,17 +1,17 @@
-// What is to be done, and what came of it: the messages of tasks, requests, responses and parses.
+// The task, request, response and parse messages.
 
-/// Starts a node of a module.
+/// Starts a step of a module.
 public struct TaskMessage: EnvelopeMessage {
     /// The kind of the envelopes that carry it.
     public static let kind = EnvelopeKind.task
 
-    /// The node's input, as the module encodes it.
+    /// The step's input, as the module encodes it.
     public var input: [UInt8] = []
     /// Who started it: `cli`, `api`, `cron`, `queue`; free text.
     public var cause: String = ""
-    /// Makes two starts of the same work one; "": none.
+    /// A key that identifies duplicate submissions of the task, or empty.
     public var idempotencyKey: String = ""
-    /// Links from a start to the page that it came from.
+    /// The link depth, from a seed, of the page that created the task.
     public var depth: UInt32 = 0
     /// URLs that replace the module's seed URLs; empty: none.
     public var seeds: [String] = []
@@ -42,7 +42,7 @@ public struct TaskMessage: EnvelopeMessage {
     }
 }
 
-/// A URL to fetch, for the node that the envelope names.
+/// A URL to fetch for the step that the envelope names.
 public struct RequestMessage: EnvelopeMessage {
     /// The kind of the envelopes that carry it.
     public static let kind = EnvelopeKind.request
@@ -51,27 +51,27 @@ public struct RequestMessage: EnvelopeMessage {
     public var url: String = ""
     /// A token in upper case.
     public var method: String = "GET"
-    /// In the order in which they stand.
+    /// The request headers, in order.
     public var headers: [HeaderField] = []
-    /// Empty: none.
+    /// The request body, or empty.
     public var body: [UInt8] = []
-    /// What the module wants back with the response, as it encodes it.
+    /// Module-defined data that is returned with the response.
     public var meta: [UInt8] = []
-    /// Links from a start to here.
+    /// The number of links from a seed to this URL.
     public var depth: UInt32 = 0
-    /// Milliseconds in all; 0: as configured.
+    /// The total timeout in milliseconds; 0 uses the configured one.
     public var timeoutMs: UInt32 = 0
     /// One more than the number of retries allowed; 0: as configured.
     public var attemptsMax: UInt32 = 0
-    /// Fetched even if it was before.
+    /// Whether to fetch the URL even if it was already seen.
     public var dontFilter = false
-    /// Rate limits that count it, beside the host's.
+    /// Rate limit keys that apply in addition to the host's limit.
     public var limitKeys: [String] = []
     /// The name of a downloader; "": the default one.
     public var downloader: String = ""
     /// The name of a session, whose cookies it shares; "": none.
     public var session: String = ""
-    /// Makes two requests of the same work one; "": none.
+    /// A key that identifies duplicate submissions of the request, or empty.
     public var idempotencyKey: String = ""
     /// The URLs that redirected here, the first one first.
     public var redirects: [String] = []
@@ -126,26 +126,26 @@ public struct RequestMessage: EnvelopeMessage {
     }
 }
 
-/// What a server answered to a request.
+/// A server's response to a request.
 public struct ResponseMessage: EnvelopeMessage {
     /// The kind of the envelopes that carry it.
     public static let kind = EnvelopeKind.response
 
-    /// The request's envelope.
+    /// The ID of the request's envelope.
     public var request: UUIDv7?
-    /// After redirects.
+    /// The final URL, after redirects.
     public var url: String = ""
     /// 100 to 999: some servers go beyond 599.
     public var status: UInt16 = 0
-    /// In the order in which they stand.
+    /// The response headers, in order.
     public var headers: [HeaderField] = []
-    /// Decoded.
+    /// The decoded body.
     public var body: [UInt8] = []
     /// The URLs that redirected there, the first one first.
     public var redirects: [String] = []
     /// The body was cut at its limit.
     public var isTruncated = false
-    /// No server was asked.
+    /// Whether the response came from a cache, without a request.
     public var isFromCache = false
     /// Microseconds of each phase, in the order of `FetchTiming`.
     public var phasesUs: [UInt32] = []
@@ -194,18 +194,18 @@ public struct ResponseMessage: EnvelopeMessage {
     }
 }
 
-/// What one node hands to the next, which the envelope names.
+/// One step's input to the next step, which the envelope names.
 public struct ParseMessage: EnvelopeMessage {
     /// The kind of the envelopes that carry it.
     public static let kind = EnvelopeKind.parse
 
-    /// The node's input, as the module encodes it.
+    /// The receiving step's input, as the module encodes it.
     public var input: [UInt8] = []
-    /// The node that hands it on.
+    /// The step that sent it.
     public var from: String = ""
     /// The request whose response was parsed.
     public var parent: UUIDv7?
-    /// Which of that response's dispatches it is, from 0: with `parent` its identity.
+    /// The index among that response's dispatches, from 0. With `parent`, it identifies the message.
     public var ordinal: UInt32 = 0
 
     /// An empty message, to be filled in.

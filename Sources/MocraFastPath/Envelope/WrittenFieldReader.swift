@@ -1,11 +1,10 @@
-// The fields of an envelope as `Envelope` writes them, read with little more than comparisons.
-// Must not report errors: what it does not take, MessagePackReader takes or refuses.
+// The fast path of envelope decoding. It reports no errors; `MessagePackReader` handles whatever it declines.
 
 /// Reads fields in the order and the encodings in which they are written.
 ///
-/// Each function takes the field with its key, or nothing: then the field is absent, or it stands there in
-/// another form. The place is a local value of whoever reads, which stays in a register; that of a
-/// `MessagePackReader` is in memory, and each field waits for the one before it to be stored.
+/// Each function consumes a key and its value, or returns nil if the field is absent or encoded differently.
+/// The position is a local value that stays in a register. `MessagePackReader` keeps its position in memory,
+/// so each field waits for the previous one's store.
 ///
 /// Ownership: borrows the input; so does every span that it gives out.
 struct WrittenFieldReader: ~Escapable {
@@ -40,7 +39,7 @@ struct WrittenFieldReader: ~Escapable {
         left -= 1
     }
 
-    /// A number of this range, which ends at 127 at most.
+    /// Reads a one-byte integer in `range`, whose upper bound must be at most 127.
     @inline(__always)
     @_lifetime(self: copy self)
     mutating func small(_ field: Int, in range: ClosedRange<UInt8> = 0...0x7f) -> UInt8? {
@@ -51,7 +50,7 @@ struct WrittenFieldReader: ~Escapable {
         return value
     }
 
-    /// A number that takes as many bytes as `Value` has, or one.
+    /// Reads an integer encoded in one byte, or at `Value`'s full width after the marker `wide`.
     @inline(__always)
     @_lifetime(self: copy self)
     mutating func unsigned<Value: FixedWidthInteger & UnsignedInteger & BitwiseCopyable>(
@@ -103,7 +102,7 @@ struct WrittenFieldReader: ~Escapable {
         return unsafe input.extracting(unchecked: first..<(first + count))
     }
 
-    /// Bytes, less than 65,536.
+    /// Reads a binary value shorter than 65,536 bytes.
     @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
@@ -138,7 +137,7 @@ struct WrittenFieldReader: ~Escapable {
 
 }
 
-/// Whether there are 8 to 32 bytes, all ASCII, by words that overlap.
+/// Whether the span is 8 to 32 ASCII bytes, tested with overlapping word loads.
 @inline(__always)
 private func isShortASCII(_ bytes: Span<UInt8>) -> Bool {
     let count = bytes.count

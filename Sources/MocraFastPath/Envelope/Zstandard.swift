@@ -1,10 +1,10 @@
-// Payloads packed in one piece. With FramePacker.swift the only file that imports zstd in Swift.
+// One-shot zstd compression. Only this file and FramePacker.swift call zstd's codec from Swift.
 
 import CZstd
 
 /// One frame of zstd (RFC 8878).
 package enum Zstandard {
-    /// The content packed at the library's default level; nil when there is no memory for it.
+    /// Compresses at the default level. Returns nil if allocation fails.
     static func compress(_ content: Span<UInt8>) -> [UInt8]? {
         let room = ZSTD_compressBound(content.count)
         var isDone = true
@@ -19,10 +19,10 @@ package enum Zstandard {
         return isDone ? packed : nil
     }
 
-    /// The content of `byteCount` bytes; nil if the frame is damaged or has another size.
+    /// Decompresses a frame of exactly `byteCount` bytes. Returns nil if it is corrupt or has another size.
     ///
-    /// The frame's own word on its size is compared before memory is taken. That bounds a lie, not a frame
-    /// that is honest about being small and packed: the caller limits `byteCount`.
+    /// The frame's declared size is checked before allocating. That does not stop a bomb that declares its
+    /// true size, so the caller must limit `byteCount`.
     static func decompress(_ packed: Span<UInt8>, byteCount: Int) -> [UInt8]? {
         let told = unsafe packed.withUnsafeBytes {
             unsafe ZSTD_getFrameContentSize($0.baseAddress, $0.count)
@@ -39,8 +39,8 @@ package enum Zstandard {
         return isDone ? content : nil
     }
 
-    /// The content of the frame that stands first, of at most `byteCountMax` bytes; nil where it is damaged,
-    /// larger, or does not say how large it is.
+    /// Decompresses the first frame. Returns nil if it is corrupt, exceeds `byteCountMax` or declares no
+    /// size.
     package static func firstFrame(of packed: Span<UInt8>, byteCountMax: Int) -> [UInt8]? {
         let (length, told) = unsafe packed.withUnsafeBytes { packed in
             unsafe (
