@@ -1,6 +1,6 @@
-// The keys that Codable's paths need where a value has none of its own.
+// Coding keys for values that have no key of their own.
 
-/// An element of an array, by its place.
+/// An array index.
 struct IndexKey: CodingKey {
     let index: Int
 
@@ -12,7 +12,7 @@ struct IndexKey: CodingKey {
     init?(intValue: Int) { index = intValue }
 }
 
-/// Where a class keeps what its superclass encodes.
+/// The key under which a class encodes its superclass.
 struct SuperKey: CodingKey {
     var stringValue: String { "super" }
     var intValue: Int? { nil }

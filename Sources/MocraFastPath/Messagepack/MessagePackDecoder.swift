@@ -1,16 +1,15 @@
-// Any Decodable value from MessagePack. Containers are read when they are asked for, by their place in it.
+// Decodes `Decodable` values from MessagePack. Containers are read on demand, by offset.
 
 /// Decodes values of any `Decodable` type.
 ///
-/// Shape: what `MessagePackEncoder` writes, in any encoding of the format; unknown keys are passed over, and
-/// keys may be integers where the `CodingKey` has one.
+/// Shape: accepts `MessagePackEncoder`'s output in any valid encoding. Unknown keys are skipped, and keys may
+/// be integers if the `CodingKey` has an `intValue`.
 ///
-/// Complexity: the input's length times the depth to which it is read. For what must be fast, read the type
-/// by hand with `MessagePackReader`.
+/// Complexity: O(input length × nesting depth). On hot paths, use `MessagePackReader` directly.
 public struct MessagePackDecoder: Sendable {
-    /// What it accepts.
+    /// The limits on the input.
     public var limits: MessagePackLimits
-    /// For the values' own use.
+    /// Context that is passed to the values being decoded.
     public var userInfo: [CodingUserInfoKey: any Sendable] = [:]
 
     /// The default limits are those of a reader.
@@ -18,9 +17,9 @@ public struct MessagePackDecoder: Sendable {
         self.limits = limits
     }
 
-    /// The value that `input` holds, and nothing behind it.
+    /// Decodes the single value in `input`. Trailing bytes are an error.
     ///
-    /// Errors: `DecodingError`; where the bytes are at fault, with a `MessagePackError` that has the offset.
+    /// Errors: `DecodingError`. For malformed input, its underlying `MessagePackError` gives the offset.
     public func decode<Value: Decodable>(_ type: Value.Type = Value.self, from input: [UInt8]) throws -> Value
     {
         let source = DecodingSource(bytes: input, limits: limits, userInfo: userInfo)
@@ -31,7 +30,7 @@ public struct MessagePackDecoder: Sendable {
         return try ValueDecoder(source: source, offset: 0, depth: 0, codingPath: []).decode(type)
     }
 
-    /// The same, of a copy of `input`.
+    /// Copies `input` and decodes it.
     public func decode<Value: Decodable>(
         _ type: Value.Type = Value.self, from input: Span<UInt8>
     ) throws -> Value {
@@ -39,7 +38,7 @@ public struct MessagePackDecoder: Sendable {
     }
 }
 
-/// The input, which is whole: every value in it ends within it.
+/// The input, already checked to contain only complete values.
 private final class DecodingSource: Sendable {
     let bytes: [UInt8]
     let limits: MessagePackLimits
@@ -51,7 +50,7 @@ private final class DecodingSource: Sendable {
         self.userInfo = userInfo
     }
 
-    /// Reads at a place; the reader's errors become those of Codable.
+    /// Runs `body` at `offset`, converting the reader's errors to `DecodingError`.
     func read<Result>(
         at offset: Int, _ path: [any CodingKey], as type: Any.Type = Any.self,
         _ body: (inout MessagePackReader) throws(MessagePackError) -> Result
@@ -119,7 +118,7 @@ private struct ValueDecoder: Decoder {
         }
     }
 
-    /// Rounded, as a literal would be.
+    /// Rounds to the nearest `Float`, and fails on overflow.
     func float() throws -> Float {
         try source.read(at: offset, codingPath, as: Float.self) { (reader) throws(MessagePackError) in
             let number = try reader.readDouble()
@@ -145,7 +144,7 @@ private struct ValueDecoder: Decoder {
         ValueDecoder(source: source, offset: offset, depth: depth + 1, codingPath: codingPath + [key])
     }
 
-    /// The places of a container's values: of an array's elements, of a map's keys and values in turn.
+    /// The offsets of an array's elements, or of a map's alternating keys and values.
     func places(
         of type: Any.Type, _ read: (inout MessagePackReader) throws(MessagePackError) -> Int
     ) throws -> [Int] {
@@ -177,7 +176,7 @@ private struct ValueDecoder: Decoder {
         return UnkeyedContainer(decoder: self, places: places)
     }
 
-    /// A binary as an array of its bytes, for types that are one to Codable, such as `Data`.
+    /// Presents a binary value as an array of numbers, which is how `Data` and similar types decode.
     private func numbers() throws -> ValueDecoder {
         let bytes = try source.read(at: offset, codingPath) { (reader) throws(MessagePackError) in
             return Array(copying: try reader.readBinary())
@@ -196,7 +195,7 @@ private struct ValueDecoder: Decoder {
     }
 }
 
-/// A key of a map as it stands there. Strings go by their bytes: Swift takes more of them for equal.
+/// A map key. Strings are compared as bytes, because `String` treats equivalent forms as equal.
 private enum MapKey: Hashable {
     case text([UInt8])
     case integer(Int)
@@ -204,7 +203,7 @@ private enum MapKey: Hashable {
 
 private struct KeyedContainer<Key: CodingKey>: KeyedDecodingContainerProtocol {
     private let decoder: ValueDecoder
-    /// Of the values.
+    /// The offset of each key's value.
     private let places: [MapKey: Int]
 
     init(decoder: ValueDecoder, places all: [Int]) throws {
@@ -220,7 +219,7 @@ private struct KeyedContainer<Key: CodingKey>: KeyedDecodingContainerProtocol {
                     do throws(MessagePackError) {
                         key = .integer(try reader.readInteger(as: Int.self))
                     } catch {
-                        // Larger ones are no Int, which is all that a CodingKey can have.
+                        // A key outside `Int`'s range cannot match a `CodingKey`.
                         guard error.kind == .outOfRange else { throw error }
                         return
                     }
@@ -313,7 +312,7 @@ private struct UnkeyedContainer: UnkeyedDecodingContainer {
     var count: Int? { places.count }
     var isAtEnd: Bool { currentIndex == places.count }
 
-    /// Reads the next element; the place moves on only if that works.
+    /// Reads the next element, and advances only on success.
     private mutating func next<Value>(
         _ type: Value.Type, _ read: (ValueDecoder) throws -> Value
     ) throws -> Value {

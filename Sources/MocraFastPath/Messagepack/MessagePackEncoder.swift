@@ -1,23 +1,24 @@
-// MessagePack from any Encodable value. Containers gather their bytes and are put together at the end,
-// because a header says how many elements there are and Codable does not tell before.
+// Encodes `Encodable` values as MessagePack. Containers buffer their bytes and are assembled at the end,
+// because a header needs the element count, which Codable does not give in advance.
 
 /// Encodes values of any `Encodable` type.
 ///
-/// Shape: structures, and dictionaries by String or Int, become maps with strings as keys (also where a
-/// `CodingKey` has an integer), enumerations what the compiler makes of them, `[UInt8]` a binary,
-/// `MessagePackTimestamp` a timestamp. Foundation's `Data` is an array of numbers to Codable, and written so;
-/// the decoder reads it from a binary as well. A key that a value encodes twice stands there twice, which the
-/// decoder refuses.
+/// Shape: structs, and dictionaries keyed by `String` or `Int`, become maps with string keys, even if the
+/// `CodingKey` has an integer. Enums use their synthesized encoding. `[UInt8]` becomes a binary and
+/// `MessagePackTimestamp` a timestamp. Foundation's `Data` becomes an array of numbers, though the decoder
+/// also reads it from a binary. A key that is encoded twice is written twice, which the decoder rejects.
 ///
-/// For what must be fast, write the type by hand with `MessagePackWriter`.
+/// On hot paths, use `MessagePackWriter` directly.
 public struct MessagePackEncoder: Sendable {
-    /// For the values' own use; no part of the output.
+    /// Context that is passed to the values being encoded. It is not written.
     public var userInfo: [CodingUserInfoKey: any Sendable] = [:]
 
     /// An encoder without `userInfo`.
     public init() {}
 
-    /// Errors: `EncodingError`, and what the value's own `encode(to:)` throws.
+    /// Encodes `value` as MessagePack.
+    ///
+    /// Errors: `EncodingError`, or any error from the value's `encode(to:)`.
     public func encode(_ value: some Encodable) throws -> [UInt8] {
         let storage = EncodingStorage()
         try storage.encode(value, ValueEncoder(storage: storage, codingPath: [], userInfo: userInfo))
@@ -31,7 +32,7 @@ public struct MessagePackEncoder: Sendable {
     }
 }
 
-/// What one container holds: bytes, and other containers between them.
+/// One container's encoded bytes, and its nested containers with their offsets.
 private final class EncodingStorage {
     enum Shape { case nothing, single, array, map }
 
@@ -85,7 +86,7 @@ private final class EncodingStorage {
         }
     }
 
-    /// Header, bytes and what belongs between them. A container that nothing was put into is nil.
+    /// Writes the header, the bytes and the nested containers. An unused container is written as nil.
     func flush(into output: inout [UInt8]) {
         switch shape {
         case .nothing: output.append(MessagePackMarker.nil)
@@ -138,7 +139,7 @@ private struct ValueEncoder: Encoder {
         SingleContainer(encoder: self)
     }
 
-    /// For a value within this one: with a storage of its own, at the place reached in this one.
+    /// An encoder for a nested value, whose storage is inserted at the current offset.
     func inner(_ key: any CodingKey) -> ValueEncoder {
         let place = EncodingStorage()
         storage.put(place)
@@ -282,7 +283,7 @@ private struct SingleContainer: SingleValueEncodingContainer {
     func encode(_ value: some Encodable) throws {
         precondition(
             encoder.storage.shape == .nothing, "a single value container can encode only one value")
-        // Into the same storage: what stands for this value stands for the one that it wraps.
+        // Shares the storage, because a wrapper encodes as the value that it wraps.
         try encoder.storage.encode(value, encoder)
     }
 }

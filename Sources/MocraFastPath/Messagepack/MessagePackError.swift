@@ -1,12 +1,10 @@
-// Why bytes are not the MessagePack that a reader wanted, and where.
-
 /// What is wrong with the input, or with the buffer of a writer.
 public struct MessagePackError: Error, Sendable, Equatable {
-    /// The fault.
+    /// The kind of error.
     public enum Kind: Sendable, Equatable {
         /// The input ends inside a value, or a length or count is more than the rest of it can hold.
         case truncated
-        /// Another kind of value stands there.
+        /// The value has a different type than requested.
         case mismatch(expected: MessagePackKind, found: MessagePackKind)
         /// A number that the wanted type cannot hold.
         case outOfRange
@@ -14,9 +12,9 @@ public struct MessagePackError: Error, Sendable, Equatable {
         case invalidUTF8
         /// 0xc1, which the format does not use.
         case reserved
-        /// An extension of another type than a timestamp's, or with a length or nanoseconds that none has.
+        /// The extension is not a timestamp, or its length or nanoseconds are invalid.
         case invalidTimestamp
-        /// More arrays and maps within each other than `MessagePackLimits.depthMax`.
+        /// Arrays and maps are nested deeper than `MessagePackLimits.depthMax`.
         case tooDeep
         /// A string, binary or extension over `MessagePackLimits.lengthBytesMax`.
         case tooLong
@@ -24,7 +22,7 @@ public struct MessagePackError: Error, Sendable, Equatable {
         case tooMany
         /// A map has the same key twice.
         case duplicateKey
-        /// Something stands behind the last value.
+        /// Extra bytes follow the last value.
         case trailingBytes
         /// A writer's buffer is too small; `offset` is the size that it needs.
         case noRoom
@@ -32,10 +30,10 @@ public struct MessagePackError: Error, Sendable, Equatable {
 
     /// What is wrong.
     public let kind: Kind
-    /// Bytes before the value that is at fault.
+    /// The byte offset of the offending value.
     public let offset: Int
 
-    /// This fault at this byte.
+    /// Creates an error at a byte offset.
     public init(_ kind: Kind, at offset: Int) {
         self.kind = kind
         self.offset = offset

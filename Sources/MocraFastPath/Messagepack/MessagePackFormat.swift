@@ -1,5 +1,4 @@
-// The first bytes of MessagePack values, and how the reader and the decoder name and bound them.
-// Knows nothing of envelopes, of Codable or of where bytes come from.
+// MessagePack's markers and value types, and the limits on reading.
 
 /// The first byte of a value.
 ///
@@ -48,25 +47,25 @@ enum MessagePackMarker {
     @usableFromInline static let negativeMin: UInt8 = 0xe0
 }
 
-/// What kind of value stands next in the input.
+/// The type of a MessagePack value.
 public enum MessagePackKind: Sendable, Equatable {
-    /// Nothing.
+    /// The nil value.
     case `nil`
     /// True or false.
     case boolean
-    /// 64 bits at most, with or without a sign.
+    /// A signed or unsigned integer of up to 64 bits.
     case integer
-    /// 32 or 64 bits.
+    /// A 32-bit or 64-bit floating-point number.
     case float
     /// Text, which should be UTF-8: a reader checks it.
     case string
-    /// Bytes of any meaning.
+    /// Arbitrary bytes.
     case binary
-    /// A count, and as many values behind it.
+    /// An array of values.
     case array
-    /// A count, and as many pairs of key and value behind it.
+    /// A map of key-value pairs.
     case map
-    /// With its application's type; a timestamp has −1.
+    /// An extension with an application-defined type. Type −1 is a timestamp.
     case `extension`
     /// 0xc1, which no writer may use.
     case reserved
@@ -93,19 +92,19 @@ public enum MessagePackKind: Sendable, Equatable {
     }
 }
 
-/// What a reader accepts from input that nobody vouches for.
+/// Limits for reading untrusted input.
 ///
-/// Memory is bounded by the input's own size in any case: a length or count that the rest of the input cannot
-/// hold is refused before anything is made for it.
+/// The input's size always bounds memory: a length or count that exceeds the remaining input is rejected
+/// before anything is allocated.
 public struct MessagePackLimits: Sendable, Equatable {
-    /// Arrays and maps within each other.
+    /// The maximum nesting depth of arrays and maps.
     public var depthMax: Int
-    /// Of one string, binary or extension.
+    /// The maximum length of a string, binary or extension.
     public var lengthBytesMax: Int
-    /// Elements of one array, pairs of one map.
+    /// The maximum number of elements in an array, or of pairs in a map.
     public var countMax: Int
 
-    /// By default 128 deep, and as long as the format can say.
+    /// Creates limits. The defaults are a depth of 128 and the format's own maximum sizes.
     @inlinable
     public init(depthMax: Int = 128, lengthBytesMax: Int = Int(UInt32.max), countMax: Int = Int(UInt32.max)) {
         precondition(depthMax > 0 && lengthBytesMax >= 0 && countMax >= 0, "limits are out of range")

@@ -1,4 +1,4 @@
-// What reading values is made of: markers, words, lengths, each checked against the end of the input.
+// Bounds-checked primitives for reading markers, words and lengths.
 
 /// A number as it stands in the input.
 @usableFromInline
@@ -113,8 +113,8 @@ extension MessagePackReader {
         return number
     }
 
-    /// The bytes before an extension's data, its type among them, and the length of the data. The header is
-    /// within the input.
+    /// The length of an extension's header, including its type, and of its data. Only the header is
+    /// bounds-checked.
     @inlinable
     func extensionHeader() throws(MessagePackError) -> (header: Int, length: Int) {
         let found = try marker()
@@ -132,7 +132,7 @@ extension MessagePackReader {
         return (header, length)
     }
 
-    /// Passes over one value; of an array or map over its header only. How many values are in it.
+    /// Skips a scalar or a container's header. Returns the number of nested values that follow.
     @_lifetime(self: copy self)
     mutating func skipOne() throws(MessagePackError) -> Int {
         let found = try marker()

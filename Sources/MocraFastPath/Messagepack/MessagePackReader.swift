@@ -1,10 +1,7 @@
-// Reads MessagePack where it lies, without copying or allocating.
-// Knows nothing of Codable or of envelopes.
-
-/// Reads values one after the other from a span.
+/// Reads MessagePack values in sequence from a span, without copying.
 ///
-/// Strings and binaries come as spans of the input. A copy of a reader is a place to come back to. After an
-/// error the reader stands where the value begins, and says nothing about what follows.
+/// Strings and binaries are returned as spans of the input. Copy the reader to save its position. After an
+/// error, the reader is at the start of the offending value, and later input is unchecked.
 ///
 /// ```swift
 /// var reader = MessagePackReader(bytes.span)
@@ -22,10 +19,10 @@
 /// Source: msgpack/spec.md.
 public struct MessagePackReader: ~Escapable {
     @usableFromInline let input: Span<UInt8>
-    /// Bytes before the next value.
+    /// The byte offset of the next value.
     @inlinable public var offset: Int { position }
     @usableFromInline var position = 0
-    /// What it accepts.
+    /// The limits on the input.
     public let limits: MessagePackLimits
 
     /// Reads from the first byte of `input` on.
@@ -39,13 +36,13 @@ public struct MessagePackReader: ~Escapable {
     /// Whether nothing is left.
     @inlinable public var isAtEnd: Bool { position == input.count }
 
-    /// `trailingBytes` unless nothing is left.
+    /// Throws `trailingBytes` if any input remains.
     @inlinable
     public func finish() throws(MessagePackError) {
         guard isAtEnd else { throw MessagePackError(.trailingBytes, at: position) }
     }
 
-    /// What stands next; nothing is read.
+    /// Returns the next value's type without consuming it.
     @inlinable
     public func peek() throws(MessagePackError) -> MessagePackKind {
         MessagePackKind(marker: try marker())
@@ -53,7 +50,7 @@ public struct MessagePackReader: ~Escapable {
 
     // MARK: Scalars
 
-    /// Nil and nothing else.
+    /// Reads a nil, and throws for any other value.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readNil() throws(MessagePackError) {
@@ -62,7 +59,7 @@ public struct MessagePackReader: ~Escapable {
         position += 1
     }
 
-    /// Whether nil stood next; if so, it is read.
+    /// Consumes the next value if it is nil, and returns whether it was.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readNilIfPresent() throws(MessagePackError) -> Bool {
@@ -71,7 +68,7 @@ public struct MessagePackReader: ~Escapable {
         return true
     }
 
-    /// True or false.
+    /// Reads a Boolean.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readBool() throws(MessagePackError) -> Bool {
@@ -83,7 +80,7 @@ public struct MessagePackReader: ~Escapable {
         return found == MessagePackMarker.true
     }
 
-    /// Any encoding of the number will do, one as a float too. `outOfRange` if `Value` cannot hold it.
+    /// Reads an integer in any numeric encoding, including a float. Throws `outOfRange` if it does not fit.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readInteger<Value: FixedWidthInteger>(
@@ -108,7 +105,7 @@ public struct MessagePackReader: ~Escapable {
         return value
     }
 
-    /// Any encoding of the number will do. `outOfRange` for an integer that a `Double` cannot hold exactly.
+    /// Reads any number. Throws `outOfRange` for an integer that a `Double` cannot hold exactly.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readDouble() throws(MessagePackError) -> Double {
@@ -128,7 +125,7 @@ public struct MessagePackReader: ~Escapable {
 
     // MARK: Bytes
 
-    /// A string's UTF-8, checked.
+    /// Reads a string as a span of validated UTF-8.
     @inlinable
     @_lifetime(copy self)
     @_lifetime(self: copy self)
@@ -148,12 +145,12 @@ public struct MessagePackReader: ~Escapable {
     public mutating func readString() throws(MessagePackError) -> String {
         let bytes = try readStringBytes()
         return unsafe bytes.withUnsafeBufferPointer { buffer in
-            // Checked above; this checks again, which costs less than what allocating does.
+            // This validates again, which is cheap compared with the allocation.
             unsafe String(decoding: buffer, as: UTF8.self)
         }
     }
 
-    /// A binary's bytes, where they lie.
+    /// Reads a binary value as a span of the input.
     @inlinable
     @_lifetime(copy self)
     @_lifetime(self: copy self)
@@ -183,7 +180,7 @@ public struct MessagePackReader: ~Escapable {
         return try take(header: header, length: length)
     }
 
-    /// Any of the three forms.
+    /// Reads a timestamp in its 32-bit, 64-bit or 96-bit form.
     @_lifetime(self: copy self)
     public mutating func readTimestamp() throws(MessagePackError) -> MessagePackTimestamp {
         let start = position
@@ -213,9 +210,9 @@ public struct MessagePackReader: ~Escapable {
         return MessagePackTimestamp(seconds: seconds, nanoseconds: UInt32(nanoseconds))
     }
 
-    // MARK: Arrays, maps and what is not wanted
+    // MARK: Arrays, maps and skipping
 
-    /// How many values follow.
+    /// Reads an array header and returns the number of elements.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readArrayHeader() throws(MessagePackError) -> Int {
@@ -231,7 +228,7 @@ public struct MessagePackReader: ~Escapable {
         }
     }
 
-    /// How many pairs follow, each a key and its value.
+    /// Reads a map header and returns the number of key-value pairs.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func readMapHeader() throws(MessagePackError) -> Int {
@@ -247,7 +244,7 @@ public struct MessagePackReader: ~Escapable {
         }
     }
 
-    /// Passes over the next value with all that is in it. Strings are not checked, depth does not count.
+    /// Skips the next value and its contents, without validating UTF-8 or limiting the depth.
     @_lifetime(self: copy self)
     public mutating func skip() throws(MessagePackError) {
         let start = position

@@ -1,5 +1,3 @@
-// The format's own extension: a moment, in 4, 8 or 12 bytes.
-
 /// A moment: seconds since 1970-01-01 00:00:00 UTC, without leap seconds, and nanoseconds on top of them.
 ///
 /// Shape: written as an extension of type −1, in the shortest of its three forms (32, 64 and 96 bits).
@@ -11,7 +9,7 @@ public struct MessagePackTimestamp: Sendable, Hashable {
     /// 0 to 999,999,999; counts forward before 1970 too.
     public let nanoseconds: UInt32
 
-    /// `nanoseconds` is under a thousand million.
+    /// Creates a timestamp. `nanoseconds` must be below 1,000,000,000.
     @inlinable
     public init(seconds: Int64, nanoseconds: UInt32 = 0) {
         precondition(nanoseconds < 1_000_000_000, "nanoseconds must be under one second")
@@ -33,7 +31,7 @@ extension MessagePackTimestamp: Comparable {
 extension MessagePackTimestamp: Codable {
     private enum CodingKeys: CodingKey { case seconds, nanoseconds }
 
-    /// From what other formats than MessagePack have for it: an object with `seconds` and `nanoseconds`.
+    /// Decodes an object with `seconds` and `nanoseconds`, the form used outside MessagePack.
     public init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         let nanoseconds = try container.decode(UInt32.self, forKey: .nanoseconds)

@@ -1,11 +1,9 @@
-// Any MessagePack value as a tree: for tools, and for data whose form is not known beforehand.
-
-/// A value with all that is in it.
+/// Any MessagePack value as a tree, for tools and for data without a known schema.
 ///
-/// Two values are equal when they are of one case and Swift takes what they hold for equal: `integer(1)` is
-/// not `float(1)`, and no NaN is equal to itself.
+/// Values are equal if their cases and payloads are: `integer(1)` is not `float(1)`, and NaN is not equal to
+/// itself.
 public enum MessagePackValue: Sendable, Hashable {
-    /// Nothing.
+    /// The nil value.
     case `nil`
     /// True or false.
     case boolean(Bool)
@@ -13,28 +11,28 @@ public enum MessagePackValue: Sendable, Hashable {
     case integer(Int64)
     /// An integer over `Int64.max`; a smaller one is written the same, and read back as `integer`.
     case unsigned(UInt64)
-    /// 32 bits, and written as such.
+    /// A 32-bit floating-point number.
     case float(Float)
-    /// 64 bits, and written as such.
+    /// A 64-bit floating-point number.
     case double(Double)
     /// Text, in UTF-8.
     case string(String)
-    /// Bytes of any meaning.
+    /// Arbitrary bytes.
     case binary([UInt8])
     /// Values in their order.
     case array([MessagePackValue])
-    /// In the order of the input. The reader refuses no key and takes the same one twice.
+    /// Key-value pairs in input order. Keys may be of any type, and may repeat.
     case map([Pair])
     /// A point in time: the extension of type −1.
     case timestamp(MessagePackTimestamp)
-    /// With its application's type.
+    /// An extension's type and data.
     case `extension`(Int8, [UInt8])
 
     /// A key and its value.
     public struct Pair: Sendable, Hashable {
-        /// What it is found by.
+        /// The entry's key.
         public let key: MessagePackValue
-        /// What is found.
+        /// The entry's value.
         public let value: MessagePackValue
 
         /// A key and its value.
@@ -52,10 +50,10 @@ public enum MessagePackValue: Sendable, Hashable {
 }
 
 extension MessagePackReader {
-    /// The next value with all that is in it.
+    /// Reads the next value and its contents.
     ///
-    /// An extension of type −1 without a timestamp's form is an error. Recursion goes as deep as
-    /// `MessagePackLimits.depthMax`, and memory to some seventy times the input.
+    /// An extension of type −1 must be a valid timestamp. Recursion is bounded by
+    /// `MessagePackLimits.depthMax`, and memory by about 70 times the input's size.
     @_lifetime(self: copy self)
     public mutating func readValue() throws(MessagePackError) -> MessagePackValue {
         let start = position
@@ -115,7 +113,7 @@ extension MessagePackReader {
 }
 
 extension MessagePackWriter {
-    /// The value with all that is in it. Recursion goes as deep as the tree.
+    /// Writes a value and its contents. The recursion depth is that of the tree.
     @_lifetime(self: copy self)
     public mutating func write(_ value: MessagePackValue) {
         switch value {

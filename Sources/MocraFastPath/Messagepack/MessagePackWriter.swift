@@ -1,10 +1,9 @@
-// Writes MessagePack into memory of the caller, without allocating.
-// Knows nothing of Codable or of envelopes; that counts are right is up to its caller.
+// Writes MessagePack into the caller's memory without allocating. The caller must supply correct counts.
 
 /// Writes values one after the other into a span, each in its smallest encoding.
 ///
-/// A buffer that is too small is no error until `finish()`: nothing is written behind its end, `count` goes
-/// on counting, and `finish()` says how much would have been needed.
+/// Overflow is reported only by `finish()`. Nothing is written past the end of the buffer, but `count` keeps
+/// growing, so the error gives the required size.
 ///
 /// ```swift
 /// var buffer = [UInt8](repeating: 0, count: 64)
@@ -38,7 +37,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         }
     }
 
-    /// How many bytes were written. `noRoom`, with how many would have been, when the buffer was too small.
+    /// Returns the number of bytes written. Throws `noRoom` with the required size if they did not fit.
     @inlinable
     public func finish() throws(MessagePackError) -> Int {
         guard count <= capacity else { throw MessagePackError(.noRoom, at: count) }
@@ -61,7 +60,8 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         put(value ? MessagePackMarker.true : MessagePackMarker.false)
     }
 
-    /// - Precondition: 64 bits, with or without a sign, can hold it.
+    /// Writes an integer in its shortest encoding.
+    /// - Precondition: it fits in `Int64` or `UInt64`.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func write(_ value: some FixedWidthInteger) {
@@ -72,14 +72,14 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         }
     }
 
-    /// As 32 bits.
+    /// Writes a 32-bit float.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func write(_ value: Float) {
         put(MessagePackMarker.float32, value.bitPattern)
     }
 
-    /// As 64 bits, also where 32 would do: what was a `Double` stays one.
+    /// Writes a 64-bit float, even if 32 bits would be exact.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func write(_ value: Double) {
@@ -96,7 +96,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
             unsafe writeString(Span(_unsafeElements: $0))
         }
         guard written == nil else { return }
-        // Only a string of another runtime is not contiguous.
+        // Only a bridged string can be non-contiguous.
         var value = value
         value.withUTF8 { unsafe writeString(Span(_unsafeElements: $0)) }
     }
@@ -110,6 +110,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         append(utf8)
     }
 
+    /// Writes a binary value with its header.
     /// - Precondition: less than 4 GiB.
     @inlinable
     @_lifetime(self: copy self)
@@ -127,7 +128,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         append(bytes)
     }
 
-    /// In the shortest of the three forms that holds it.
+    /// Writes a timestamp in the shortest form that holds it.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func write(_ value: MessagePackTimestamp) {
@@ -147,7 +148,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
 
     // MARK: Headers
 
-    /// As many values follow.
+    /// Starts an array. Write `count` values next.
     /// - Precondition: `count` is 0 to 2³² − 1, as for the other headers.
     @inlinable
     @_lifetime(self: copy self)
@@ -161,7 +162,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         }
     }
 
-    /// As many pairs follow, each a key and its value.
+    /// Starts a map. Write `count` key-value pairs next.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func writeMapHeader(count: Int) {
@@ -174,7 +175,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         }
     }
 
-    /// As many bytes of UTF-8 follow, by `append`.
+    /// Starts a string. Write its UTF-8 with `append` next.
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func writeStringHeader(byteCount: Int) {
@@ -189,7 +190,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         }
     }
 
-    /// As many bytes follow, by `append`.
+    /// Starts a binary value. Write its bytes with `append` next.
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func writeBinaryHeader(byteCount: Int) {
@@ -202,7 +203,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         }
     }
 
-    /// As many bytes follow, by `append`.
+    /// Starts an extension. Write its data with `append` next.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func writeExtensionHeader(type: Int8, byteCount: Int) {
@@ -219,7 +220,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         put(UInt8(bitPattern: type))
     }
 
-    /// The bytes as they are: what a header announced, or values that are MessagePack already.
+    /// Appends raw bytes: the data after a header, or already encoded values.
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func append(_ bytes: Span<UInt8>) {
@@ -233,7 +234,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     }
 }
 
-// MARK: Integers and what carries them
+// MARK: Integers and raw output
 
 extension MessagePackWriter {
     @inlinable

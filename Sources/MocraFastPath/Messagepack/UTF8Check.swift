@@ -1,5 +1,3 @@
-// Whether bytes are UTF-8: sixteen at a time, from comparisons alone.
-
 /// Whether the bytes are UTF-8 without surrogates and overlong forms (RFC 3629, section 4).
 ///
 /// Complexity: O(n). ASCII is passed over eight bytes at a time, the rest sixteen at a time.
@@ -35,7 +33,7 @@ private func firstNonASCII(_ base: UnsafeRawPointer, _ count: Int) -> Int {
         if unsafe base.loadUnaligned(fromByteOffset: offset, as: UInt64.self) & high != 0 { return offset }
         offset += 8
     }
-    // The last eight, some of them for the second time.
+    // The last eight bytes, which may overlap the previous word.
     return unsafe base.loadUnaligned(fromByteOffset: count - 8, as: UInt64.self) & high == 0 ? count : offset
 }
 
@@ -47,8 +45,7 @@ private func isUTF8Slowly(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) ->
         let lead = unsafe bytes[offset]
         offset += 1
         if lead < 0x80 { continue }
-        // The first byte behind the lead has the range that keeps out overlong forms, surrogates and what is
-        // beyond U+10FFFF.
+        // The second byte's range excludes overlong forms, surrogates and values above U+10FFFF.
         let (more, low, high): (Int, UInt8, UInt8)
         switch lead {
         case 0xc2...0xdf: (more, low, high) = (1, 0x80, 0xbf)
@@ -69,7 +66,7 @@ private func isUTF8Slowly(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) ->
     return true
 }
 
-/// Each byte is compared with the three before it: what they demand of it is what it has to be.
+/// Validates 16 bytes at a time, checking each against the three bytes before it.
 private func isUTF8InBlocks(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) -> Bool {
     typealias Block = SIMD16<UInt8>
     // The first block needs three bytes before it, and they must end a character.
@@ -96,7 +93,7 @@ private func isUTF8InBlocks(_ base: UnsafeRawPointer, _ start: Int, _ end: Int) 
         if any((continues .^ hasTo) .| overlong .| beyond) { return false }
         offset += 16
     }
-    // Back to where the character begins that the last block may have cut.
+    // Back up to the start of a character that the last block may have split.
     while offset > first, unsafe base.load(fromByteOffset: offset - 1, as: UInt8.self) & 0xc0 == 0x80 {
         offset -= 1
     }
