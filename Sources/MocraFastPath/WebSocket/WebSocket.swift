@@ -1,5 +1,5 @@
-// A WebSocket over a connection of the fetch client: the answer's body is what the server says, the request's
-// content what we say. Frames are WebSocketFrames' matter.
+// A WebSocket over a fetch connection. Incoming frames arrive as the response body, and outgoing frames are
+// sent as the request body. WebSocketFrames.swift does the framing.
 
 internal import Synchronization
 
@@ -25,18 +25,18 @@ public struct WebSocket: ~Copyable, Sendable {
         reader = WebSocketReader(messageBytesMax: messageBytesMax)
     }
 
-    /// What the server answered with: `Sec-WebSocket-Protocol`, for example.
+    /// The headers of the handshake response, such as `Sec-WebSocket-Protocol`.
     public var headers: [HeaderField] { stream.headers }
 
-    /// The next message; nil once the server has closed the connection. Pings are answered on the way.
-    /// - Errors: `FetchError`: a connection that breaks, or frames that are none.
+    /// Returns the next message, or nil once the server has closed the connection. It also replies to pings.
+    /// - Errors: `FetchError` if the connection fails or a frame is invalid.
     public mutating func next() async throws(FetchError) -> WebSocketMessage? {
         while !isOver {
             do throws(WebSocketFault) {
                 switch try reader.next() {
                 case .message(let message)?: return message
                 case .ping(let payload)?:
-                    // Whoever pings faster than it reads gets no answer.
+                    // The pong is dropped if the send buffer is full.
                     _ = outbox.push(WebSocketWriter.pong(payload))
                     continue
                 case .pong?: continue
@@ -80,13 +80,13 @@ public struct WebSocket: ~Copyable, Sendable {
     public borrowing func close() { sender.close() }
 }
 
-/// The way out of a WebSocket. Copies send over the same connection.
+/// The sending side of a WebSocket. Copies share the connection.
 /// - Isolation: any task.
 public struct WebSocketSender: Sendable {
     fileprivate let outbox: WebSocketOutbox
 
-    /// Sends a message; it goes out in its turn, and nobody waits for that.
-    /// - Errors: `.internal` when 16 MiB wait already, or after `close`.
+    /// Queues a message without waiting for it to be sent.
+    /// - Errors: `.internal` if the queue would exceed 16 MiB, or after `close`.
     public func send(_ message: WebSocketMessage) throws(FetchError) {
         guard outbox.push(WebSocketWriter.frame(message)) else {
             throw FetchError(
@@ -96,17 +96,17 @@ public struct WebSocketSender: Sendable {
         }
     }
 
-    /// Says that we send no more; `next` returns what is on its way, and then the server's own close.
+    /// Sends a close frame. `next` keeps returning messages until the server closes too.
     public func close() { outbox.close(1_000) }
 }
 
 extension Fetcher {
-    /// Opens a WebSocket. `request.timeoutMs` bounds its whole life, a day at most and by default; the
-    /// configuration's `idleTimeoutMs` how long the server is silent, which pings keep it from.
+    /// Opens a WebSocket. `request.timeoutMs` limits its lifetime; the default and maximum is one day. The
+    /// configuration's `idleTimeoutMs` also applies, but automatic pings keep a live server from reaching it.
     /// - Parameters:
-    ///   - request: Where; its header fields go along.
-    ///   - messageBytesMax: Of a message; a longer one is an error.
-    /// - Errors: `FetchError`; kind `protocol` when the server does not want to.
+    ///   - request: The URL, and extra headers for the handshake.
+    ///   - messageBytesMax: The maximum size of a received message. A longer one is an error.
+    /// - Errors: `FetchError`; kind `protocol` if the server refuses the upgrade.
     public func webSocket(
         _ request: FetchRequest, messageBytesMax: Int = 16 << 20
     ) async throws(FetchError) -> WebSocket {
@@ -137,14 +137,14 @@ extension Fetcher {
     }
 }
 
-/// Frames on their way out, and pings while there are none.
+/// Buffers outgoing frames and adds periodic pings.
 final class WebSocketOutbox: Sendable {
     private struct State: Sendable {
         var bytes: [UInt8] = []
         var isClosed = false
-        /// When the next ping is due; nil before the server has agreed, since nothing is said until then.
+        /// When the next ping is due. Nil until the handshake completes, since no frame may precede it.
         var pingAt: LoopInstant?
-        /// The fetch's content, while there is nothing.
+        /// The request body's producer, suspended until there is something to send.
         var waiter: CheckedContinuation<Void, Never>?
     }
 
@@ -154,7 +154,7 @@ final class WebSocketOutbox: Sendable {
 
     init(pingMs: Int) { self.pingMs = pingMs }
 
-    /// False: too much waits already, or no more may go.
+    /// Queues a frame. Returns false if the buffer is full or the outbox is closed.
     func push(_ frame: [UInt8]) -> Bool {
         let (isTaken, waiter) = state.withLock { state -> (Bool, CheckedContinuation<Void, Never>?) in
             guard !state.isClosed, state.bytes.isEmpty || state.bytes.count + frame.count <= Self.bytesMax
@@ -166,7 +166,7 @@ final class WebSocketOutbox: Sendable {
         return isTaken
     }
 
-    /// The last frame; no effect the second time.
+    /// Queues the close frame. Later calls do nothing.
     func close(_ code: Int) {
         let waiter = state.withLock { state -> CheckedContinuation<Void, Never>? in
             guard !state.isClosed else { return nil }
@@ -177,13 +177,13 @@ final class WebSocketOutbox: Sendable {
         waiter?.resume()
     }
 
-    /// The server has agreed.
+    /// Starts the pings, once the server has accepted the handshake.
     func open() {
         state.withLock { $0.pingAt = LoopInstant.now().advanced(byMs: pingMs) }
         wake()
     }
 
-    /// What goes out next; nil when that is all.
+    /// Waits for the next bytes to send. Returns nil after the close frame, or on cancellation.
     func next() async -> [UInt8]? {
         while true {
             if let bytes = take() { return bytes.isEmpty ? nil : bytes }
@@ -221,7 +221,7 @@ final class WebSocketOutbox: Sendable {
 
     private func wake() { state.withLock { $0.waiter.take() }?.resume() }
 
-    /// Nil: there is nothing yet; empty: nothing comes any more. A ping goes along when it is due.
+    /// Takes the queued bytes, adding a ping if one is due. Nil means none yet; empty means closed.
     private func take() -> [UInt8]? {
         state.withLock { state in
             if let pingAt = state.pingAt, !state.isClosed, pingAt <= .now() {

@@ -1,25 +1,25 @@
-// Frames of the WebSocket protocol as bytes, and back. Pure: must not know connections.
+// Encodes and decodes WebSocket frames, without I/O.
 //
 // Source: RFC 6455 §5.
 
-/// What one side says to the other.
+/// A WebSocket data message.
 public enum WebSocketMessage: Sendable, Hashable {
-    /// UTF-8.
+    /// A UTF-8 text message.
     case text(String)
-    /// Any bytes.
+    /// A binary message.
     case binary([UInt8])
 }
 
-/// What frames come to.
+/// A complete message or control frame.
 enum WebSocketEvent: Sendable, Equatable {
     case message(WebSocketMessage)
     case ping([UInt8])
     case pong
-    /// The other side says no more; `code` is nil where it gives none.
+    /// The peer sent a close frame. `code` is nil if it had no status code.
     case close(code: Int?, reason: String)
 }
 
-/// Why frames are none.
+/// A protocol error in received frames.
 enum WebSocketFault: Error, Sendable, Equatable, CustomStringConvertible {
     case reservedBits
     case unknownKind(UInt8)
@@ -31,7 +31,7 @@ enum WebSocketFault: Error, Sendable, Equatable, CustomStringConvertible {
     case text
     case tooLong(limit: Int)
 
-    /// The code with which a connection is closed for it.
+    /// The status code to close the connection with.
     var closeCode: Int {
         switch self {
         case .text: 1_007
@@ -65,17 +65,17 @@ struct WebSocketReader: Sendable {
         static var pong: UInt8 { 10 }
     }
 
-    /// A message that is over this is a fault. Units: bytes.
+    /// The maximum size of a message.
     let messageBytesMax: Int
     private var bytes: [UInt8] = []
     /// Where the next frame begins.
     private var start = 0
-    /// The parts of a message so far; nil between messages.
+    /// The fragments of the current message, or nil between messages.
     private var parts: (kind: UInt8, payload: [UInt8])?
 
     init(messageBytesMax: Int) { self.messageBytesMax = messageBytesMax }
 
-    /// Takes what came.
+    /// Buffers received bytes.
     mutating func feed(_ piece: RawSpan) {
         if start > 0 {
             bytes.removeFirst(start)
@@ -84,7 +84,7 @@ struct WebSocketReader: Sendable {
         unsafe piece.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
     }
 
-    /// What the next whole frames come to; nil: more bytes are needed.
+    /// Returns the next event, or nil if more bytes are needed.
     mutating func next() throws(WebSocketFault) -> WebSocketEvent? {
         while let (first, payload) = try frame() {
             let (isLast, kind) = (first & 0x80 != 0, first & 0x0F)
@@ -124,7 +124,7 @@ struct WebSocketReader: Sendable {
             length = known
         }
         let before = parts?.payload.count ?? 0
-        // Before it is here, so that nobody makes us keep it.
+        // Checked before the payload arrives, so that an oversized frame is never buffered.
         guard kind >= Kind.close || length <= messageBytesMax - before else {
             throw .tooLong(limit: messageBytesMax)
         }
@@ -144,7 +144,7 @@ struct WebSocketReader: Sendable {
     }
 }
 
-/// Writes the frames of a client, each masked by a number that nobody can guess.
+/// Encodes client frames, each with an unpredictable masking key.
 enum WebSocketWriter {
     static func frame(_ message: WebSocketMessage) -> [UInt8] {
         switch message {
@@ -157,7 +157,7 @@ enum WebSocketWriter {
     static func pong(_ payload: [UInt8]) -> [UInt8] { frame(10, payload) }
     static func close(_ code: Int) -> [UInt8] { frame(8, [UInt8(code >> 8), UInt8(code & 0xFF)]) }
 
-    /// The code that answers a close: the same one, unless it is none that may be sent (RFC 6455 §7.4).
+    /// The status code for a close reply: the peer's own, unless it may not be sent (RFC 6455 §7.4).
     static func reply(toClose code: Int?) -> Int {
         guard let code else { return 1_000 }
         let isSendable = (1_000...1_014).contains(code) && ![1_004, 1_005, 1_006].contains(code)

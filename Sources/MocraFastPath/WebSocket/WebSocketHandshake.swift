@@ -1,4 +1,4 @@
-/// What the server has to answer to our opening.
+/// Validates the server's response to the opening handshake.
 ///
 /// Source: RFC 6455 §4.1.
 struct WebSocketHandshake {
@@ -12,7 +12,7 @@ struct WebSocketHandshake {
         return Self.values("sec-websocket-accept", answer) == [accept]
             && Self.values("upgrade", answer).map { $0.lowercased() } == ["websocket"]
             && Self.values("connection", answer).contains { $0.lowercased() == "upgrade" }
-            // Nobody asked for an extension, nor for another protocol than those named.
+            // No extension was offered, and any subprotocol must be one that was requested.
             && Self.values("sec-websocket-extensions", answer).isEmpty
             && Set(Self.values("sec-websocket-protocol", answer))
                 .isSubset(of: Self.values("sec-websocket-protocol", asked))
