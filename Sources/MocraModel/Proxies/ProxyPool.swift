@@ -1,4 +1,4 @@
-// Several proxies for one crawl. Which is next is ProxyPoolMachine's matter.
+// The driver of `ProxyPoolMachine`, which selects the proxies.
 
 public import MocraFastPath
 import Synchronization
@@ -10,7 +10,7 @@ import Synchronization
 /// ```
 /// A page whose proxy failed is tried again through another one. Isolation: any thread.
 public final class ProxyPool: Sendable {
-    /// Its settings.
+    /// The pool's settings.
     public struct Options: Sendable, Equatable {
         /// A proxy is paused after this many consecutive failures.
         public var failuresMax = 3
@@ -32,7 +32,7 @@ public final class ProxyPool: Sendable {
     /// Returns the current proxies, by tier.
     public typealias Refill = @Sendable () async throws -> [[FetchProxy]]
 
-    /// A fetch's proxy, to be given back.
+    /// The proxy assigned to one fetch. Report the outcome with `answered` or `failed`.
     package struct Turn: Sendable {
         fileprivate let number: Int
         fileprivate let host: Substring
@@ -52,9 +52,9 @@ public final class ProxyPool: Sendable {
     private let options: Options
     private let refill: Refill?
     private let state: Mutex<State>
-    /// A service is not asked more often. Units: milliseconds.
+    /// The minimum interval between refills.
     private static let refillMsMin = 10_000
-    /// Longer nobody waits for its answer. Units: milliseconds.
+    /// The timeout for a refill.
     private static let refillMsMax = 30_000
 
     /// Creates a pool with one tier.
@@ -63,9 +63,9 @@ public final class ProxyPool: Sendable {
     }
 
     /// - Parameters:
-    ///   - tiers: The first ones are used as long as one of them is well, the next ones in their place.
-    ///   - rates: Fetches a second through single proxies, in the place of `Options.rateLimit`.
-    ///   - refill: Where more come from; also the first ones, where `tiers` has none.
+    ///   - tiers: Proxies in order of preference. A tier is used only if no earlier one has a healthy proxy.
+    ///   - rates: Requests per second for individual proxies, overriding `Options.rateLimit`.
+    ///   - refill: Supplies a new list of proxies, including the first one if `tiers` is empty.
     public init(
         tiers: [[FetchProxy]], options: Options = Options(), rates: [FetchProxy: Double] = [:],
         refill: Refill? = nil
@@ -79,13 +79,13 @@ public final class ProxyPool: Sendable {
         state = Mutex(State(machine: machine))
     }
 
-    /// A proxy for a fetch, once its rate allows; nil: none is well now, or none is known yet. Others are
-    /// asked for meanwhile.
+    /// Picks a proxy and waits for its rate limit. Returns nil if none is available. Starts a background
+    /// refill if one is due.
     package func take(for host: Substring) async -> Turn? {
         if let refill, wantsRefill() { Task { await self.refill(refill) } }
         let now = LoopInstant.now()
         guard let next = state.withLock({ $0.machine.take(for: host, at: now) }) else { return nil }
-        // Cancelled, it does not sleep, and the fetch ends.
+        // Cancellation cuts the sleep short, and then ends the fetch.
         if next.at > now { try? await Task.sleep(for: .nanoseconds(next.at.nanoseconds - now.nanoseconds)) }
         return Turn(number: next.number, host: host, proxy: next.proxy)
     }
@@ -113,7 +113,7 @@ public final class ProxyPool: Sendable {
     }
 
     private func refill(_ refill: @escaping Refill) async {
-        // Those there are serve on where the service fails, or does not answer.
+        // If the provider fails or times out, the current proxies stay in use.
         let tiers = await TimeLimit.result(withinMs: Self.refillMsMax) { (try? await refill()) ?? [] }
         state.withLock { state in
             if let tiers, tiers.contains(where: { !$0.isEmpty }) { state.machine.list(tiers) }
@@ -121,7 +121,7 @@ public final class ProxyPool: Sendable {
         }
     }
 
-    /// `isKept`: the answer came from a cache, and no proxy was asked.
+    /// Reports a response. `isKept` means that it came from a cache, without using the proxy.
     package func answered(_ turn: Turn, status: Int, isKept: Bool) {
         if isKept { return ended(turn, .unclear) }
         if options.refusals.contains(status) { return ended(turn, .failed) }

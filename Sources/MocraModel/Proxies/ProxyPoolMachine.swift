@@ -1,17 +1,14 @@
-// Which proxy of several the next fetch goes through, and which of them rest.
-// Pure: must not know a clock, a task or a socket.
-
 import MocraFastPath
 
-/// The proxies of a pool with what is known of them.
+/// Selects proxies and tracks their health, as a pure state machine.
 ///
-/// The first tier is used as long as one of it is well; the next ones stand in for it. Within a tier the one
-/// with the fewest fetches is next, or always the same for a host.
+/// It uses the first tier that has a healthy proxy. Within the tier it picks the least busy one, or with
+/// `keepsHosts` the same one for each host.
 struct ProxyPoolMachine: Sendable {
-    /// What a fetch told of its proxy.
+    /// What a fetch's outcome says about its proxy.
     enum Report: Sendable, Equatable {
         case answered
-        /// The proxy failed, or the site turned it away.
+        /// The proxy failed, or the site blocked it.
         case failed
         /// The fetch failed, and only another proxy can show whether the site or this one was the cause.
         case doubtful
@@ -23,7 +20,7 @@ struct ProxyPoolMachine: Sendable {
         let proxy: FetchProxy
         let tier: Int
         var active = 0
-        /// For its turn among equals.
+        /// When it was last picked, for round-robin among equals.
         var lastTurn = 0
         var failuresInRow = 0
         var restsUntil: LoopInstant?
@@ -31,9 +28,9 @@ struct ProxyPoolMachine: Sendable {
         var doubts = 0
         var doubtedAt = LoopInstant(nanoseconds: 0)
         var nextAt = LoopInstant(nanoseconds: 0)
-        /// Whether a fetch is to find out if it is well again.
+        /// Whether a probe is in flight to test if it has recovered.
         var isTried = false
-        /// Not listed any more; it goes with its last fetch.
+        /// No longer listed. It is removed when its last fetch ends.
         var isGone = false
 
         /// A proxy that fails at once is never busy, so its recent doubts count as fetches too.
@@ -54,9 +51,9 @@ struct ProxyPoolMachine: Sendable {
     private static let pausesMax = 100
     private var made = 0
     private var turns = 0
-    /// When one that rests was tried last.
+    /// When a paused proxy was last probed.
     private var triedAt: LoopInstant?
-    /// Between two such trials. Units: milliseconds.
+    /// The minimum interval between probes.
     private static let trialMs = 1_000
 
     private let rates: [FetchProxy: Double]
@@ -68,7 +65,7 @@ struct ProxyPoolMachine: Sendable {
 
     // MARK: Events
 
-    /// The proxies that there are from now on, by tier. Those that stay keep what is known of them.
+    /// Replaces the list of proxies. Those that stay in their tier keep their state.
     mutating func list(_ tiers: [[FetchProxy]]) {
         var known: [FetchProxy: Int] = [:]
         for (number, member) in members { known[member.proxy] = number }
@@ -91,8 +88,8 @@ struct ProxyPoolMachine: Sendable {
         }
     }
 
-    /// The proxy for the next fetch, and from when on it may be used; nil: none is well. Of those that rest
-    /// one is tried then, by one fetch at a time.
+    /// The proxy for the next fetch, and the earliest time to use it. If all are paused, one fetch at a time
+    /// probes one of them, and other calls return nil.
     mutating func take(
         for host: Substring, at now: LoopInstant
     ) -> (number: Int, proxy: FetchProxy, at: LoopInstant)? {
@@ -112,7 +109,7 @@ struct ProxyPoolMachine: Sendable {
         return (number, member.proxy, at)
     }
 
-    /// Nil while one is being tried, or was a moment ago.
+    /// The least recently used proxy, to probe. Nil during a probe, and within `trialMs` of the last one.
     private mutating func mostRested(_ listed: [Int: Member], at now: LoopInstant) -> Int? {
         if listed.values.contains(where: \.isTried) { return nil }
         if let triedAt, triedAt.milliseconds(to: now) < Self.trialMs { return nil }
@@ -128,7 +125,7 @@ struct ProxyPoolMachine: Sendable {
         let tier = well.values.map(\.tier).min()
         let equals = well.filter { $0.value.tier == tier }
         if options.keepsHosts {
-            // Rendezvous hashing: a proxy that rests moves its own hosts and no others.
+            // Rendezvous hashing: pausing a proxy reassigns only its own hosts.
             return equals.keys.max { weight($0, host) < weight($1, host) }
         }
         return equals.min { left, right in
@@ -151,7 +148,7 @@ struct ProxyPoolMachine: Sendable {
 
     private func weight(_ number: Int, _ host: Substring) -> UInt64 {
         guard let proxy = members[number]?.proxy else { return 0 }
-        // Some services tell their sessions by the user's name alone.
+        // Some providers distinguish sessions only by user name.
         let text = "\(proxy.kind.rawValue) \(proxy.username ?? "") \(proxy.host) \(proxy.port) \(host)"
         return URLFingerprint(Array(text.utf8).span).low
     }
