@@ -1,5 +1,3 @@
-// Time that passes when a test says so.
-// Must not look at a real clock.
 internal import MocraFastPath
 internal import Synchronization
 
@@ -16,15 +14,15 @@ internal import Synchronization
 public final class ManualClock: Clock {
     /// A point in this clock's time.
     public struct Instant: InstantProtocol {
-        /// Since the clock was made.
+        /// The time since the clock was created.
         public let offset: Duration
 
-        /// So long after the clock was made.
+        /// Creates an instant at this offset from the clock's creation.
         public init(offset: Duration) { self.offset = offset }
 
-        /// So much later.
+        /// Returns this instant plus `duration`.
         public func advanced(by duration: Duration) -> Instant { Instant(offset: offset + duration) }
-        /// How much later the other one is.
+        /// Returns the duration from this instant to `other`.
         public func duration(to other: Instant) -> Duration { other.offset - offset }
         public static func < (left: Instant, right: Instant) -> Bool { left.offset < right.offset }
     }
@@ -45,7 +43,7 @@ public final class ManualClock: Clock {
         var now = Instant(offset: .zero)
         var lastNumber = 0
         var sleepers: [Sleeper] = []
-        /// Of sleeps and waits that were cancelled before they began.
+        /// The IDs of sleeps and waits that were cancelled before they registered.
         var cancelled: Set<Int> = []
         var watchers: [Watcher] = []
 
@@ -61,9 +59,9 @@ public final class ManualClock: Clock {
     /// A clock at zero.
     public init() {}
 
-    /// Where it stands; it moves by `advance(by:)` alone.
+    /// The current time, which only `advance(by:)` changes.
     public var now: Instant { state.withLock { $0.now } }
-    /// A nanosecond. Sleeps that are shorter are waited for all the same.
+    /// One nanosecond. Shorter sleeps still wait for the clock to advance.
     public var minimumResolution: Duration { .nanoseconds(1) }
 
     /// Returns once the clock was advanced to the deadline; the tolerance is not used.
@@ -104,7 +102,7 @@ public final class ManualClock: Clock {
         sleeper?.continuation.resume(returning: false)
     }
 
-    /// Moves the time on and wakes who has waited long enough, in the order of their deadlines.
+    /// Advances the time, and wakes the sleepers whose deadlines have passed, in deadline order.
     public func advance(by duration: Duration) {
         precondition(duration >= .zero, "duration must not be negative")
         let woken = state.withLock { state in
@@ -118,8 +116,8 @@ public final class ManualClock: Clock {
         }
     }
 
-    /// Returns once so many tasks sleep at the same time, or more.
-    /// - Errors: `CancellationError`, so that a test's time limit ends it.
+    /// Waits until at least `count` tasks are sleeping on this clock.
+    /// - Errors: `CancellationError`, so that a test's time limit can end the wait.
     public func sleepers(_ count: Int) async throws {
         let number = nextNumber()
         await withTaskCancellationHandler {
@@ -155,7 +153,7 @@ public final class ManualClock: Clock {
         watcher?.continuation.resume()
     }
 
-    /// Of a sleep or a wait for sleepers.
+    /// A new ID for a sleep or for a wait in `sleepers`.
     private func nextNumber() -> Int {
         state.withLock { state in
             state.lastNumber += 1

@@ -1,8 +1,6 @@
-// What a mock answers with, as a test writes it down.
-// Must not know which request it is for.
 public import MocraFastPath
 
-/// One scripted answer of a `MockFetcher`.
+/// One scripted result of a `MockFetcher`.
 public struct MockAnswer: Sendable {
     enum Kind: Sendable {
         case response(status: Int, headers: [HeaderField], body: [UInt8])
@@ -34,19 +32,19 @@ public struct MockAnswer: Sendable {
     /// An error, thrown as the fetcher throws it.
     public static func failure(_ error: FetchError) -> MockAnswer { MockAnswer(.failure(error)) }
 
-    /// An error of this kind, retryable as the fetcher's most common one of the kind is.
+    /// An error of this kind. `isRetryable` matches the fetcher's most common error of the kind.
     public static func failure(_ kind: FetchErrorKind) -> MockAnswer {
         .failure(FetchError(scripted: kind))
     }
 
-    /// Whatever the closure makes of the request.
+    /// A response that the closure computes from the request.
     public static func made(
         _ make: @escaping @Sendable (FetchRequest) async throws(FetchError) -> FetchedResponse
     ) -> MockAnswer {
         MockAnswer(.made(make))
     }
 
-    /// The same answer, later: by the mock's clock, and at most as late as the request's `timeoutMs`.
+    /// Delays this result on the mock's clock. A delay beyond the request's `timeoutMs` times out.
     public func after(_ delay: Duration) -> MockAnswer {
         precondition(delay >= .zero, "delay must not be negative")
         var answer = self

@@ -1,9 +1,7 @@
-// A fetcher for the tests of services: it answers from a script, in memory, and remembers what it was asked.
-// Must not know of sockets; time passes by its clock alone.
 public import MocraFastPath
 internal import Synchronization
 
-/// Answers requests from a script.
+/// An in-memory fetcher for tests. It returns scripted responses and records the requests.
 ///
 /// ```swift
 /// let mock = MockFetcher()
@@ -13,19 +11,18 @@ internal import Synchronization
 /// #expect(mock.unusedAnswers.isEmpty)
 /// ```
 ///
-/// It refuses what a `Fetcher` refuses before it sends anything, cuts a body at the request's `bodyBytesMax`,
-/// answers HEAD without a body, ends a late answer at the request's `timeoutMs`, and throws `.cancelled` in a
-/// cancelled task. It has no pool, no DNS, no streams and no limits of a configuration: a test of those needs
-/// a server.
+/// Like a `Fetcher`, it rejects invalid requests, truncates bodies at `bodyBytesMax`, omits the body for
+/// HEAD, enforces the request's `timeoutMs`, and throws `.cancelled` in a cancelled task. Testing pooling,
+/// DNS, streamed responses or configuration limits needs a real server.
 /// - Isolation: any task, any number of them at once.
 public final class MockFetcher: HTTPFetching {
-    /// A request that came, in the order of asking.
+    /// A request that the mock received.
     public struct Recorded: Sendable {
-        /// As it was asked.
+        /// The request as it was passed in.
         public let request: FetchRequest
-        /// `body`, or all that `content` gave.
+        /// The request's `body`, or all chunks of its `content`.
         public let body: [UInt8]
-        /// Whether there was an answer for it.
+        /// Whether a result was scripted for it.
         public let isExpected: Bool
 
         /// The value of the first field with this name, in any case.
@@ -61,11 +58,11 @@ public final class MockFetcher: HTTPFetching {
     private let onUnexpected: (@Sendable (FetchRequest) -> Void)?
     private let state = Guarded(State())
 
-    /// A mock without answers.
+    /// Creates a mock with an empty script.
     /// - Parameters:
-    ///   - clock: what delays are waited for by; `ManualClock` in tests that should not take their time.
-    ///   - onUnexpected: called, before the error is thrown, for a request that there is no answer for. Let
-    ///     it record a failure of the test, where the service under test may swallow the error.
+    ///   - clock: The clock for scripted delays. Use a `ManualClock` to avoid real waits.
+    ///   - onUnexpected: Called for an unscripted request, before the error is thrown. Use it to fail the
+    ///     test if the code under test might swallow the error.
     public init(
         clock: any Clock<Duration> = ContinuousClock(),
         onUnexpected: (@Sendable (FetchRequest) -> Void)? = nil
@@ -76,16 +73,15 @@ public final class MockFetcher: HTTPFetching {
 
     // MARK: The script
 
-    /// Adds answers for a URL and a method: one for each request, in this order, behind what is scripted
-    /// already.
-    /// - Errors: `URLError` when the URL is none.
+    /// Appends results for a URL and method. Each request consumes one, in order.
+    /// - Errors: `URLError` if the URL is invalid.
     public func on(_ url: String, method: String = "GET", _ answers: MockAnswer...) throws(URLError) {
         let key = Key(method, try WebURL(url))
         state.withLock { $0.scripts[key, default: Script()].next += answers }
     }
 
-    /// Sets the answer for every request to a URL and method that `on` has none left for.
-    /// - Errors: `URLError` when the URL is none.
+    /// Sets the result to use for a URL and method whenever none from `on` remains.
+    /// - Errors: `URLError` if the URL is invalid.
     public func always(_ url: String, method: String = "GET", _ answer: MockAnswer) throws(URLError) {
         let key = Key(method, try WebURL(url))
         state.withLock { $0.scripts[key, default: Script()].always = answer }
@@ -93,13 +89,13 @@ public final class MockFetcher: HTTPFetching {
 
     // MARK: What happened
 
-    /// What was asked, in the order of asking, refused requests excepted.
+    /// The requests received, in order, excluding those rejected as invalid.
     public var requests: [Recorded] { state.withLock { $0.requests } }
 
-    /// Those that there was no answer for.
+    /// The requests that had no scripted result.
     public var unexpectedRequests: [Recorded] { requests.filter { !$0.isExpected } }
 
-    /// Answers of `on` that nobody asked for, each as `2 × GET https://…`, sorted.
+    /// The unconsumed results from `on`, sorted and formatted as `2 × GET https://…`.
     public var unusedAnswers: [String] {
         state.withLock { Self.unused($0) }
     }
@@ -110,9 +106,9 @@ public final class MockFetcher: HTTPFetching {
 
     // MARK: Answering
 
-    /// Answers from the script.
-    /// - Errors: the scripted one; `.config` with the code `MOCK_UNEXPECTED` when there is no answer; what a
-    ///   `Fetcher` throws for a request that is not valid, a cancelled task, or a time-out.
+    /// Returns the next scripted result for the request.
+    /// - Errors: the scripted error; `.config` with code `MOCK_UNEXPECTED` if nothing is scripted; or a
+    ///   `Fetcher`'s error for an invalid request, a cancelled task or a timeout.
     public func response(for request: FetchRequest) async throws(FetchError) -> FetchedResponse {
         if Task.isCancelled { throw FetchError(scripted: .cancelled) }
         try request.checkFields()
@@ -153,7 +149,7 @@ public final class MockFetcher: HTTPFetching {
             if Task.isCancelled { throw FetchError(scripted: .cancelled) }
             throw FetchError(content: "\(error)")
         }
-        // Some sequences end when the task is cancelled: that is no end of the content.
+        // Some sequences end early on cancellation, which must not pass for a complete body.
         if Task.isCancelled { throw FetchError(scripted: .cancelled) }
         guard content.length == nil || content.length == body.count else {
             throw FetchError(content: "its length differs from the declared length")
