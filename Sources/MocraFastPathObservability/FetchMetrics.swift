@@ -1,6 +1,4 @@
-// Counters and timers of fetches, for whatever metrics system the process has.
-// Must not know who fetches. Recording allocates nothing, but for a lease whose Content-Encoding has over 15
-// bytes.
+// Recording does not allocate, unless a leased response's Content-Encoding is longer than 15 bytes.
 public import CoreMetrics
 public import MocraFastPath
 
@@ -31,11 +29,11 @@ public struct FetchMetrics: Sendable {
     private let firstByte: Timer
     private let total: Timer
 
-    /// Counters and timers of all kinds. Make them after `MetricsSystem.bootstrap`, and once: two with the
-    /// same dimensions count into the same series.
+    /// Creates the counters and timers. Call it once, after `MetricsSystem.bootstrap`. Two values with the
+    /// same dimensions record into the same series.
     /// - Parameters:
-    ///   - dimensions: added to each, for example which of the service's clients it is.
-    ///   - factory: the system that they are made in; by default the process's.
+    ///   - dimensions: Added to every metric, for example to name the client.
+    ///   - factory: The metrics backend. The default is the process-wide one.
     public init(
         dimensions: [(String, String)] = [], factory: any MetricsFactory = MetricsSystem.factory
     ) {
@@ -106,7 +104,7 @@ public struct FetchMetrics: Sendable {
         if microseconds > 0 { timer.recordNanoseconds(Int64(microseconds) * 1_000) }
     }
 
-    /// In any case of letters, without a copy; `x-gzip` is `gzip` (RFC 9110 §8.4.1.3).
+    /// The index of a content coding, ignoring case. `x-gzip` counts as `gzip` (RFC 9110 §8.4.1.3).
     private static func encodingIndex(_ value: String?) -> Int {
         guard let value, !value.isEmpty else { return 0 }
         let name = value.prefix(2).lowercased() == "x-" ? value.dropFirst(2) : value[...]
@@ -124,7 +122,7 @@ public struct FetchMetrics: Sendable {
         return true
     }
 
-    /// The place in `FetchErrorKind.allCases`, which would be made anew for each look at it.
+    /// The index in `FetchErrorKind.allCases`, without allocating that array.
     private static func index(_ kind: FetchErrorKind) -> Int {
         switch kind {
         case .dns: 0

@@ -1,17 +1,17 @@
-// A fetcher around another one that logs, counts and traces. It sees requests and responses only, so that it
-// works around a mock as well; the fetcher inside knows nothing of it and pays nothing for it.
+// A wrapper that sees only requests and responses, so it also works around a mock and adds no cost to the
+// fetcher itself.
 public import Logging
 public import MocraFastPath
 public import Tracing
 
 /// Where the spans of fetches go.
 public enum FetchTracing: Sendable {
-    /// To the tracer of `InstrumentationSystem`, asked for at each fetch; fields are added by all of its
-    /// instruments.
+    /// Use the tracer of `InstrumentationSystem`, looked up for each fetch. All of its instruments inject
+    /// headers.
     case system
-    /// To this one.
+    /// Use this tracer.
     case tracer(any Tracer)
-    /// Nowhere, and no field is added to requests.
+    /// Create no spans and inject no headers.
     case off
 }
 
@@ -23,21 +23,21 @@ public enum FetchTracing: Sendable {
 /// let response = try await observed.response(for: request)
 /// ```
 ///
-/// - Each fetch is one line of the logger at level debug, success or not: an error is also thrown, and
-///   whoever catches it knows how grave it is. At a higher level nothing is built.
+/// - Each fetch logs one line at debug level, even on failure, since the caller gets the error and can judge
+///   its severity. At higher log levels no message is built.
 /// - Each fetch is counted by `FetchMetrics`.
-/// - Each fetch is a client span, in the current context, named by its method and with the attributes of
-///   OpenTelemetry's HTTP conventions; the tracer's fields (`traceparent`) are added to the request.
+/// - Each fetch is a client span in the current context, named after its method, with OpenTelemetry's HTTP
+///   attributes. The tracer's headers (`traceparent`) are added to the request.
 ///
-/// User names, passwords and the values of queries are neither logged nor traced.
+/// User names, passwords and query strings are neither logged nor traced.
 public struct ObservedFetcher<Base: HTTPFetching>: HTTPFetching {
-    /// The fetcher inside, for what is not to be observed.
+    /// The wrapped fetcher. Calls made on it directly are not observed.
     public let base: Base
     private let logger: Logger?
     private let metrics: FetchMetrics?
     private let tracing: FetchTracing
 
-    /// Observes `base`, in whichever of the three ways is given.
+    /// Wraps `base`. A nil logger or metrics value turns that output off.
     public init(
         _ base: Base, logger: Logger? = nil, metrics: FetchMetrics? = nil, tracing: FetchTracing = .system
     ) {
@@ -72,7 +72,7 @@ public struct ObservedFetcher<Base: HTTPFetching>: HTTPFetching {
         case .tracer(let given): (tracer, instrument) = (given, given)
         case .system:
             instrument = InstrumentationSystem.instrument
-            // Without a system nothing is built.
+            // No instrumentation is bootstrapped, so skip building a span.
             if instrument is NoOpInstrument { return nil }
             tracer = InstrumentationSystem.tracer
         }
@@ -132,7 +132,7 @@ public struct ObservedFetcher<Base: HTTPFetching>: HTTPFetching {
 }
 
 extension ObservedFetcher where Base == Fetcher {
-    /// Fetches one response as a lease; what `Fetcher.fetch` says of it holds.
+    /// Fetches one response as a lease, like `Fetcher.fetch`.
     /// - Errors: those of `Fetcher.fetch`.
     public func fetch(_ request: FetchRequest) async throws(FetchError) -> FetchResponse {
         var request = request
@@ -152,8 +152,8 @@ extension ObservedFetcher where Base == Fetcher {
 }
 
 extension ObservedFetcher where Base == Fetcher {
-    /// Starts a fetch whose body is read while it arrives. What is logged, counted and traced ends with the
-    /// head: how long the body takes is up to who reads it.
+    /// Starts a streamed fetch. Logs, metrics and the span end at the response head, because the body's
+    /// duration depends on its reader.
     /// - Errors: those of `Fetcher.stream`.
     public func stream(_ request: FetchRequest) async throws(FetchError) -> FetchStream {
         var request = request
