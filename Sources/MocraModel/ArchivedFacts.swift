@@ -1,29 +1,24 @@
-// What a crawl knows of a page beside its answer, as the metadata record of an archive says it: enough to ask
-// the module again. Must not know how records are written.
-
 import MocraFastPath
 
-/// How a page was found and what became of it.
+/// The crawl metadata in a page's WARC `metadata` record: enough to replay the page through its module.
 ///
-/// ```
-/// via: the page or redirect that led here      hopsFromSeed: L a link, R a redirect
-/// fetchTimeMs: …                               mocra-…: what these three have no room for
-/// ```
+/// The standard fields are `via` (the linking page or redirect), `hopsFromSeed` (L per link, R per redirect)
+/// and `fetchTimeMs`. All others start with `mocra-`.
 ///
 /// Source: the fields without prefix are those of the WARC Format 1.1, section 6.6.
 package struct ArchivedFacts: Sendable, Equatable {
-    /// Which of its functions the node was given the answer.
+    /// Which of the step's handlers received the response.
     package enum Turn: String, Sendable {
         case parse
         case status
     }
 
-    /// Nil where the node was not asked: the page was tried again, or given up.
+    /// Nil if no handler was called, because the page was retried or failed.
     package var turn: Turn?
     /// Empty in the archives of earlier versions.
     package var module = ""
     package var node = ""
-    /// What the request had to say to its module.
+    /// The request's `meta`.
     package var notes: [String: String] = [:]
     package var depth = 0
     package var parent: String?
@@ -39,7 +34,7 @@ package struct ArchivedFacts: Sendable, Equatable {
     package var fields: [(name: String, value: String)] {
         var fields: [(name: String, value: String)] = []
         if let via = redirectChain.last ?? parent { fields.append(("via", via)) }
-        // A trap of links must not make a record of a megabyte.
+        // Capped, so that a link trap cannot produce a huge record.
         let hops = String(repeating: "L", count: min(depth, 1_000))
         fields.append(("hopsFromSeed", hops + String(repeating: "R", count: redirectChain.count)))
         fields.append(("fetchTimeMs", String(fetchMs)))
@@ -58,7 +53,7 @@ package struct ArchivedFacts: Sendable, Equatable {
         return fields
     }
 
-    /// Nil for facts of somebody else.
+    /// Returns nil for a record that mocra did not write.
     package init?(_ fields: [(name: String, value: String)]) {
         func value(_ name: String) -> String? { fields.first { $0.name == name }?.value }
         guard let node = value("mocra-node") else { return nil }
@@ -85,7 +80,7 @@ package struct ArchivedFacts: Sendable, Equatable {
         }
     }
 
-    /// In one line, and without the spaces that divide a name from its value.
+    /// Escapes line breaks, and spaces, which separate a note's name from its value.
     private static func escaped(_ text: String) -> String {
         text.replacing("%", with: "%25").replacing(" ", with: "%20").replacing("\n", with: "%0A")
             .replacing("\r", with: "%0D")

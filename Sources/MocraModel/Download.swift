@@ -1,6 +1,3 @@
-// One answer as a downloader hands it over: a lease on received buffers, or bytes that it owns.
-// Must not know of modules, of redirects or of retries.
-
 public import MocraFastPath
 
 /// Where a response comes from.
@@ -18,7 +15,7 @@ public struct OwnedAnswer: Sendable {
     public var headers: [HeaderField]
     /// The decoded body.
     public var body: [UInt8]
-    /// Head and body as they were received.
+    /// The size of the head and body as received, before decoding.
     public var wireBytes: Int
     /// Whether the body was cut at the size limit.
     public var isTruncated = false
@@ -61,14 +58,14 @@ public struct DownloadTiming: Sendable, Equatable {
         totalUs = timing.totalUs
     }
 
-    /// A moment at which the request had left for sure, of a fetch that is known to be over at `end`; nil
-    /// when the downloader did not measure.
+    /// A time by which the request had certainly been sent, given that the fetch was over at `end`. Nil if
+    /// the downloader did not measure it.
     ///
-    /// Reckoned from the end backwards: what the thread spent elsewhere makes it later than the truth, never
-    /// earlier, so a delay that counts from it is not undercut.
+    /// It is computed backwards from `end`. Scheduling delays can only make it later, so a politeness delay
+    /// that starts from it is never too short.
     package func requestLeft(before end: LoopInstant) -> LoopInstant? {
         guard totalUs > 0 else { return nil }
-        // Each of the four is cut to whole microseconds, which may make the difference four too many.
+        // Each of the four timings is truncated to microseconds, so the difference may be up to 4 too large.
         let sinceUs = max(0, totalUs - dnsUs - connectUs - tlsUs - 4)
         let since = UInt64(sinceUs) * 1_000
         return LoopInstant(nanoseconds: end.nanoseconds - min(end.nanoseconds, since))
@@ -118,7 +115,7 @@ public struct Download: ~Copyable, Sendable {
         content = .owned(answer)
     }
 
-    /// False also for an answer that did not come by the fetch core.
+    /// Also false for a response that did not come from the fetch client.
     var isHTTP2: Bool {
         switch content {
         case .lease(let response): return response.isHTTP2
@@ -179,7 +176,7 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
-    /// The whole answer as an archive keeps it, with what it knows of the way here.
+    /// A copy of the response and its connection details, for a WARC archive.
     package borrowing func archived() -> ArchivedPage {
         var page = ArchivedPage(
             url: "", date: WallClockInstant(milliseconds: 0), request: [], responseHead: [], body: [])

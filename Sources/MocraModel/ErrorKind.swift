@@ -1,5 +1,4 @@
-// The one list of what can go wrong with a URL, a module or a part of the node, and how each kind is named.
-// Must not know what is done about a kind: that is ErrorPolicy's.
+// Error kinds and their names. `ErrorPolicy` decides how each is handled.
 
 public import MocraFastPath
 

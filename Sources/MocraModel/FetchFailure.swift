@@ -1,6 +1,3 @@
-// What is known about a URL that ended without an answer.
-// Must not know what a module does with it.
-
 public import MocraFastPath
 
 /// Why a URL got no usable response, after its retries.

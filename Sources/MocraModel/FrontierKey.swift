@@ -1,6 +1,3 @@
-// Where a queued URL stands in the store: by host, and within the host in the order in which it goes.
-// Must not know what else is kept of it.
-
 import MocraFastPath
 
 /// The key of a row of table `frontier`.
@@ -9,19 +6,19 @@ import MocraFastPath
 /// byte  0        8          12      16         24
 ///       | host   | priority | depth | sequence |
 /// ```
-/// All numbers have their highest byte first, so that the rows of a host lie together, in the order in which
-/// they go: the highest priority first, then (breadth first) the smallest depth, then as discovered.
+/// All numbers are big-endian, so a host's rows are contiguous and in fetch order: highest priority first,
+/// then lowest depth (if breadth-first), then discovery order.
 ///
-/// The key never changes: a shorter way found later lowers the depth in the row, not in the key.
+/// A key never changes. Finding a shorter path later lowers the depth in the row, not in the key.
 package struct FrontierKey: Sendable, Hashable, Comparable {
     package static let byteCount = 24
 
     /// `KeyLayout.hostKey`.
     package var host: UInt64
-    /// The priority turned over: the highest is 0.
+    /// The priority, inverted so that the highest is 0.
     package var order: UInt32
     package var depth: UInt32
-    /// Ascends with every URL that a store ever took.
+    /// Increases with every URL added to the store.
     package var sequence: UInt64
 
     package init(host: UInt64, order: UInt32, depth: UInt32, sequence: UInt64) {
@@ -31,7 +28,7 @@ package struct FrontierKey: Sendable, Hashable, Comparable {
         self.sequence = sequence
     }
 
-    /// - Parameter depth: nil where depth does not count (best first).
+    /// - Parameter depth: Nil for best-first order, which ignores depth.
     package init(host: UInt64, priority: Int, depth: Int?, sequence: UInt64) {
         self.host = host
         order = Self.order(of: priority)
@@ -57,7 +54,7 @@ package struct FrontierKey: Sendable, Hashable, Comparable {
         return writer.bytes
     }
 
-    /// A priority as it sorts: clamped to 32 bits and turned over.
+    /// Clamps a priority to 32 bits and inverts it.
     static func order(of priority: Int) -> UInt32 {
         UInt32(bitPattern: Int32.max &- Int32(clamping: priority))
     }

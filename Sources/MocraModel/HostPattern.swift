@@ -1,5 +1,4 @@
-// Which hosts a crawl may visit.
-// Must not know of paths, of robots or of addresses: scope is by host name alone.
+// Which hosts a crawl may visit. Scope depends on the host name alone.
 
 public import MocraFastPath
 
@@ -17,7 +16,7 @@ public struct HostPatternError: Error, Sendable, Equatable, CustomStringConverti
 /// `example.org` is that host alone; `*.example.org` every name that ends in `.example.org`, at any depth,
 /// and not `example.org` itself; `*` every host.
 public struct HostPattern: Sendable, Hashable, CustomStringConvertible {
-    /// The host, or what a host's name ends with, from its dot on.
+    /// The host, or for a wildcard the suffix including its leading dot.
     let name: String
     let isWildcard: Bool
 
@@ -32,7 +31,7 @@ public struct HostPattern: Sendable, Hashable, CustomStringConvertible {
         }
         let isWildcard = text.hasPrefix("*.")
         let host = isWildcard ? text.dropFirst(2) : text[...]
-        // The URL parser knows what a host is, and writes it as URLs will have it.
+        // The URL parser validates the host and normalizes it to the form that URLs have.
         guard !host.isEmpty, !host.contains(where: { "*/?#@\\ ".contains($0) }) else {
             throw HostPatternError(found: text)
         }
@@ -50,13 +49,13 @@ public struct HostPattern: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// The host of `url` alone.
+    /// A pattern that matches only the host of `url`.
     public init(hostOf url: WebURL) {
         name = String(url.host)
         isWildcard = false
     }
 
-    /// Whether `host`, as a URL has it, fits.
+    /// Whether the pattern matches `host`, given in the form of `WebURL.host`.
     public func matches(_ host: Substring) -> Bool {
         guard isWildcard else { return host == name }
         // Host names are ASCII, and comparing characters is much slower.

@@ -1,10 +1,7 @@
-// Items on their way to the sinks, as lines of JSON.
-// Must not know of files or queues.
-
 import Glibc
 package import MocraFastPath
 
-/// Some items, each one line of JSON with its line feed.
+/// Items for the sinks, encoded as JSON Lines.
 public struct ItemBatch: Sendable {
     /// The page that emitted the items. Their ids derive from it.
     package struct Source: Sendable, Equatable {
@@ -38,7 +35,7 @@ public struct ItemBatch: Sendable {
 
     public init() {}
 
-    /// Items that were written before.
+    /// Wraps items that are already encoded.
     package init(lines: [UInt8], count: Int) {
         writer = JSONWriter(wholeLines: lines)
         self.count = count
@@ -92,7 +89,7 @@ public struct ItemBatch: Sendable {
 
     /// Complexity: O(size of the item's text), amortised.
     public mutating func append(_ item: some JSONRepresentable) {
-        // Room for an item as most are, at once.
+        // Reserve space for a typical item.
         if count == 0 { writer = JSONWriter(capacity: Self.firstBytes) }
         writer.value(item)
         writer.endLine()

@@ -1,5 +1,4 @@
-// The account of every URL that a run discovered.
-// Must not know how a URL moves from one column to the next: that is FrontierMachine's.
+// The ledger's counters. `FrontierMachine` moves URLs between them.
 
 /// The state of every discovered URL of a run. Each is counted in exactly one of five states.
 ///

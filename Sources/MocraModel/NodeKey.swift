@@ -1,7 +1,4 @@
-// The stable name of a node within its module.
-// Must not know what a node does.
-
-/// Names a node within its module. Stable across builds, since what is queued refers to it.
+/// Names a step within its module. It must be stable across builds, because queued work refers to it.
 ///
 /// Shape: 1 to 63 of `a-z`, `0-9`, `_` and `-`; checked when the module is registered.
 public struct NodeKey: Sendable, Hashable, Codable, ExpressibleByStringLiteral, CustomStringConvertible {

@@ -1,13 +1,10 @@
-// What the crawl does about a page's robots directives.
-// Must not know how they are read (RobotsDirectives), nor who asks.
-
-/// Whether a run heeds what pages ask of crawlers.
+/// How a run applies the robots directives of pages, which `RobotsDirectives` parses.
 package struct PageRobotsPolicy: Sendable, Equatable {
-    /// With `politeness.robots` "obey" directives count: the links of a `nofollow` page are left, and of a
-    /// `noindex` page the site module makes no item. With "ignore" there are none.
+    /// True if `politeness.robots` is "obey". Links on a `nofollow` page are then skipped, and the site
+    /// module emits no item for a `noindex` page.
     package var obeysDirectives: Bool
-    /// A single link's `rel=nofollow` says that the author does not vouch for its target (HTML Standard
-    /// §4.6.7), which is a word to rankings and no wish to be left alone. So such links are followed.
+    /// `rel=nofollow` on a link only withholds endorsement for ranking (HTML Standard §4.6.7). It does not
+    /// forbid crawling, so such links are followed by default.
     var followsNofollowLinks = true
     /// The name by which directives address this crawler.
     package var productToken: String
@@ -18,10 +15,10 @@ package struct PageRobotsPolicy: Sendable, Equatable {
         self.productToken = productToken
     }
 
-    /// Heeds nothing.
+    /// A policy that ignores all directives.
     static let ignoring = PageRobotsPolicy(obeysDirectives: false, productToken: "")
 
-    /// What the fields and meta elements of a page come to; nothing when they do not count.
+    /// Combines a page's header and meta directives. Empty unless `obeysDirectives` is set.
     func directives(headers: [String], metas: [PageRobotsMeta]) -> RobotsDirectives {
         var directives = RobotsDirectives()
         guard obeysDirectives else { return directives }

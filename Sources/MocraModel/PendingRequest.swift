@@ -1,27 +1,24 @@
-// A request on its way through the engine: what the frontier keeps for a queued URL beside its place.
-// Must not know of hosts and delays.
-
 package import MocraFastPath
 
-/// A request with where it comes from.
+/// A queued request with its provenance, as the frontier stores it.
 package struct PendingRequest: Sendable {
     package var request: Request
     /// The position of its module among those registered.
     package var moduleIndex: Int
-    /// The position of the node, within the module's workflow, that parses the answer.
+    /// The index, in the module's workflow, of the step that parses the response.
     package var nodeIndex: Int
-    /// The page that had the link; nil for a start.
+    /// The page that had the link; nil for a seed.
     package var parent: WebURL?
     /// The URLs that redirected to this one, the first one first.
     package var redirectChain: [WebURL] = []
-    /// How often the work that led here came back to a node.
+    /// How many times the chain of work that led here has returned to a step.
     package var laps: UInt16 = 0
-    /// The page is asked again for this node's sake alone, whose input from it led to nothing: the position
-    /// of the node behind it, from 1; 0: it is asked for itself.
+    /// One plus the index of the step for which this page is refetched as a fallback, after the input that
+    /// the step got from it led to nothing. 0 for an ordinary request.
     package var fallsBackFor: UInt16 = 0
     /// Tells equal requests apart. It counts only while `request.dontFilter` is set.
     package var lineage = Lineage.root
-    /// Where a durable run keeps it; nil before it was taken in, and in a run that keeps nothing.
+    /// Its location in a persistent run's store. Nil before it is stored, and in an in-memory run.
     package var place: StoredPlace?
 
     package init(
@@ -40,7 +37,7 @@ package struct PendingRequest: Sendable {
         self.place = place
     }
 
-    /// The same page for one node's sake: what else it leads to is known.
+    /// A refetch of this page for one step only. Its other results are already known.
     package func askedAgain(for node: Int) -> PendingRequest {
         var again = self
         // The page keeps its identity.
@@ -62,6 +59,6 @@ package struct PendingRequest: Sendable {
     /// Whether it continues a request that has just ended.
     package var isRedirect: Bool { !redirectChain.isEmpty || request.has(.fallback) }
 
-    /// Whether a person named this URL, or one that redirected here.
+    /// Whether this is a seed URL, or a redirect from one.
     package var isStart: Bool { parent == nil }
 }

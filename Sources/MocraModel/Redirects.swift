@@ -1,28 +1,24 @@
-// What a redirect leads to, and what may travel there.
-// Must not know of the frontier: the target goes back to it as a request like any other.
-
 package import MocraFastPath
 
 /// The rules of a redirect. Source: RFC 9110 §15.4, RFC 9110 §10.2.2; Fetch Standard, "HTTP-redirect fetch".
 package enum Redirects {
-    /// The statuses that name another place for the same thing.
+    /// The statuses that are followed as redirects.
     package static let statuses: Set<Int> = [301, 302, 303, 307, 308]
 
-    /// The URL that a Location field names, relative to the URL that answered; nil when it is none to fetch.
+    /// Resolves a Location header against the response's URL. Nil if it is not an http or https URL.
     package static func target(of location: String, from url: WebURL) -> WebURL? {
         do {
             return try WebURL(location, base: url).withoutCredentials.canonicalized()
         } catch {
-            // A broken or foreign Location makes the answer a page with its status, not a failure of the
-            // crawl.
+            // With an unusable Location, the response is handled by its status and is not a fetch failure.
             return nil
         }
     }
 
-    /// A note of requests whose body is for one origin alone.
+    /// The `meta` key that marks a request whose body must not be sent to another origin.
     package static let boundBodyKey = "mocra_bound_body"
 
-    /// The request that goes to `target` for an answer with `status` to `pending`.
+    /// Builds the request that follows a redirect of `pending` to `target`.
     ///
     /// 307 and 308 keep method and body; the others turn all but HEAD into a GET without a body.
     /// Credentials and cookies do not leave the origin they were given for.
@@ -30,9 +26,9 @@ package enum Redirects {
         var next = pending
         next.redirectChain.append(pending.request.url)
         next.request.url = target
-        // What may be fetched twice was the first request; a loop of such would have no end.
+        // Only the first request bypasses deduplication. Otherwise a redirect loop would never be detected.
         next.request.dontFilter = false
-        // By its key the target would be a duplicate of the request that led to it.
+        // With the same key, the target would be dropped as a duplicate of its own source.
         if let field = pending.request.idempotencyField { next.request.headers.append(field) }
         next.request.idempotencyKey = nil
         let leavesOrigin = target.origin != pending.request.url.origin
@@ -53,8 +49,8 @@ package enum Redirects {
         return next
     }
 
-    /// Whether a header field is meant for one origin alone: credentials, by the names that services give
-    /// them, and what says where a request comes from.
+    /// Whether a header must be dropped on a cross-origin redirect: credentials, recognized by common names,
+    /// and headers that identify the origin or referrer.
     package static func isBoundToOrigin(_ name: String) -> Bool {
         let name = name.lowercased()
         return switch name {

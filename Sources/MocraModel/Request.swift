@@ -1,6 +1,3 @@
-// What a module asks the engine to fetch.
-// Must not know of the frontier's bookkeeping: depth, attempts and the redirect chain are PendingRequest's.
-
 public import MocraFastPath
 
 /// A page that a module wants to fetch.
@@ -10,7 +7,7 @@ public import MocraFastPath
 /// Shape: small, since a page has hundreds of them. Rarely used fields are stored separately, and shared by
 /// copies.
 public struct Request: Sendable {
-    /// What few requests have.
+    /// Rarely used fields.
     private struct Details: Sendable {
         var method = "GET"
         var headers: [HeaderField] = []
@@ -43,7 +40,7 @@ public struct Request: Sendable {
     /// Whether it is one level deeper than its parent. False for the entries of a list that is not a page,
     /// such as a sitemap.
     public var isStep = true
-    /// Nil while all are as they are for most.
+    /// Nil while all details have their defaults.
     private var shared: SharedDetails?
 
     private var details: Details {
@@ -160,21 +157,21 @@ extension Request: ExpressibleByStringLiteral {
 }
 
 extension Request {
-    /// What tells the server of the key; nil where a second try does no harm.
+    /// The `Idempotency-Key` header. Nil without a key, or if the method is safe.
     package var idempotencyField: HeaderField? {
         guard let idempotencyKey, !isSafe else { return nil }
         return HeaderField("Idempotency-Key", idempotencyKey)
     }
 
-    /// What makes two requests the same one within a run: the key that it was given, or the URL for a GET,
-    /// method and body besides otherwise, the salt of its `work`, and its browser actions.
+    /// The deduplication key within a run. It is the `idempotencyKey` if there is one. Otherwise it covers
+    /// the URL, the method and body unless it is a plain GET, the `work` salt and the browser actions.
     ///
     /// `namespace` keeps the modules of one engine apart, and is the same in every process. Complexity:
     /// O(length of URL and body).
     package func identity(namespace: UInt64) -> URLFingerprint {
         var fingerprint = url.fingerprint
         if let idempotencyKey {
-            // No URL begins like that.
+            // The prefix cannot collide with a URL.
             fingerprint = URLFingerprint(Array("key \(idempotencyKey)".utf8).span)
         } else if shared != nil, method != "GET" || !body.isEmpty {
             let other = URLFingerprint((Array(method.utf8) + [0] + body).span)

@@ -1,5 +1,4 @@
-// Requests that bring something along: parameters, the fields of a form, JSON, files.
-// Must not know of pages.
+// Requests with query parameters, form fields, JSON or files.
 
 public import MocraFastPath
 
@@ -42,7 +41,7 @@ extension Request {
 public struct FormPart: Sendable, Hashable {
     public var name: String
     public var content: [UInt8]
-    /// Nil for a field.
+    /// The file's name; nil for a plain field.
     public var filename: String?
     /// Its media type; nil for a field.
     public var contentType: String?
@@ -64,7 +63,7 @@ public struct FormPart: Sendable, Hashable {
     }
 }
 
-/// How forms are written.
+/// Encodes form data.
 package enum FormEncoding {
     package static var type: String { "application/x-www-form-urlencoded" }
 
@@ -96,7 +95,8 @@ package enum FormEncoding {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// The same parts have the same boundary, so that a request is known when it is asked for again.
+    /// Encodes `multipart/form-data`. The boundary is derived from the content, so that identical requests
+    /// are deduplicated.
     ///
     /// Source: HTML Standard, section 4.10.21.7.
     static func multipart(
@@ -142,7 +142,7 @@ package enum FormEncoding {
 }
 
 extension WebURL {
-    /// The same page with another query.
+    /// This URL with its query replaced, and without credentials or a fragment.
     package func withQuery(_ query: String) throws(URLError) -> WebURL {
         try WebURL("\(origin)\(path)" + (query.isEmpty ? "" : "?\(query)"))
     }

@@ -1,5 +1,4 @@
-// What a module asks a page with, beside CSS: XPath, JSONPath, regular expressions, its text.
-// Must not know how they are evaluated.
+// Extraction from a response with XPath, JSONPath and regular expressions, and its decoded text.
 public import MocraFastPath
 internal import Synchronization
 
@@ -103,7 +102,7 @@ extension Response {
     /// UTF-8 otherwise; ill-formed bytes are U+FFFD. Complexity: O(n).
     public func text() -> String { String(decoding: utf8Text, as: UTF8.self) }
 
-    /// Why a search of the page found nothing, where nobody has dealt with that.
+    /// The page's unhandled extraction error, if any.
     package var extractionFault: ExtractionError? { facts.searched.withLock { $0.faults }?.fault }
 
     /// Problems in searches of the page that did not fail it.
@@ -130,7 +129,7 @@ extension Response {
     /// `extractionFault`, for whoever deals with it: from now on the page has none.
     package func takeExtractionFault() -> ExtractionError? { facts.searched.withLock { $0.faults }?.take() }
 
-    /// As above, with queries that are known to be right.
+    /// Like `json(_:)`, for a query that is already parsed.
     package func json(_ path: JSONPath) -> JSONSelection {
         do throws(ExtractionError) {
             return try jsonDocument().json(path)
@@ -141,7 +140,7 @@ extension Response {
 
     package func regex(_ pattern: TextPattern) -> TextMatches { regex(pattern.description) }
 
-    /// Whether the body is JSON although its media type is another one, as with many servers.
+    /// Whether the body is JSON despite another media type, which is common.
     package var isUndeclaredJSON: Bool {
         let isBracketed = firstByte == UInt8(ascii: "{") || firstByte == UInt8(ascii: "[")
         guard isBracketed || contentType?.isText ?? true, !startsWithTag else { return false }
@@ -168,7 +167,7 @@ extension Response {
 }
 
 extension FactsMemory {
-    /// Where all searches of the page note what went wrong.
+    /// Collects the errors of all queries on the page.
     package var faults: ExtractionFaults {
         searched.withLock { searched in
             let faults = searched.faults ?? ExtractionFaults()

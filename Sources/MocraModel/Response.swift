@@ -1,6 +1,3 @@
-// What a module sees of an answer: status, header fields, body, and what the page says about itself.
-// Must not know of the frontier or of sinks. The bytes belong to Download.
-
 public import MocraFastPath
 import Synchronization
 
@@ -60,9 +57,9 @@ extension Response {
     package var isHTTP2: Bool { download.isHTTP2 }
     /// Whether a large media body was not downloaded.
     package var isBodySkipped: Bool { download.isBodySkipped }
-    /// Decoded bytes.
+    /// The size of the decoded body.
     public var bodyBytes: Int { download.bodyBytes }
-    /// Head and body as they were received.
+    /// The size of the head and body as received, before decoding.
     public var wireBytes: Int { download.wireBytes }
     /// Whether the body was cut at `download_config.max_response_size`.
     public var isTruncated: Bool { download.isTruncated }
@@ -90,7 +87,7 @@ extension Response {
         try download.withBody(read)
     }
 
-    /// The media type as the server named it; nil when it did not, or in no way that can be read.
+    /// The parsed Content-Type, or nil if it is missing or invalid.
     public var contentType: ContentType? {
         header("content-type").flatMap(ContentType.parse)
     }
@@ -101,10 +98,10 @@ extension Response {
         return withBody { ContentType.sniffsAsHTML($0) }
     }
 
-    /// Where a redirect points: a response with status 301, 302, 303, 307 or 308 and a Location field that is
-    /// an http or https URL. Nil foreverything else.
+    /// The redirect's target, if the status is 301, 302, 303, 307 or 308 and Location is an http or https
+    /// URL. Otherwise nil.
     ///
-    /// Source: RFC 9110 §15.4. A fragment of the request is not handed on, since none is ever sent.
+    /// Source: RFC 9110 §15.4. The request's fragment is not inherited, since fragments are never sent.
     public var redirectTarget: WebURL? {
         guard Redirects.statuses.contains(status), let location = header("location") else { return nil }
         return Redirects.target(of: location, from: url)
@@ -150,11 +147,11 @@ extension Response {
     /// The page's directives for this crawler, from X-Robots-Tag and meta elements. Empty if
     /// `politeness.robots` is "ignore".
     ///
-    /// Complexity: as for `page`, where robots count.
+    /// Complexity: as for `page`, if directives are obeyed.
     public var robots: RobotsDirectives {
         guard robotsPolicy.obeysDirectives else { return RobotsDirectives() }
         var headers: [String] = []
-        // Seldom there, and there may be several.
+        // The header is rare, but may be repeated.
         if header("x-robots-tag") != nil {
             forEachHeader { name, value in
                 if name.lowercased() == "x-robots-tag" { headers.append(value) }
@@ -208,9 +205,9 @@ extension Response {
     public func links() -> [PageLink] { page.links }
 }
 
-/// Remembers what was found out about a page, so that title and links cost one pass together.
+/// Caches what has been extracted from a page, so that its title and links share one pass.
 package final class FactsMemory: Sendable {
-    /// What few pages are asked for.
+    /// Results that few pages need.
     struct Searched {
         var html: HTMLDocument?
         var json: Result<JSONDocument, ExtractionError>?
@@ -226,7 +223,7 @@ package final class FactsMemory: Sendable {
     private let scanned = Mutex<PageScan?>(nil)
     let searched = Mutex(Searched())
 
-    /// Not under the lock while it computes: a second caller at the same time computes the same once more.
+    /// Computes outside the lock, so concurrent callers may compute the same value twice.
     func value(_ compute: () -> PageFacts) -> PageFacts {
         if let known = memory.withLock({ $0 }) { return known }
         let fresh = compute()

@@ -1,6 +1,3 @@
-// The identity of one execution of a module.
-// Must not know what a run consists of.
-
 /// Names one run: 128 random bits.
 public struct RunIdentifier: Sendable, Hashable, CustomStringConvertible {
     public let high: UInt64

@@ -1,5 +1,3 @@
-// Something about a run that a person should hear of by name, not only in a count.
-
 /// A message about a seed URL, a module, or how the run fetches.
 public struct RunNotice: Sendable, Equatable {
     /// The most that a run keeps.

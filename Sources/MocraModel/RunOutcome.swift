@@ -1,5 +1,3 @@
-// How a run ended.
-
 /// What ended a run.
 public enum RunOutcome: Sendable, Hashable {
     /// A limit on a run.
@@ -13,16 +11,16 @@ public enum RunOutcome: Sendable, Hashable {
         case moduleMaxErrors = "module_max_errors"
     }
 
-    /// Every discovered URL was dealt with.
+    /// Every discovered URL was processed.
     case completed
     /// Nothing more can be done until a person approves step inputs, imports a dropped shard, or repairs
     /// the resolver, network or proxy. A persistent run can then resume.
     case suspended
-    /// A limit was reached, so URLs were left or refused.
+    /// A limit was reached, so some URLs remain queued or were skipped.
     case limited(Limit)
     /// `Engine.stop` or a module stopped the run. Fetches in flight were finished, and the rest stays queued.
     case stopped
-    /// `Engine.cancel`, or the cancellation of the task that ran the engine: what ran was broken off.
+    /// `Engine.cancel` was called, or the engine's task was cancelled. Work in flight was aborted.
     case cancelled
 }
 

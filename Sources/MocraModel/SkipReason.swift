@@ -1,11 +1,8 @@
-// Why a discovered URL is not fetched, though nothing went wrong.
-// Must not know who decides: scope, robots and budgets each have their own file.
-
 /// Why a URL was refused. A refusal is counted under its reason and is no error.
 public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     /// The host is not among those that the crawl may visit.
     case scope
-    /// The host's robots.txt disallows the path, or it could not be had because the server failed.
+    /// The host's robots.txt disallows the path, or could not be fetched because of a server error.
     case robots
     /// The URL is deeper than `frontier.max_depth`.
     case depth
@@ -14,13 +11,13 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     /// The URL looks endlessly generated: it is longer than `frontier.max_url_length`, has a repeating path,
     /// or is one of many with the same content (`frontier.trap_guard`).
     case trap
-    /// The address is not public, and `download_config.address_policy` refuses such.
+    /// `download_config.address_policy` forbids the host's non-public address.
     case blocked
     /// `frontier.include` or `frontier.exclude` rules it out.
     case filter
     /// An operator dropped the host during the run.
     case withdrawn
-    /// A link of a page that asks crawlers not to follow its links. Counted by link, so beside the ledger.
+    /// A link on a page with a `nofollow` directive. It is counted per link, and is not part of the ledger.
     case nofollow
     /// A part that came for a join which had started. It is not part of the ledger.
     case late
@@ -39,7 +36,7 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
 }
 
 extension SkipReason {
-    /// For a person: what stood against the URL.
+    /// A human-readable reason for skipping the URL.
     package var explanation: String {
         switch self {
         case .scope: "the host is not in the scope of the crawl"

@@ -1,12 +1,12 @@
 import MocraFastPath
 
-/// A form and what belongs to it.
+/// An HTML form and its controls.
 struct HTMLForm {
     typealias Field = (key: String, value: String)
 
     let node: HTMLNode
     private let selector: String
-    /// What belongs to the form, in the order of the page, without what is disabled.
+    /// The form's enabled controls, in document order.
     private let controls: [HTMLNode]
 
     init(_ document: HTMLDocument, _ selector: String) throws(ExtractionError) {
@@ -56,7 +56,7 @@ struct HTMLForm {
         Postback(control) != nil || Self.isButton(control) && controls.contains(control)
     }
 
-    /// Controls that something around them disables.
+    /// Controls that an ancestor disables.
     private static func disabled(_ document: HTMLDocument) -> Set<HTMLNode> {
         func controls(in outer: String) -> HTMLSelection {
             document.css(
@@ -81,7 +81,7 @@ struct HTMLForm {
         return button
     }
 
-    /// What is sent when that button is pressed.
+    /// The fields that are submitted when `pressed` is clicked.
     func entries(_ pressed: HTMLNode?) throws(ExtractionError) -> [Field] {
         var entries: [Field] = []
         var bytesLeft = node.document.textBytesMax
@@ -118,7 +118,8 @@ struct HTMLForm {
         return entries
     }
 
-    /// The entries with other values: those of one name stand where its first one stood, new ones at the end.
+    /// Overrides entries by name. Replacements take the position of the name's first entry, and new names are
+    /// appended.
     static func fields(_ entries: [Field], _ values: [(key: String, value: String?)]) -> [Field] {
         let given = Dictionary(grouping: values, by: \.key).mapValues { $0.compactMap(\.value) }
         var placed: Set<String> = []
@@ -164,7 +165,7 @@ struct HTMLForm {
         }
     }
 
-    /// What is chosen; of a list from which one has to be chosen the first one that can be.
+    /// The selected, enabled options. A drop-down without a selection uses its first enabled option.
     private static func options(of select: HTMLNode) -> [HTMLNode] {
         let options = select.css("option")
         let grouped = Set(select.css("optgroup[disabled] option"))
@@ -176,7 +177,7 @@ struct HTMLForm {
         return showsOne ? options.first(where: isOpen).map { [$0] } ?? [] : []
     }
 
-    /// A text as it is sent: each line break as CR LF.
+    /// Normalizes line breaks to CR LF.
     private static func lines(_ text: String) -> String {
         func isBreak(_ character: Character) -> Bool {
             character == "\n" || character == "\r\n" || character == "\r"
@@ -186,15 +187,15 @@ struct HTMLForm {
     }
 }
 
-/// Which form a control belongs to: the one around it, the one that it names, or the one whose tag stood open
-/// when it came. Tables take a form's contents out of it, and the last is what joins them again.
+/// Finds a control's form: its ancestor, the one that it names, or the one whose tag was open when it was
+/// parsed. The last rule is needed because table parsing moves controls out of their form.
 ///
 /// Source: HTML Standard, sections 4.10.17.3 and 13.2.6.1 (the form element pointer).
 private struct FormOwners {
     private let forms: [HTMLNode]
     private let named: [String: HTMLNode]
     private let within: [HTMLNode: HTMLNode]
-    /// Where end tags of forms stand.
+    /// The source offsets of `</form>` tags.
     private let ends: [Int]
 
     init(_ document: HTMLDocument) {
@@ -235,7 +236,7 @@ private struct FormOwners {
 }
 
 extension Array {
-    /// The first element for which `isBehind` holds, where those stand at the end; else the count.
+    /// The index of the first element that satisfies `isBehind`, or `count`. Such elements must come last.
     fileprivate func partitioningIndex(where isBehind: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {

@@ -1,23 +1,19 @@
-// What is done about a failure: the table of error kinds with the operator's overrides, as a pure function.
-// Must not know a clock, a source of chance or the frontier; the random number is an argument.
-
 package import MocraFastPath
 
-/// What the policy has to know of a failure.
+/// The facts about a failure that the policy uses.
 package struct FailureFacts: Sendable, Equatable {
     package var kind: ErrorKind
-    /// Where it happened: the host in lower case; "" where there is none.
+    /// The host in lower case, or empty.
     package var host = ""
     package var phase = ErrorPhase.fetch
     package var eventType = EnvelopeKind.request
-    /// False where the failure itself says that a repeat cannot help: no such name, a certificate that does
-    /// not verify.
+    /// False if a retry cannot help, as with a nonexistent name or an untrusted certificate.
     package var isRetryable = true
-    /// What the answer's Retry-After said.
+    /// The response's Retry-After delay.
     package var retryAfterMs: Int?
     /// How often this was tried again already.
     package var retriesSoFar = 0
-    /// The request's own `maxRetries`, which lowers every limit and raises none.
+    /// The request's own `maxRetries`, which can lower a limit but never raise it.
     package var requestLimit: Int?
 
     package init(_ kind: ErrorKind) {
@@ -25,31 +21,31 @@ package struct FailureFacts: Sendable, Equatable {
     }
 }
 
-/// The table of error kinds as one node uses it.
+/// The table of error kinds with the operator's overrides. Decisions are pure: the caller supplies the
+/// randomness.
 package struct ErrorPolicy: Sendable, Equatable {
     /// What is done about a failure.
     package struct Decision: Sendable, Equatable {
         package enum Step: Sendable, Equatable {
-            /// Again after so long; where `holdsHost`, the host's whole queue waits so long.
+            /// Retry after this delay. With `holdsHost`, the host's whole queue waits too.
             case retry(afterMs: Int, holdsHost: Bool)
-            /// Not again.
+            /// Do not retry.
             case end(ErrorPolicyRow.Ending)
-            /// Again after so long, as often as it takes: the part that failed is waited for.
+            /// Wait for the failed component, and retry after this delay without limit.
             case wait(ms: Int)
         }
 
         package var step: Step
-        /// Whether the operator asked to be told.
+        /// Whether an override asks for an alert.
         package var alert = false
     }
 
-    /// A longer Retry-After is not believed: an hour.
+    /// Retry-After is capped at one hour.
     package static let retryAfterMsMax = 3_600_000
 
-    /// `crawler.request_max_retries`: bounds the lines of the table; an override may go beyond it.
+    /// `crawler.request_max_retries`. It caps the table's defaults, but an override may exceed it.
     package var requestMaxRetries: Int
-    /// In the order of the file. Each changes only what it sets, and of several that match a later one wins:
-    /// so a general entry comes first, its exceptions after it.
+    /// In file order. Each changes only what it sets, and later matches win, so general entries go first.
     package private(set) var overrides: [PolicyOverride]
 
     /// - Precondition: the overrides have no `faults`.
@@ -73,7 +69,7 @@ package struct ErrorPolicy: Sendable, Equatable {
         let set = merged(failure)
         var limit = min(set.maxRetries ?? min(times, requestMaxRetries), failure.requestLimit ?? .max)
         if set.isRetryable == false || set.deadLetter == .always { limit = 0 }
-        // Retryable by the operator's word, though the table has no retry for it.
+        // An override made this kind retryable, although the table allows it no retries.
         if set.isRetryable == true, set.maxRetries == nil, times == 0 {
             limit = min(requestMaxRetries, failure.requestLimit ?? .max)
         }
@@ -90,7 +86,7 @@ package struct ErrorPolicy: Sendable, Equatable {
     ) -> Decision.Step {
         let waitMs = (set.backoff ?? row.backoff).waitMs(retry: failure.retriesSoFar, random: random)
         guard row.heedsRetryAfter else { return .retry(afterMs: waitMs, holdsHost: false) }
-        // What the target asks for is kept to, whatever the operator set for the others.
+        // Retry-After takes precedence over any configured backoff.
         let askedMs = failure.retryAfterMs.map { min(max($0, 0), Self.retryAfterMsMax) }
         return .retry(afterMs: askedMs ?? waitMs, holdsHost: true)
     }

@@ -1,16 +1,13 @@
-// The error policy beside its retry budgets: how many retries all requests may have together, by blame.
-// Must not know a clock or a source of chance; both come in as arguments.
-
 package import MocraFastPath
 
-/// Decides about failures, and spreads retries when there are too many of them.
+/// Applies the error policy, and postpones retries that exceed the retry budget.
 ///
-/// Each blame has a budget of its own, so that a broken proxy, or a lack of descriptors here, takes no retry
-/// from the sites. A crawl has time: a retry for which there is no budget is put off by a window of the
-/// budget, not given up. It counts as a retry as any other, so a URL is put off no oftener than it is tried.
+/// Each blame has its own budget, so a broken proxy or a local descriptor shortage does not use up the sites'
+/// retries. A retry without budget is postponed by at least one budget window instead of failing. It still
+/// counts as a retry, so the retry limit also bounds postponements.
 package struct ErrorPolicyMachine: Sendable {
     package let policy: ErrorPolicy
-    /// Retries that were put off, for the metrics.
+    /// The number of postponed retries, for the metrics.
     package private(set) var postponed = 0
     private let windowMs: Int
     private var target: RetryBudget
@@ -43,7 +40,7 @@ package struct ErrorPolicyMachine: Sendable {
             !take(blame, at: now)
         else { return decision }
         postponed += 1
-        // Between one window and two, so that those put off together do not come back together.
+        // Jitter between one and two windows, so that postponed retries do not return together.
         let putOffMs = windowMs + Int(random.multipliedFullWidth(by: UInt64(windowMs)).high)
         decision.step = .retry(afterMs: max(afterMs, putOffMs), holdsHost: holdsHost)
         return decision

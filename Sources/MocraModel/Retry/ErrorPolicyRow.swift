@@ -1,26 +1,23 @@
-// The table of error kinds: who is to blame, how often it is tried again, after how long, and what then.
-// Must not know a clock, a source of chance or the frontier.
-
 package import MocraFastPath
 
-/// One line of the table of error kinds.
+/// The default handling of one error kind: blame, retries, backoff and final outcome.
 package struct ErrorPolicyRow: Sendable, Equatable {
     /// How often a failure is tried again.
     package enum Retries: Sendable, Equatable {
         case times(Int)
-        /// By the part that failed, until it works again. It costs no URL a retry.
+        /// The failed component retries until it recovers. No URL spends a retry.
         case untilUp
     }
 
-    /// What becomes of the work once it is not tried again.
+    /// What happens to the work once retries stop.
     package enum Ending: String, Sendable, CaseIterable {
         /// The module gets the error or the status, as an item or by its handler.
         case item
-        /// A row of the table of dead letters, with all it takes to do it again.
+        /// The work is stored as a dead letter, which can be requeued.
         case deadLetter = "dead_letter"
         /// Counted under its reason; no error.
         case skip
-        /// It stays where it is: items in the outbox, work in the frontier, while intake pauses.
+        /// The work stays queued while intake pauses: items in the outbox, and URLs in the frontier.
         case waits
     }
 
@@ -28,7 +25,7 @@ package struct ErrorPolicyRow: Sendable, Equatable {
     package var blame: Blame?
     package var retries: Retries
     package var backoff: RetrySchedule
-    /// Whether an answer's Retry-After counts before `backoff`, and holds the host's whole queue.
+    /// Whether Retry-After overrides `backoff`, and the delay pauses the host's whole queue.
     package var heedsRetryAfter = false
     package var ending: Ending
 
@@ -50,7 +47,7 @@ package struct ErrorPolicyRow: Sendable, Equatable {
         case .http5xx:
             Self(blame: .target, retries: .times(3), backoff: slower, ending: .item)
         case .proxy:
-            // At once: the retry goes through another proxy.
+            // No delay, because the retry uses another proxy.
             Self(blame: .path, retries: .times(3), backoff: .none, ending: .deadLetter)
         case .blocked, .robots, .scope, .budget, .trap, .duplicate:
             Self(blame: nil, retries: .times(0), backoff: .none, ending: .skip)
@@ -65,7 +62,7 @@ package struct ErrorPolicyRow: Sendable, Equatable {
                 blame: .us, retries: .untilUp, backoff: .fullJitter(baseMs: 1_000, maxMs: 300_000),
                 ending: .waits)
         case .cancelled:
-            // Broken off, not failed: its request goes back to where it came from.
+            // Cancellation is not a failure, so the request is requeued.
             Self(blame: .us, retries: .times(0), backoff: .none, ending: .waits)
         case .config, .rateLimited, .internal:
             Self(blame: .us, retries: .times(0), backoff: .none, ending: .item)

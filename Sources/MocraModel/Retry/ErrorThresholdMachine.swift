@@ -1,28 +1,23 @@
-// When so much fails that going on makes no sense: the thresholds that end a run with a reason.
-// Must not know a clock, a run or a module; modules are numbers here.
-
 import MocraFastPath
 
 /// Counts failures in a row: of a run (`crawler.task_max_errors`), and of a module's own code
 /// (`crawler.module_max_errors`).
 ///
-/// In a row, not in all: a total grows with the crawl, and a limit of 100 would end every crawl of a million
-/// pages in which a module stumbles over a few (Scrapy has a total, `CLOSESPIDER_ERRORCOUNT`, and ships it
-/// switched off). What has to be noticed is that nothing works any more: the pages' form has changed, and
-/// every parse fails. A success begins the count again.
+/// The counts are consecutive, and a success resets them. A total, like Scrapy's `CLOSESPIDER_ERRORCOUNT`,
+/// grows with the crawl and would end any large one that has a few bad pages. The aim is to detect that
+/// nothing works, as when a site's layout changes and every parse fails.
 ///
-/// What counts is what ended, after its retries, and is to be blamed on us: on modules and on this node.
-/// Sites that are down, refuse us or have no such page are what a crawl meets, however many there are; and
-/// what is waited for (a sink, the store) pauses the run by itself.
+/// Only final failures that are blamed on a module or this node count. Site errors are normal in any number,
+/// and a failing sink or store pauses the run instead.
 package struct ErrorThresholdMachine: Sendable, Equatable {
     /// Why a run has to stop.
     package enum Stop: Sendable, Equatable {
         case task(errors: Int, last: ErrorKind)
         case module(Int, errors: Int, last: ErrorKind)
-        /// It does not return from so many pages, each of which has a thread.
+        /// The module hung on `count` pages, each of which blocks a thread.
         case threads(Int, count: Int)
 
-        /// Nil when no single one is to blame.
+        /// The responsible module, or nil if no single one is.
         package var module: Int? {
             switch self {
             case .task: nil
@@ -33,7 +28,7 @@ package struct ErrorThresholdMachine: Sendable, Equatable {
 
     /// 0 switches a threshold off.
     package let taskMaxErrors: Int
-    /// As above, by module.
+    /// The threshold for each module; 0 disables it.
     package let moduleMaxErrors: [Int]
     private var inARow = 0
     private var inARowByModule: [Int]
@@ -51,12 +46,12 @@ package struct ErrorThresholdMachine: Sendable, Equatable {
         inARowByModule[module] = 0
     }
 
-    /// Something ended with a failure. Says so once a threshold is reached, then at each further failure.
+    /// Records a final failure. Returns a `Stop` when a threshold is reached, and on each failure after that.
     package mutating func failed(_ kind: ErrorKind, module: Int) -> Stop? {
         guard Self.counts(kind) else { return nil }
         inARow += 1
         if Self.isOfModule(kind) { inARowByModule[module] += 1 }
-        // The module's comes first: it names who has to look.
+        // The module's threshold comes first, because it identifies the faulty module.
         if moduleMaxErrors[module] > 0, inARowByModule[module] >= moduleMaxErrors[module] {
             return .module(module, errors: inARowByModule[module], last: kind)
         }
@@ -64,10 +59,10 @@ package struct ErrorThresholdMachine: Sendable, Equatable {
         return nil
     }
 
-    /// Whether there are failures that a success takes back.
+    /// Whether a success would reset any count.
     package var hasFailures: Bool { inARow > 0 || inARowByModule.contains { $0 > 0 } }
 
-    /// Whether it is one of the failures that thresholds are about.
+    /// Whether this kind of failure counts toward the thresholds.
     static func counts(_ kind: ErrorKind) -> Bool {
         let row = ErrorPolicyRow.standard(kind)
         return row.blame == .us && row.ending != .waits && kind != .rateLimited

@@ -1,5 +1,4 @@
-// What an operator changes about the table of error kinds: `policy.overrides[]`, typed and checked.
-// Must not know of files: whoever read the values adds file and line.
+// Typed, validated entries of `policy.overrides[]`. The configuration reader adds file and line to errors.
 
 public import MocraFastPath
 
@@ -79,7 +78,7 @@ public struct PolicyOverride: Sendable, Equatable {
         overrides.enumerated().flatMap { $1.faults(index: $0) }
     }
 
-    /// Whether a failure is one of those meant. Names of hosts are compared as they are: in lower case.
+    /// Whether the failure meets all conditions. Host names must already be in lower case.
     func matches(_ failure: FailureFacts) -> Bool {
         if let kind, kind != failure.kind { return false }
         if let phase, phase != failure.phase { return false }
@@ -92,7 +91,7 @@ public struct PolicyOverride: Sendable, Equatable {
         isRetryable != nil || backoff != nil || maxRetries != nil || deadLetter != nil || alert != nil
     }
 
-    /// Why the table's line for `kind` cannot be changed; nil where it can.
+    /// Why `kind` cannot be overridden, or nil if it can.
     private static func refusal(_ kind: ErrorKind) -> String? {
         switch ErrorPolicyRow.standard(kind).ending {
         case .item, .deadLetter: nil

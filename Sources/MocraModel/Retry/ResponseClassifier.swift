@@ -1,36 +1,32 @@
-// What an answer or a failure means for its URL: parse, redirect, try again, or end.
-// Pure: must not know a clock, a socket or a module. How often is tried again is the error policy's.
-
 package import MocraFastPath
 
-/// The decision after a fetch.
+/// Decides what follows a fetch: parse, redirect, retry or fail. The error policy sets the retry limits.
 package struct ResponseClassifier: Sendable {
     /// What is to be done about a URL that was fetched.
     package enum Step: Sendable, Equatable {
         /// Parse the page.
         case parse
-        /// An answer that is no page: a dead letter where the policy says so, else the module's
-        /// `handleStatus` gets it.
+        /// An unsuccessful status. It is dead-lettered if the policy says so, or else goes to `handleStatus`.
         case status(isDeadLetter: Bool)
-        /// The module's `handleStatus` gets it as well, and the target goes to the frontier.
+        /// The response goes to `handleStatus`, and the target to the frontier.
         case redirect(WebURL)
         /// End the URL with this failure.
         case fail(FetchFailure, isDeadLetter: Bool)
         /// Refuse the URL with this reason.
         case skip(SkipReason)
-        /// Try again after so long; where `blocksHost`, the host's whole queue waits so long.
+        /// Retry after this delay. With `blocksHost`, the host's whole queue waits too.
         case retry(afterMs: Int, blocksHost: Bool)
-        /// Try again after so long, at no cost: this machine was at fault.
+        /// Retry after this delay without spending a retry, because the failure was local.
         case retryLocally(afterMs: Int)
     }
 
-    /// A step, and whether the operator wants to hear of the failure behind it.
+    /// A step, and whether its failure should raise an alert.
     package struct Verdict: Sendable, Equatable {
         package var step: Step
         package var isAlert = false
     }
 
-    /// Where a URL stands when its fetch ends.
+    /// A URL's redirect and retry counts when its fetch ends.
     package struct Progress: Sendable, Equatable {
         package var host: Substring = ""
         /// URLs that redirected to this one.
@@ -60,7 +56,7 @@ package struct ResponseClassifier: Sendable {
         }
     }
 
-    /// How long a URL waits after a fault of this machine, and how often it may.
+    /// The delay before retrying a local failure, and the maximum number of such retries.
     package static let localRetryMs = 1_000
     package static let localRetriesMax = 60
 
@@ -73,7 +69,7 @@ package struct ResponseClassifier: Sendable {
         self.maxRedirects = maxRedirects
     }
 
-    /// After an answer.
+    /// Classifies a response.
     package mutating func answered(
         _ status: Int, redirectTarget: WebURL?, retryAfterMs: Int?, _ progress: Progress, random: UInt64,
         at now: LoopInstant
@@ -95,7 +91,7 @@ package struct ResponseClassifier: Sendable {
         return verdict(facts, random: random, at: now) { .status(isDeadLetter: $0) }
     }
 
-    /// After a fetch without an answer. A cancelled one is not judged: its request goes back.
+    /// Classifies a fetch without a response. Cancelled fetches are requeued and do not come here.
     package mutating func failed(
         _ failure: FetchFailure, _ progress: Progress, random: UInt64, at now: LoopInstant
     ) -> Verdict {
@@ -108,7 +104,7 @@ package struct ResponseClassifier: Sendable {
         return verdict(facts, random: random, at: now) { .fail(failure, isDeadLetter: $0) }
     }
 
-    /// Whether a URL is a dead letter that ends with its host's failure, without one of its own.
+    /// Whether a URL that fails because its host failed becomes a dead letter.
     package func isDeadLetter(_ failure: FetchFailure, _ progress: Progress) -> Bool {
         var facts = progress.facts(failure.kind)
         facts.requestLimit = 0
@@ -123,7 +119,7 @@ package struct ResponseClassifier: Sendable {
             switch decision.step {
             case .retry(let afterMs, let holdsHost): .retry(afterMs: afterMs, blocksHost: holdsHost)
             case .end(let ending): end(ending == .deadLetter)
-            // Kinds that are waited for are parts of the node, which no fetch fails with.
+            // Only node components are waited for, and no fetch fails with their kinds.
             case .wait(let ms): .retryLocally(afterMs: ms)
             }
         return Verdict(step: step, isAlert: decision.alert)

@@ -1,22 +1,19 @@
-// A cookie as a jar keeps it, and the reasons for which none is kept.
-// Must not know a clock or a jar.
-
-/// A cookie: a name with a value, and where it goes.
+/// An HTTP cookie: a name, a value, and the URLs that it is sent to.
 public struct Cookie: Sendable, Hashable {
-    /// Empty for one that consists of a value alone.
+    /// Empty for a nameless cookie.
     public var name: String
     public var value: String
     /// The host, in the form of `WebURL.host`; without a dot at its start.
     public var domain: String
-    /// Whether hosts below `domain` get it too.
+    /// Whether subdomains of `domain` also receive it.
     public var includesSubdomains: Bool
-    /// It goes to this path and to what lies below it.
+    /// The path prefix that it is sent to.
     public var path: String
-    /// Whether it goes over https alone.
+    /// Whether it is sent only over https.
     public var isSecure: Bool
-    /// Whether a page's scripts would not see it. Without effect here; kept for whoever reads a saved jar.
+    /// The HttpOnly flag. The jar ignores it, but preserves it for other readers of a saved jar.
     public var isHTTPOnly = false
-    /// Nil: it lasts as long as its session.
+    /// The expiry time, or nil for a session cookie.
     public var expiresAt: WallClockInstant?
     /// Only a browser enforces it. It is not part of equality, because a cookies.txt cannot hold it.
     package var sameSite = SameSite.lax
@@ -54,7 +51,7 @@ extension Cookie {
         case strict = "Strict"
     }
 
-    /// What two cookies of a jar never share. Source: RFC 6265bis §5.7, step 23.
+    /// The key that is unique within a jar. Source: RFC 6265bis §5.7, step 23.
     package struct Identity: Sendable, Hashable {
         package var domain: String
         package var includesSubdomains: Bool
@@ -66,12 +63,12 @@ extension Cookie {
         Identity(domain: domain, includesSubdomains: includesSubdomains, path: path, name: name)
     }
 
-    /// Name and value together. Source: RFC 6265bis §5.6.
+    /// The maximum size of the name and value together. Source: RFC 6265bis §5.6.
     static let pairBytesMax = 4_096
 
-    /// What is wrong with name and value; nil when nothing is.
+    /// Why the name and value are invalid, or nil.
     ///
-    /// A tab in a name, which the specification lets pass, no cookies.txt could hold.
+    /// The specification allows a tab in a name, but cookies.txt cannot store one.
     var pairFault: CookieFault? {
         if name.isEmpty, value.isEmpty { return .empty }
         if name.utf8.count + value.utf8.count > Self.pairBytesMax { return .tooLong }
@@ -81,7 +78,7 @@ extension Cookie {
         return isClean ? nil : .controlCharacter
     }
 
-    /// Why no jar would keep it; nil when one would.
+    /// Why a jar would reject the cookie, or nil.
     package var fault: CookieFault? {
         do throws(CookieFault) {
             _ = try CookieJar.site(of: self)
@@ -91,7 +88,7 @@ extension Cookie {
         return pairFault ?? (CookieJar.keepsPromise(self, hasPath: true) ? nil : .prefix)
     }
 
-    /// How the pair stands in a Cookie field.
+    /// Appends the pair to a Cookie header's value.
     func append(to field: inout String) {
         if !field.isEmpty { field += "; " }
         if !name.isEmpty {

@@ -1,11 +1,10 @@
-// Cookies as browsers' extensions, curl and wget save them: cookies.txt, which Netscape's browser had first.
-// Must not know a file or a clock.
+// The Netscape cookies.txt format, as curl, wget and browser extensions write it.
 
 import MocraFastPath
 
 /// What is wrong with a cookies.txt.
 public struct CookieFileError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// From 1 on.
+    /// The line number, from 1.
     public var line: Int
     public var reason: String
 
@@ -14,15 +13,15 @@ public struct CookieFileError: Error, Sendable, Equatable, CustomStringConvertib
 
 /// Reads and writes cookies.txt.
 ///
-/// A line has the domain, whether hosts below it get the cookie, the path, whether it is Secure, when it ends
-/// (seconds since 1970, 0: with the session), name and value, with a tab between two. Lines that begin with
-/// `#` are comments, but for those with `#HttpOnly_` before the domain.
+/// Each line has seven tab-separated fields: domain, include-subdomains flag, path, Secure flag, expiry
+/// (seconds since 1970, or 0 for a session cookie), name and value. Lines that start with `#` are comments,
+/// unless they start with `#HttpOnly_`.
 public enum CookieFile {
     private static let httpOnly = "#HttpOnly_"
 
-    /// The cookies of a file, also those that have expired.
+    /// Parses a file's cookies, including expired ones.
     ///
-    /// - Errors: the first line that has no cookie, or one that no server could set.
+    /// - Errors: `CookieFileError` for the first line that is malformed or holds an invalid cookie.
     public static func cookies(in text: String) throws(CookieFileError) -> [Cookie] {
         var cookies: [Cookie] = []
         for line in TextFile.lines(of: Array(text.utf8)) {
@@ -99,7 +98,7 @@ public enum CookieFile {
         return cookie
     }
 
-    /// A file with these cookies.
+    /// Formats the cookies as a cookies.txt file.
     public static func text(of cookies: [Cookie]) -> String {
         var text = "# Netscape HTTP Cookie File\n"
         for cookie in cookies {
@@ -109,7 +108,7 @@ public enum CookieFile {
             text += cookie.includesSubdomains ? "\tTRUE\t" : "\tFALSE\t"
             text += cookie.path
             text += cookie.isSecure ? "\tTRUE\t" : "\tFALSE\t"
-            // Nought would make it one of the session.
+            // An expiry of 0 would make it a session cookie.
             text += "\(cookie.expiresAt.map { max(1, $0.milliseconds / 1_000) } ?? 0)"
             text += "\t\(cookie.name)\t\(cookie.value)\n"
         }

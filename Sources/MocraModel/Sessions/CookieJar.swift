@@ -1,9 +1,6 @@
-// The cookies of one session: who may set them, who gets them, and what goes when there are too many.
-// Must not know a clock, a socket or a store: the present is an argument.
-
 public import MocraFastPath
 
-/// The cookies that a browser would have, by its rules.
+/// One session's cookies, stored and sent by a browser's rules. The caller supplies the time.
 ///
 /// Every request counts as same-site, whatever page had the link. SameSite protects a browser's user from
 /// forged requests, while a module's requests are intended.
@@ -13,7 +10,7 @@ public import MocraFastPath
 public struct CookieJar: Sendable {
     /// The limits of a jar.
     public struct Limits: Sendable, Equatable {
-        /// Cookies of a registrable domain with all hosts below it.
+        /// The maximum number of cookies per registrable domain, including its subdomains.
         public var cookiesPerSite = 180
         /// Approximate memory for all cookies. Those of the least recently used sites are evicted first.
         /// Units: bytes.
@@ -22,10 +19,10 @@ public struct CookieJar: Sendable {
         public init() {}
     }
 
-    /// A cookie with what decides which one goes, and which one is named first.
+    /// A cookie with its send order and last use, for eviction.
     package struct Entry: Sendable, Equatable {
         package var cookie: Cookie
-        /// Grows with each new cookie; one that replaces another has that one's.
+        /// The creation order. A replacement inherits it.
         package var order: UInt64
         fileprivate var usedAt: UInt64 = 0
 
@@ -34,7 +31,7 @@ public struct CookieJar: Sendable {
             self.order = order
         }
 
-        /// What it takes in memory, about. Units: bytes.
+        /// The approximate memory use in bytes.
         fileprivate var bytes: Int {
             200 + cookie.name.utf8.count + cookie.value.utf8.count + cookie.path.utf8.count
                 + cookie.domain.utf8.count
@@ -46,14 +43,14 @@ public struct CookieJar: Sendable {
         var usedAt: UInt64 = 0
     }
 
-    /// A Cookie field is not made longer, since common servers refuse one of more than 8 KiB with its name.
+    /// The maximum Cookie value, because common servers reject a header line over 8 KiB.
     static let fieldBytesMax = 8_150
 
     private let limits: Limits
     private var sites: [String: Site] = [:]
     package private(set) var bytes = 0
     private var lastOrder: UInt64 = 0
-    /// Counts uses, in place of a clock.
+    /// A logical clock for LRU eviction.
     private var uses: UInt64 = 0
 
     /// An empty jar.
@@ -65,7 +62,7 @@ public struct CookieJar: Sendable {
 
     /// Stores the cookie in a Set-Cookie field of a response from `url`.
     ///
-    /// - Errors: why it is not kept. A browser passes over such a cookie, and so may the caller.
+    /// - Errors: the reason for rejecting the cookie. Browsers ignore such cookies, and callers may too.
     public mutating func set(
         _ field: String, from url: WebURL, at now: WallClockInstant
     ) throws(CookieFault) {
@@ -73,7 +70,7 @@ public struct CookieJar: Sendable {
         try set(field, from: url, site: Self.site(of: url), at: now, &changes)
     }
 
-    /// Adds a cookie, or removes the one in its place when it has expired.
+    /// Adds a cookie. An expired one deletes the cookie that it would replace.
     ///
     /// - Errors: as for one that a server sets.
     public mutating func set(_ cookie: Cookie, at now: WallClockInstant) throws(CookieFault) {
@@ -82,7 +79,7 @@ public struct CookieJar: Sendable {
         put(cookie, try Self.site(of: cookie), at: now, &changes)
     }
 
-    /// As above, and adds to `changes` which cookies are not as they were before.
+    /// Like the public `set`, and appends the identities of changed cookies to `changes`.
     package mutating func set(
         _ field: String, from url: WebURL, site: String, at now: WallClockInstant,
         _ changes: inout [Cookie.Identity]
@@ -96,8 +93,8 @@ public struct CookieJar: Sendable {
         if let fault = cookie.pairFault { throw fault }
         if let domain = said.domain, !domain.isEmpty {
             guard Self.isHost(url.host, within: domain) else { throw .foreignDomain }
-            // The site is the registrable domain, so whatever is shorter is a public suffix. A host that is
-            // one itself, and an address, may name itself and means itself alone.
+            // The site is the registrable domain, so a shorter domain is a public suffix. A host that is
+            // itself a suffix or an IP address may name only itself, and gets a host-only cookie.
             let isOwnSuffix = url.registrableDomain == nil
             if isOwnSuffix ? domain != url.host : domain.utf8.count < site.utf8.count { throw .publicSuffix }
             cookie.domain = domain
@@ -110,7 +107,7 @@ public struct CookieJar: Sendable {
         put(cookie, site, at: now, &changes)
     }
 
-    /// Puts back what was in a jar before.
+    /// Restores a saved entry.
     package mutating func restore(_ entry: Entry, site: String) {
         lastOrder = max(lastOrder, entry.order)
         sites[site, default: Site()].entries.append(entry)
@@ -130,7 +127,7 @@ public struct CookieJar: Sendable {
         bytes = 0
     }
 
-    // MARK: Questions
+    // MARK: Queries
 
     /// The value of the Cookie field for a request; nil when no cookie goes there.
     ///
@@ -166,7 +163,7 @@ public struct CookieJar: Sendable {
         return field
     }
 
-    /// All that have not expired, by domain and then as they came.
+    /// All unexpired cookies, ordered by site and then by creation.
     public func cookies(at now: WallClockInstant) -> [Cookie] {
         sites.sorted { $0.key < $1.key }.flatMap { site in
             site.value.entries.sorted { $0.order < $1.order }.map(\.cookie)
@@ -184,12 +181,11 @@ public struct CookieJar: Sendable {
 
     // MARK: Rules
 
-    /// What cookies are counted by, and may be shared within: the registrable domain, or the host where it
-    /// has none.
+    /// The unit for cookie limits and sharing: the registrable domain, or else the host.
     package static func site(of url: WebURL) -> String { String(url.registrableDomain ?? url.host) }
 
     package static func site(of cookie: Cookie) throws(CookieFault) -> String {
-        // A domain is a host as URLs have it, or no request would ever match.
+        // The domain must be in a URL's normalized form, or no request would match it.
         guard let url = try? WebURL("http://\(cookie.domain)/"), url.host == cookie.domain else {
             throw .foreignDomain
         }
@@ -227,7 +223,8 @@ public struct CookieJar: Sendable {
         return String(path[..<slash])
     }
 
-    /// What a name's prefix promises, in any letter case; a cookie without a name could pass for one with it.
+    /// Checks the `__Secure-` and `__Host-` prefixes, ignoring case. A nameless cookie's value must not start
+    /// with either, since it would look like a prefixed name.
     ///
     /// Source: RFC 6265bis §5.7, steps 20 to 22.
     static func keepsPromise(_ cookie: Cookie, hasPath: Bool) -> Bool {
@@ -243,7 +240,7 @@ public struct CookieJar: Sendable {
         return cookie.isSecure && !cookie.includesSubdomains && hasPath && cookie.path == "/"
     }
 
-    /// Whether an http page would take the place of a Secure cookie. Source: RFC 6265bis §5.7, step 16.
+    /// Whether an insecure cookie would shadow a Secure one. Source: RFC 6265bis §5.7, step 16.
     private func shadowsSecure(_ cookie: Cookie, _ site: String) -> Bool {
         sites[site]?.entries.contains { entry in
             let other = entry.cookie
@@ -253,9 +250,9 @@ public struct CookieJar: Sendable {
         } ?? false
     }
 
-    // MARK: Keeping
+    // MARK: Storage
 
-    /// Adds a cookie without a fault to its site.
+    /// Adds a validated cookie to its site.
     package mutating func put(
         _ cookie: Cookie, _ name: String, at now: WallClockInstant, _ changes: inout [Cookie.Identity]
     ) {
@@ -290,8 +287,8 @@ public struct CookieJar: Sendable {
         if bytes > limits.bytesMax { evictSites(&changes) }
     }
 
-    /// Makes room for one more: what has expired goes, else what is not Secure, else what was used least
-    /// lately.
+    /// Evicts the site's expired cookies, or else its least recently used one, preferring a non-Secure
+    /// cookie.
     private mutating func evict(
         from site: inout Site, at now: WallClockInstant, _ changes: inout [Cookie.Identity]
     ) {
@@ -309,7 +306,7 @@ public struct CookieJar: Sendable {
         }
     }
 
-    /// Drops whole sites, an eighth of the jar at a time, so that it need not look through all for each.
+    /// Evicts whole sites until an eighth of the limit is free, so that the sort runs rarely.
     private mutating func evictSites(_ changes: inout [Cookie.Identity]) {
         let wanted = limits.bytesMax / 8 * 7
         for (name, site) in sites.sorted(by: { $0.value.usedAt < $1.value.usedAt }) where bytes > wanted {

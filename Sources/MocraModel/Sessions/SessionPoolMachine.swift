@@ -1,6 +1,3 @@
-// Which session of a module's pool the next page gets, and which of them are used up.
-// Pure: must not know cookies, a clock or a task.
-
 /// Spreads a module's pages over several sessions, each with its own cookies.
 public struct SessionPool: Sendable, Hashable {
     /// The number of concurrent sessions.
@@ -19,13 +16,13 @@ public struct SessionPool: Sendable, Hashable {
     }
 }
 
-/// The sessions of a pool with what is known of them.
+/// Assigns pages to a pool's sessions and retires used ones, as a pure state machine.
 package struct SessionPoolMachine: Sendable {
     private struct Member: Sendable {
         var pages = 0
         var active = 0
         var lastTurn = 0
-        /// It gets no more pages, and goes with its last fetch.
+        /// Retired: it gets no more pages, and is removed when its last fetch ends.
         var isOver = false
     }
 
@@ -41,8 +38,8 @@ package struct SessionPoolMachine: Sendable {
         made = numbers.max() ?? 0
     }
 
-    /// The session for the next page: the one it `wants`, where it goes on from another page of that session
-    /// and that is not over; else the least busy one.
+    /// Picks the session for a page: `wants`, its parent's session, if that is not retired. Otherwise a new
+    /// one while the pool has space, or the least busy one.
     package mutating func take(wants: Int? = nil) -> Int {
         let number = choose(wants)
         turns += 1
@@ -52,7 +49,7 @@ package struct SessionPoolMachine: Sendable {
     }
 
     private mutating func choose(_ wanted: Int?) -> Int {
-        // One that this process has not made is of the process before it.
+        // A number that this process has not issued comes from before a restart.
         if let wanted, members[wanted].map({ !$0.isOver }) ?? (wanted > made) { return wanted }
         let open = members.filter { !$0.value.isOver }
         if open.count >= options.size,
@@ -66,7 +63,8 @@ package struct SessionPoolMachine: Sendable {
         return made
     }
 
-    /// A fetch is over; `isPage`: with an answer. True: the session is as well, and its cookies can go.
+    /// Records a finished fetch; `isPage` means that it got a response. Returns true if the session has
+    /// ended, so that its cookies can be deleted.
     package mutating func ended(_ number: Int, isPage: Bool, isRefused: Bool) -> Bool {
         guard var member = members[number] else { preconditionFailure("a session that was not taken") }
         member.active -= 1

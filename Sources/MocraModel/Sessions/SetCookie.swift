@@ -1,25 +1,22 @@
-// A Set-Cookie field taken apart, with every oddity that browsers have agreed on.
-// Must not know who sent it: whether its server may set such a cookie is the jar's question.
-
 import MocraFastPath
 
-/// What a Set-Cookie field says. Source: RFC 6265bis §5.6.
+/// A parsed Set-Cookie header. The jar decides whether its sender may set it. Source: RFC 6265bis §5.6.
 struct SetCookie: Sendable, Equatable {
     typealias SameSite = Cookie.SameSite
 
     var name: String
     var value: String
-    /// In lower case, without a dot at its start; empty or nil: the host that sent it.
+    /// In lower case, without a leading dot. Empty or nil means the sending host only.
     var domain: String?
-    /// Nil: the folder of the page that sent it.
+    /// Nil means the default path, the directory of the request's URL.
     var path: String?
-    /// Nil: as long as the session.
+    /// Nil for a session cookie.
     var expiresAt: WallClockInstant?
     var isSecure = false
     var isHTTPOnly = false
     var sameSite: SameSite?
 
-    /// A longer value of an attribute does not count.
+    /// An attribute with a longer value is ignored.
     private static let attributeBytesMax = 1_024
     /// No cookie lives longer, whatever its server says. Source: RFC 6265bis §5.5.
     static let lifetimeMsMax: Int64 = 400 * 86_400_000
@@ -59,7 +56,7 @@ struct SetCookie: Sendable, Equatable {
         }
         let latest = now.milliseconds + Self.lifetimeMsMax
         if let maxAge {
-            // Any moment that is over removes the cookie.
+            // A zero or negative Max-Age expires the cookie now.
             let seconds = min(max(0, maxAge), Self.lifetimeMsMax / 1_000)
             expiresAt = WallClockInstant(milliseconds: now.milliseconds + seconds * 1_000)
         } else if let expires {
@@ -80,7 +77,7 @@ struct SetCookie: Sendable, Equatable {
         let isNegative = text.hasPrefix("-")
         let digits = isNegative ? text.dropFirst() : text[...]
         guard digits.utf8.allSatisfy({ ASCII.isDigit($0) }), !text.isEmpty else { return nil }
-        // More digits than fit are as good as for ever.
+        // A number that overflows counts as the maximum.
         return isNegative ? 0 : Int64(digits) ?? .max
     }
 
@@ -94,13 +91,13 @@ struct SetCookie: Sendable, Equatable {
     }
 }
 
-/// The dates of cookies, which come in all forms that servers have ever made up.
+/// The lenient date parser for cookies.
 enum CookieDate {
     private static let months: [Substring] = [
         "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
     ]
 
-    /// The moment that the text names; nil when it has no time, day, month and year, in any order.
+    /// Parses a time, day, month and year in any order. Returns nil if one is missing.
     ///
     /// Source: RFC 6265bis §5.1.1.
     static func parse(_ text: String) -> WallClockInstant? {
@@ -134,7 +131,7 @@ enum CookieDate {
         }
     }
 
-    /// Three numbers of one or two digits between colons; what follows a non-digit does not matter.
+    /// Parses `h:m:s`, with one or two digits each. Text after the seconds is ignored.
     private static func time(_ token: Substring.UTF8View) -> (Int, Int, Int)? {
         let parts = token.split(separator: UInt8(ascii: ":"), maxSplits: 2, omittingEmptySubsequences: false)
         guard parts.count == 3, let hour = whole(parts[0]), let minute = whole(parts[1]),
@@ -147,7 +144,7 @@ enum CookieDate {
         part.allSatisfy { ASCII.isDigit($0) } ? number(part, digits: 1...2) : nil
     }
 
-    /// The digits at the start, when there are so many of them.
+    /// The leading number, if its digit count is within `digits`.
     private static func number(_ token: Substring.UTF8View, digits: ClosedRange<Int>) -> Int? {
         let found = token.prefix { ASCII.isDigit($0) }
         return digits.contains(found.count) ? Int(Substring(found)) : nil
