@@ -1,22 +1,19 @@
-// Looks at the disk from time to time and tells the intake. Must not know what intake is.
-
 import Glibc
 import Synchronization
 
-/// The driver of `DiskGuardMachine`: asks the file system, at most once an interval.
+/// The driver of `DiskGuardMachine`. It checks free space at most once per interval.
 ///
-/// Somebody has to look also while nothing is written, or a pause would never end: the writer's thread looks
-/// after its writes, a ticker of the owner's for the rest.
+/// The writer's thread checks after its writes. The owner must also check on a timer, or a pause, during
+/// which nothing is written, would never end.
 ///
-/// Isolation: any thread; `onChange` is called on the thread whose look showed the change, and must not look
-/// itself.
+/// Isolation: any thread. `onChange` runs on the thread that detected the change, and must not call `look`.
 package final class DiskGuard: Sendable {
     private struct State {
         var machine: DiskGuardMachine
         var nextLook: UInt64 = 0
     }
 
-    /// A place on the disk.
+    /// Any path on the file system to watch.
     package let path: String
     private let intervalNanoseconds: UInt64
     private let state: Mutex<State>
@@ -24,7 +21,7 @@ package final class DiskGuard: Sendable {
     private let onChange: @Sendable (DiskGuardMachine.Action) -> Void
     private let freeBytes: @Sendable (String) -> UInt64?
 
-    /// - Parameter freeBytes: asks the disk; nil when it cannot be asked, which changes nothing.
+    /// - Parameter freeBytes: Measures the free space. A nil result leaves the state unchanged.
     package init(
         path: String, reserveBytes: UInt64 = 1 << 30, intervalMs: Int = 1_000,
         freeBytes: @escaping @Sendable (String) -> UInt64? = DiskGuard.freeBytes(of:),
@@ -38,14 +35,14 @@ package final class DiskGuard: Sendable {
         self.onChange = onChange
     }
 
-    /// Whether intake is to pause. From any thread, at no cost.
+    /// Whether intake should pause. Lock-free, from any thread.
     package var isPaused: Bool { isPausedNow.load(ordering: .relaxed) }
 
-    /// Looks, unless that was done less than an interval ago.
+    /// Checks the free space, unless the last check was within the interval.
     ///
     /// - Parameter now: the monotonic clock. Units: nanoseconds.
     package func look(at now: UInt64) {
-        // The call is made under the lock, so that two threads cannot tell of a change in the wrong order.
+        // `onChange` runs under the lock, so that changes are reported in order.
         state.withLock { state in
             guard now >= state.nextLook else { return }
             state.nextLook = now + intervalNanoseconds
@@ -57,7 +54,7 @@ package final class DiskGuard: Sendable {
         }
     }
 
-    /// What is free for this process, not for root alone; nil when the file system cannot be asked.
+    /// The space available to unprivileged processes, or nil if `statvfs` fails.
     package static func freeBytes(of path: String) -> UInt64? {
         var status = statvfs()
         guard unsafe statvfs(path, &status) == 0 else { return nil }

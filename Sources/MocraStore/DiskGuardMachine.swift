@@ -1,14 +1,10 @@
-// When intake pauses because the disk fills, and when it goes on. Pure: it knows no disk and no clock.
-
-/// Free bytes in, pauses and resumes out.
+/// Pauses intake when free disk space is low, and resumes it when space returns.
 ///
-/// Between the two lines nothing changes: a disk that hovers at one of them must not switch the intake with
-/// every look.
+/// The two thresholds differ, so a disk that hovers near one does not toggle intake on every check.
 package struct DiskGuardMachine: Sendable, Equatable {
     /// What the intake has to do.
     package enum Action: Sendable, Equatable {
-        /// Take nothing new. What is at work goes on, and its results are still written: the reserve is for
-        /// them.
+        /// Accept no new work. Work in flight finishes, and the reserve holds its results.
         case pause(freeBytes: UInt64)
         /// Take new work again.
         case resume(freeBytes: UInt64)
@@ -16,7 +12,7 @@ package struct DiskGuardMachine: Sendable, Equatable {
 
     /// Intake pauses with less than this free. Units: bytes.
     package let reserveBytes: UInt64
-    /// Intake goes on with at least this free: an eighth more than the reserve. Units: bytes.
+    /// Intake resumes with at least this much free: an eighth more than the reserve. Units: bytes.
     package let resumeBytes: UInt64
     /// Whether intake pauses now.
     package private(set) var isPaused = false
@@ -27,7 +23,7 @@ package struct DiskGuardMachine: Sendable, Equatable {
         resumeBytes = overflows ? .max : sum
     }
 
-    /// The disk was looked at.
+    /// Handles a measurement of the free space.
     package mutating func measured(freeBytes: UInt64) -> Action? {
         switch isPaused {
         case false where freeBytes < reserveBytes:

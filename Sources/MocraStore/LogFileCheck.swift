@@ -1,18 +1,18 @@
-// The frames of RocksDB's log files (write-ahead log and MANIFEST), looked at before RocksDB reads them: it
-// takes some damage for the end of a log that was being written. Must not know what the frames carry.
+// Checks the framing of RocksDB's write-ahead logs and MANIFEST before RocksDB reads them, because it
+// mistakes some corruption for a torn tail.
 
 import Glibc
 
-/// Tells a log whose writer died from one that is damaged.
+/// Distinguishes a log with a torn tail from a corrupt one.
 ///
 /// A log is a sequence of blocks of 32 KiB; a record lies in one block, what is larger is cut into several:
 ///
 ///     | checksum, 4 bytes | length, 2 bytes | type, 1 byte | as many bytes as length says |
 ///
-/// The checksum (CRC-32C, masked) covers type and bytes. RocksDB verifies it, with two exceptions, in which
-/// one flipped bit would quietly end the log and drop every commit behind it:
-/// 1. a length beyond the end of the file, which it takes for a record that was being written;
-/// 2. a type of recycled logs, which it takes for the rest of an older log. We recycle none.
+/// The checksum (masked CRC-32C) covers the type and the bytes. RocksDB verifies it, except in two cases
+/// where one flipped bit would silently end the log and drop all later commits:
+/// 1. A length past the end of the file, which it treats as a torn record.
+/// 2. A recycled-log type, which it treats as leftovers of an older log. mocra never recycles logs.
 ///
 /// Source: RocksDB 7.8, `db/log_format.h`, `db/log_reader.cc`.
 struct LogFileCheck {
@@ -33,8 +33,7 @@ struct LogFileCheck {
     /// The key of an encrypted store.
     var key: DataKey?
 
-    /// The first fault; nil for a log that is whole, or whole up to an end that was being written, and for a
-    /// file that is not there any more.
+    /// Returns the first corruption. Nil if the log is intact, has only a torn tail, or no longer exists.
     func fault(in path: String) throws(StoreError) -> Fault? {
         if let key { return try fault(in: path, StoreCipher(key)) }
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
@@ -71,7 +70,7 @@ struct LogFileCheck {
         return found
     }
 
-    /// The first fault of a block; one that is shorter than others is the log's end.
+    /// Returns a block's first corruption. A short block is the last one of the log.
     func fault(in block: ArraySlice<UInt8>) -> Fault? {
         let isLast = block.count < Self.blockBytes
         var offset = 0
@@ -100,14 +99,14 @@ struct LogFileCheck {
         return nil
     }
 
-    /// RocksDB skips what follows a header of zeros in its block, so it has to be the end.
+    /// RocksDB skips the rest of a block after a zero header, so the rest must be zero too.
     private func zeroFault(_ block: ArraySlice<UInt8>, from offset: Int) -> Fault? {
         block[(block.startIndex + offset)...].allSatisfy { $0 == 0 }
             ? nil : Fault(offset: offset, reason: "missing record type")
     }
 
-    /// Whether a record whose length points beyond the end is whole with a smaller one: then it was not being
-    /// written, its length is damaged. Of a record that was being written no beginning has the checksum.
+    /// Whether a prefix of an overlong record matches its checksum. If so, the record is complete and its
+    /// length is corrupt; no prefix of a torn record would match.
     private func isWholeRecord(_ rest: ArraySlice<UInt8>) -> Bool {
         let wanted = checksum(at: rest.startIndex, rest)
         var crc: UInt32 = ~0

@@ -1,8 +1,6 @@
-// A store that lives and ends with its process: the twin of the one on disk, for tests.
-
 import Synchronization
 
-/// Sorted arrays, a lock around them. Complexity: a write is linear in the table's rows.
+/// An in-memory `Store` for tests, made of sorted arrays under a lock. A write is linear in the table's rows.
 package final class MemoryStore: Store {
     private struct Row {
         var key: [UInt8]
@@ -77,7 +75,7 @@ package final class MemoryStore: Store {
         }
     }
 
-    /// The first place whose key is not before `key`.
+    /// The index of the first row whose key is not less than `key`.
     private static func place(of key: [UInt8], in rows: [Row]) -> Int {
         var (low, high) = (0, rows.count)
         while low < high {

@@ -1,10 +1,8 @@
-// Small files and directories of a node, for targets above this one. Must not know what they say.
-
 import Glibc
 
-/// A file that is replaced or grows as a whole, readable by its owner alone.
+/// Durable operations on a node's small, owner-only files and its directories, for higher targets.
 package enum OwnedFile {
-    /// What a file says; nil where there is none.
+    /// The file's contents, or nil if it does not exist.
     package static func read(_ path: String) throws(StoreError) -> [UInt8]? {
         do throws(SmallFile.Failure) {
             return try SmallFile.read(path)
@@ -15,7 +13,7 @@ package enum OwnedFile {
         }
     }
 
-    /// Puts new content in the place of the old at once; on return the disk has it.
+    /// Replaces the contents atomically and durably.
     package static func replace(_ path: String, _ bytes: [UInt8]) throws(StoreError) {
         do throws(SmallFile.Failure) {
             try SmallFile.replace(path, bytes)
@@ -33,7 +31,7 @@ package enum OwnedFile {
         }
     }
 
-    /// Adds to a file, which is made where there is none; on return the disk has it.
+    /// Appends durably, creating the file if needed.
     package static func append(_ bytes: [UInt8], to path: String) throws(StoreError) {
         do throws(SmallFile.Failure) {
             try SmallFile.append(bytes, to: path)
@@ -42,12 +40,12 @@ package enum OwnedFile {
         }
     }
 
-    /// Makes a directory, and those above it, where they are missing.
+    /// Creates a directory and any missing parents.
     package static func makeDirectory(_ path: String) throws(StoreError) { try StoreDirectory(path).make() }
 
-    /// Takes a directory for this process, until `unlockDirectory` or its end.
+    /// Locks a directory until `unlockDirectory` is called or the process exits.
     ///
-    /// Errors: `locked` while another one has it.
+    /// Errors: `locked` if it is already locked.
     package static func lockDirectory(_ path: String) throws(StoreError) -> Int32 {
         try StoreDirectory(path).lock()
     }

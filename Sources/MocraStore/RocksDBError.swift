@@ -1,13 +1,13 @@
-// What RocksDB and the system say went wrong, as the store's own errors. RocksDB's C API gives text alone,
-// and the text begins with the kind. Must not know what was tried.
+// Converts RocksDB and system errors to `StoreError`. RocksDB's C API gives only a message, which starts with
+// the error's kind.
 
 import CRocksDB
 import Glibc
 
 extension StoreError {
-    /// RocksDB's text for a failure.
+    /// Classifies a RocksDB error message.
     init(rocksDB message: String, path: String) {
-        // Where a table file is missing RocksDB looks for one of an older name last, and complains of that.
+        // For a missing table file, RocksDB tries the legacy `.ldb` name last and reports that one.
         let text = message.split(separator: ".ldb", omittingEmptySubsequences: false).joined(
             separator: ".sst")
         let isLock = text.contains("/LOCK:")
@@ -20,7 +20,7 @@ extension StoreError {
         {
             self = .readOnly(path: path, reason: text)
         } else if text.hasPrefix("Corruption") || text.contains(Self.text(ENOENT)) {
-            // A file that RocksDB knows of and that is not there is damage, whatever kind it says.
+            // A missing file that RocksDB expects is corruption, whatever kind it reports.
             self = .corrupt(path: path, reason: text)
         } else {
             self = .io(path: path, reason: text)
@@ -43,14 +43,14 @@ extension StoreError {
     }
 }
 
-/// Switches RocksDB's counters off for the calling thread, which keeps them for every comparison of keys:
-/// a tenth of a write's time.
+/// Disables RocksDB's perf counters on this thread. They count every key comparison, which costs a tenth of a
+/// write's time.
 @inline(__always)
 func withoutCounters() {
     rocksdb_set_perf_level(Int32(rocksdb_disable))
 }
 
-/// Calls RocksDB with a place for its error, and throws what it left there.
+/// Calls `body` with an error out-parameter, and throws if RocksDB sets it.
 @inline(__always)
 func callingRocksDB<Result>(
     _ path: String, _ body: (UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>) -> Result
@@ -61,7 +61,7 @@ func callingRocksDB<Result>(
     throw unsafe takeError(message, path)
 }
 
-/// The error of a message that RocksDB allocated, which is freed.
+/// Converts a message that RocksDB allocated, and frees it.
 func takeError(_ message: UnsafeMutablePointer<CChar>, _ path: String) -> StoreError {
     defer { unsafe rocksdb_free(message) }
     return unsafe StoreError(rocksDB: String(cString: message), path: path)

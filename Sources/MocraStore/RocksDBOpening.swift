@@ -1,12 +1,9 @@
-// How a directory becomes an open database, for writing or for reading, and what is refused before.
-// Must not know what the rows mean, apart from the format's.
-
 import CRocksDB
 import Glibc
 
-/// One opening of a directory.
+/// Checks a store's directory and opens it for writing or reading.
 struct RocksDBOpening {
-    /// What RocksDB gave. Ownership: the caller's.
+    /// RocksDB's handles, which the caller owns.
     @safe struct Opened {
         let database: OpaquePointer
         let families: [OpaquePointer?]
@@ -15,14 +12,14 @@ struct RocksDBOpening {
 
     let directory: StoreDirectory
     let options: StoreOptions
-    /// RocksDB's own table, which we do not use and which cannot be left out.
+    /// RocksDB's mandatory column family, which mocra does not use.
     private static let defaultFamily = "default"
-    /// How often a reader tries anew while the writer removes files that it was about to open.
+    /// A reader's attempts to open the store, while a writer may be deleting the files that it listed.
     private static let attemptsMax = 8
 
     private var path: String { directory.path }
 
-    /// Refuses what must not be opened for writing, and changes nothing in the directory.
+    /// Throws if the store is unsafe to open for writing. It does not modify the directory.
     func check() throws(StoreError) {
         try checkLogs()
         let names = try familyNames()
@@ -40,18 +37,18 @@ struct RocksDBOpening {
         }
     }
 
-    /// Opens for writing; tables that are not there are made.
+    /// Opens for writing, creating missing tables.
     func open() throws(StoreError) -> Opened {
         let names = [Self.defaultFamily] + StoreTable.allCases.map(\.rawValue)
         do {
             return try open(names, readOnly: false, RocksDBOptions(options))
         } catch .io(_, let reason) where reason.contains("not linked") {
-            // A library without these compressions still makes a store, a larger one.
+            // If RocksDB was built without these codecs, store the data uncompressed.
             return try open(names, readOnly: false, RocksDBOptions(options, compresses: false))
         }
     }
 
-    /// Opens for reading, beside a writer or not.
+    /// Opens for reading, even while another process writes.
     func openReadOnly() throws(StoreError) -> RocksDBStore {
         var attempt = 1
         while true {
@@ -59,7 +56,7 @@ struct RocksDBOpening {
                 try checkLogs()
                 return try openReadOnlyOnce(RocksDBOptions(options))
             } catch {
-                // The writer removes files it no longer needs: what was listed may be gone when it is opened.
+                // The writer deletes obsolete files, so a listed file may be gone before it is opened.
                 guard case .corrupt = error, attempt < Self.attemptsMax, try directory.isLocked() else {
                     throw error
                 }
@@ -98,7 +95,7 @@ struct RocksDBOpening {
         return RocksDBStore(directory, opened, lock: -1)
     }
 
-    /// Refuses logs that are damaged where RocksDB would see their end.
+    /// Rejects log corruption that RocksDB would mistake for the end of the log.
     private func checkLogs() throws(StoreError) {
         for name in try directory.logs() {
             guard let fault = try LogFileCheck(key: options.key).fault(in: path + "/" + name) else {
@@ -108,8 +105,8 @@ struct RocksDBOpening {
         }
     }
 
-    /// Of a damaged log RocksDB says that a checksum is wrong, and not in which file. Looked for only then,
-    /// since it takes a while. The error itself is RocksDB's where all logs are right.
+    /// Finds the log with a bad checksum, which RocksDB's error does not name. It is slow, so it runs only
+    /// after such an error. Returns nil if all logs are intact.
     private func damagedLog() throws(StoreError) -> String? {
         var check = LogFileCheck(key: options.key)
         check.verifiesChecksums = true

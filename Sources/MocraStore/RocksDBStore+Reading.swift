@@ -1,5 +1,4 @@
-// How rows are read: one, several, a range; always in place, in RocksDB's own memory.
-// Must not know what the rows mean.
+// Point reads, multi-key reads and scans. Values are read in place, in RocksDB's memory.
 
 import CRocksDB
 
@@ -30,7 +29,7 @@ extension RocksDBStore {
         try checkOpen()
         guard keys.byteCount > 0 else { return }
         withoutCounters()
-        // In pieces, so that what is pinned at a time is bounded, and RocksDB's own work memory with it.
+        // Read in chunks, to bound the pinned values and RocksDB's working memory.
         var first = 0
         let count = keys.byteCount / keyBytes
         while first < count {
@@ -97,7 +96,7 @@ extension RocksDBStore {
         _ family: OpaquePointer, _ options: OpaquePointer, from lower: [UInt8], below upper: [UInt8]?,
         reversed: Bool, _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
     ) throws(StoreError) {
-        // The bounds are read for as long as the iterator lives, and have to stay where they are.
+        // RocksDB does not copy the bounds, so they must outlive the iterator.
         let bounds = unsafe ScanBounds(lower, upper)
         defer { unsafe bounds.free() }
         unsafe rocksdb_readoptions_set_iterate_lower_bound(options, bounds.lower, lower.count)
@@ -124,7 +123,7 @@ extension RocksDBStore {
             guard goesOn else { return }
             if reversed { unsafe rocksdb_iter_prev(iterator) } else { unsafe rocksdb_iter_next(iterator) }
         }
-        // An iterator ends at a fault as it does at the table's end.
+        // An iterator also becomes invalid on an error.
         try unsafe callingRocksDB(path) { unsafe rocksdb_iter_get_error(iterator, $0) }
     }
 
@@ -136,7 +135,7 @@ extension RocksDBStore {
     }
 }
 
-/// The two ends of a range, where RocksDB can read them.
+/// A scan's bounds, in memory with a stable address.
 @unsafe private struct ScanBounds {
     let lower: UnsafeMutablePointer<CChar>
     let upper: UnsafeMutablePointer<CChar>

@@ -1,5 +1,4 @@
-// The store on disk: RocksDB, a column family a table. This folder alone knows its C API.
-// Must not know what the rows mean.
+// The on-disk store, with one RocksDB column family per table. Only this target uses RocksDB's C API.
 
 import CRocksDB
 import Glibc
@@ -20,14 +19,14 @@ import Synchronization
     let readOptions: OpaquePointer
     /// For table `frontier`, whose rows are read about once and would only fill the block cache.
     let uncachedReadOptions: OpaquePointer
-    /// A handle a table, by its index; nil where a directory opened for reading has no such table.
+    /// Column family handles by table index. Nil if a read-only store lacks the table.
     let families: [OpaquePointer?]
-    /// Handles that are open because RocksDB wants all of them.
+    /// Unused handles, open because RocksDB requires every column family.
     private let otherFamilies: [OpaquePointer]
     private let syncedWrite: OpaquePointer
     private let plainWrite: OpaquePointer
     private let directory: StoreDirectory
-    /// Holds the directory for this process; -1 for a reader.
+    /// The descriptor that holds the directory lock; -1 for a reader.
     private let lock: Int32
     private let failure = Mutex<StoreError?>(nil)
     /// The buffers that no write is using.
@@ -35,10 +34,10 @@ import Synchronization
     private let isClosed = Atomic<Bool>(false)
     private let logBytesLeftMax: Int
 
-    /// Opens the store in a directory, or makes one there if it is missing or empty.
+    /// Opens the store, creating it if the directory is missing or empty.
     ///
-    /// Errors: `.locked` when a process has it open, `.format` for one of another version, `.foreign` for a
-    /// directory of something else, `.corrupt` for damage that a start meets, `.readOnly`, `.full`, `.io`.
+    /// Errors: `.locked` if it is already open, `.format` for an unsupported version, `.foreign` if the
+    /// directory holds other files, `.corrupt`, `.readOnly`, `.full` and `.io`.
     package convenience init(path: String, options: StoreOptions = StoreOptions()) throws(StoreError) {
         let directory = try StoreDirectory(path)
         try directory.make(isPrivate: true)
@@ -62,7 +61,7 @@ import Synchronization
         }
     }
 
-    /// Opens a store for reading, also beside the process that writes it; it shows the rows of that moment.
+    /// Opens a read-only snapshot of the store, even while another process writes to it.
     package static func openReadOnly(
         path: String, options: StoreOptions = StoreOptions()
     ) throws(StoreError) -> RocksDBStore {
@@ -113,7 +112,7 @@ import Synchronization
         try checkOpen()
         if isReadOnly { throw .readOnly(path: path, reason: "it was opened read-only") }
         if changes.isEmpty {
-            // Nothing to write, yet what was written before may have to reach the disk.
+            // An empty durable write still syncs earlier writes.
             if durably { try unsafe callingRocksDB(path) { unsafe rocksdb_flush_wal(database, 1, $0) } }
             return
         }
@@ -144,7 +143,7 @@ import Synchronization
         case .delete:
             unsafe rocksdb_writebatch_delete_cf(batch, family, key.start, key.count)
         case .deleteRange:
-            // RocksDB takes a range that ends before it begins for an error, or worse.
+            // RocksDB does not handle an inverted range safely.
             guard unsafe key.precedes(value) else { return }
             unsafe rocksdb_writebatch_delete_range_cf(
                 batch, family, key.start, key.count, value.start, value.count)
@@ -152,26 +151,26 @@ import Synchronization
     }
 
     package var bytesOnDisk: Int {
-        // A directory that cannot be read any more takes nothing that this process could say.
+        // An unreadable directory counts as 0.
         (try? directory.bytesOnDisk()) ?? 0
     }
 
-    /// Makes a copy of the store, as of now, in a new directory of the same disk; files are linked, so it
-    /// costs little. Beside reads and writes.
+    /// Creates a checkpoint in a new directory on the same file system. Files are hard-linked, so it is
+    /// cheap. Reads and writes may continue.
     package func checkpoint(to target: String) throws(StoreError) {
         try checkOpen()
         let checkpoint = try unsafe callingRocksDB(path) {
             unsafe rocksdb_checkpoint_object_create(database, $0)
         }
         defer { unsafe rocksdb_checkpoint_object_destroy(checkpoint) }
-        // A log size of 0: what is in memory goes to tables first, so the copy needs no log.
+        // A log size of 0 flushes the memtables first, so the checkpoint needs no log.
         try unsafe callingRocksDB(target) { unsafe rocksdb_checkpoint_create(checkpoint, target, 0, $0) }
     }
 
     package func close() {
         guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
-        // RocksDB 7.8 aborts when it closes a log whose last write failed (an assertion, which Debian's build
-        // has). What is open is left to the end of the process; another one reads what the disk has.
+        // RocksDB 7.8 fails an assertion, enabled in Debian's build, when it closes a log whose last write
+        // failed. Leak the handles instead. The next process recovers from the disk.
         guard failure.withLock({ $0 == nil }), writeOutLog() else {
             if lock >= 0 { StoreDirectory.unlock(lock) }
             return
@@ -189,10 +188,10 @@ import Synchronization
         if lock >= 0 { StoreDirectory.unlock(lock) }
     }
 
-    /// Writes what is in the log alone into tables, where that is so much that reading it back would hold up
-    /// the next start. False when the disk refused, which the log does not mind and RocksDB's closing does.
+    /// Flushes the memtables if replaying the log would delay the next start. Returns false if the flush
+    /// fails: the log is still valid, but closing RocksDB would abort.
     private func writeOutLog() -> Bool {
-        // Where the log's size cannot be read, it stays as it is: the next start reads it back.
+        // If the log's size is unknown, leave it for the next start to replay.
         guard !isReadOnly, let bytes = try? directory.logBytes(), bytes > logBytesLeftMax else {
             return true
         }
@@ -225,7 +224,7 @@ import Synchronization
         try write(batch, durably: true)
     }
 
-    /// Refuses rows in a store that does not say in which format they are.
+    /// Rejects a store that has rows but no format version.
     func checkEmpty() throws(StoreError) {
         for table in StoreTable.allCases {
             try scan(table, from: [], below: nil, reversed: false) { _, _ throws(StoreError) in

@@ -1,10 +1,9 @@
-// How rows of the store are written: numbers, texts and bytes one after the other, without names.
-// Must not know what any row means.
+// The row encoding: a sequence of unnamed numbers, strings and byte arrays.
 
 /// What is wrong with a row's bytes.
 package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
     package var reason: String
-    /// Where, from the row's first byte.
+    /// The byte offset within the row.
     package var offset: Int
 
     package init(reason: String, offset: Int) {
@@ -17,8 +16,8 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
 
 /// Builds a row.
 ///
-/// A number is a LEB128 varint: seven bits a byte, the lowest first, the top bit set on all but the last. A
-/// signed one is folded first (0, -1, 1, -2, …). Texts and bytes stand after their length.
+/// Numbers are LEB128 varints, and signed ones are zigzag-encoded first. Strings and byte arrays are prefixed
+/// with their length.
 @usableFromInline package struct RowWriter: Sendable {
     @usableFromInline package internal(set) var bytes: [UInt8] = []
 
@@ -65,12 +64,12 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
         bytes += value.utf8
     }
 
-    /// Eight bytes, the highest first: as part of a key it sorts by its value.
+    /// Appends eight big-endian bytes, so that keys sort by this value.
     @inlinable package mutating func sortable(_ value: UInt64) {
         unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
     }
 
-    /// Four bytes, the highest first.
+    /// Appends four big-endian bytes.
     @inlinable package mutating func sortable(_ value: UInt32) {
         unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
     }
@@ -78,7 +77,7 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
 
 /// Reads a row in place.
 ///
-/// Errors: any bytes end in values or in a `RowError`, in time linear in their length.
+/// Errors: any input yields values or a `RowError`, in linear time.
 package struct RowReader: ~Escapable {
     private let bytes: RawSpan
     package private(set) var offset = 0
@@ -114,7 +113,7 @@ package struct RowReader: ~Escapable {
         throw RowError(reason: "integer exceeds 64 bits", offset: offset)
     }
 
-    /// A number that counts something in memory.
+    /// Reads a number that must fit in an `Int`.
     @_lifetime(self: copy self)
     package mutating func count() throws(RowError) -> Int {
         let start = offset

@@ -1,12 +1,9 @@
-// Files of a few kilobytes that are read and written as a whole: zone files, states, secrets.
-// Must not know what they say.
-
 import Glibc
 import Synchronization
 
-/// A small file, by its path.
+/// Reads and writes small files whole, such as time zone files, state files and secrets.
 package enum SmallFile {
-    /// What the system says when it refuses.
+    /// A failed system call's `errno`.
     package struct Failure: Error, Equatable {
         package let code: Int32
         /// Why an encrypted file cannot be unlocked.
@@ -19,7 +16,7 @@ package enum SmallFile {
         package var reason: String { cause?.description ?? DataKeys.reason(code) }
     }
 
-    /// Larger ones are taken for something else.
+    /// The default size limit. A larger file is probably the wrong one.
     static let bytesMax = 4 << 20
 
     package static func read(_ path: String) throws(Failure) -> [UInt8] { try read(path, bytesMax: bytesMax) }
@@ -80,7 +77,7 @@ package enum SmallFile {
         }
         guard close(descriptor) == 0, unsafe rename(temporary, path) == 0 else { throw Failure(code: errno) }
         guard durably else { return }
-        // The name has to survive a power cut as well.
+        // Sync the directory, so that the rename survives a power cut.
         try syncDirectory(FilePaths.folder(of: path))
     }
 
@@ -104,7 +101,7 @@ package enum SmallFile {
         guard fsync(parent) == 0 else { throw Failure(code: errno) }
     }
 
-    /// Adds to a file, which is made where there is none; on return the disk has it.
+    /// Appends durably, creating the file if needed.
     package static func append(_ bytes: [UInt8], to path: String) throws(Failure) {
         let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(code: errno) }

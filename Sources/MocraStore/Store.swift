@@ -1,18 +1,15 @@
-// What a node keeps on its disk, as the parts above see it: tables of ordered bytes.
-// Must not know RocksDB, nor what the bytes mean.
-
-/// Ordered maps from bytes to bytes that survive the process.
+/// A node's persistent tables, each an ordered map from bytes to bytes.
 ///
-/// - Isolation: reads and writes from any thread. Writes that run at the same time have no defined order.
-/// - Errors: `StoreError`. After a write that failed, every later one fails too: what the disk holds is what
-///   was written before.
+/// - Isolation: reads and writes from any thread. Concurrent writes have no defined order.
+/// - Errors: `StoreError`. After a failed write, all later writes fail too, so the disk keeps the earlier
+///   state.
 package protocol Store: AnyObject, Sendable {
     /// The directory, for messages.
     var path: String { get }
 
-    /// Applies the batch, whole or not at all.
+    /// Applies the batch atomically.
     ///
-    /// - Parameter durably: it is on the disk on return. Otherwise it survives the process, not the machine.
+    /// - Parameter durably: Syncs before returning. Otherwise the batch survives a process crash only.
     func write(_ batch: StoreBatch, durably: Bool) throws(StoreError)
 
     /// Reads the value under a key in place; nil when there is none.
@@ -20,16 +17,16 @@ package protocol Store: AnyObject, Sendable {
         _ table: StoreTable, _ key: borrowing RawSpan, _ body: (RawSpan?) -> Result
     ) throws(StoreError) -> Result
 
-    /// Reads the values of several keys of one length, which lie one after the other in `keys`, in place.
-    /// `body` is called once a key, in order.
+    /// Reads the values of equal-length keys, concatenated in `keys`, in place. `body` is called once per
+    /// key, in order.
     func read(
         _ table: StoreTable, keys: borrowing RawSpan, keyBytes: Int, _ body: (Int, RawSpan?) -> Void
     ) throws(StoreError)
 
-    /// Visits keys from `lower` on, up to but without `upper` (nil: to the table's end), until `visit` says
-    /// false. Reversed, it goes from the range's end to its beginning.
+    /// Visits keys in `lower..<upper` until `visit` returns false. A nil `upper` means the end of the table.
+    /// `reversed` visits them in descending order.
     ///
-    /// It sees the table as it was when the scan began.
+    /// The scan sees a snapshot from when it began.
     func scan(
         _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, reversed: Bool,
         _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
@@ -38,7 +35,7 @@ package protocol Store: AnyObject, Sendable {
     /// About how much the store takes on the disk. Units: bytes.
     var bytesOnDisk: Int { get }
 
-    /// Gives everything back. Called once, when nobody reads or writes any more.
+    /// Releases all resources. Call it once, after all reads and writes have finished.
     func close()
 }
 

@@ -1,25 +1,22 @@
-// Changes to a store that happen together or not at all, as plain bytes until they are written.
-// Must not know which store they go to.
-
 /// Puts and deletes, applied in order and atomically by `Store.write`.
 ///
-/// Shape: one run of bytes, so that a batch that is kept and emptied allocates nothing.
+/// Shape: one byte buffer, so a reused batch does not allocate.
 package struct StoreBatch: Sendable {
     /// One change.
     package enum Kind: UInt8, Sendable {
         case put
         case delete
-        /// All keys from the first one up to, but without, the second one.
+        /// Deletes a half-open range of keys.
         case deleteRange
     }
 
-    /// Where a batch was, to go back to.
+    /// A position in a batch, for `rewind`.
     package struct Mark: Sendable, Equatable {
         fileprivate var bytes: Int
         fileprivate var count: Int
     }
 
-    /// Per change a header, the key, the value. The header, low bytes first:
+    /// Each change is a header, the key and the value. The header is little-endian:
     ///
     ///     | kind, 1 byte | table, 1 byte | length of the key's prefix, 1 byte | 0, 1 byte |
     ///     | length of key with prefix, 4 bytes | length of value, 4 bytes |
@@ -39,7 +36,7 @@ package struct StoreBatch: Sendable {
 
     package var isEmpty: Bool { count == 0 }
 
-    /// What the batch takes in memory, and about what it adds to the log. Units: bytes.
+    /// The batch's size in memory, and roughly in the log. Units: bytes.
     package var byteCount: Int { bytes.count }
 
     /// Puts `prefix` before the keys of the changes that follow.
@@ -65,7 +62,7 @@ package struct StoreBatch: Sendable {
         append(.put, table, key, value)
     }
 
-    /// As with spans.
+    /// Sets the value under `key`.
     package mutating func put(_ table: StoreTable, _ key: [UInt8], _ value: [UInt8]) {
         unsafe append(.put, table, key.span.bytes, value.span.bytes)
     }
@@ -75,12 +72,12 @@ package struct StoreBatch: Sendable {
         append(.delete, table, key, RawSpan())
     }
 
-    /// As with a span.
+    /// Removes `key`, if it exists.
     package mutating func delete(_ table: StoreTable, _ key: [UInt8]) {
         unsafe append(.delete, table, key.span.bytes, RawSpan())
     }
 
-    /// Removes all keys from `lower` up to, but without, `upper`.
+    /// Removes the keys in `lower..<upper`.
     package mutating func deleteRange(_ table: StoreTable, from lower: [UInt8], below upper: [UInt8]) {
         unsafe append(.deleteRange, table, lower.span.bytes, upper.span.bytes)
     }
@@ -101,7 +98,7 @@ package struct StoreBatch: Sendable {
         generation &+= 1
     }
 
-    /// Visits the changes in order. Of a range the key is its lower end, the value its upper one.
+    /// Visits the changes in order. For a range deletion, the key and value are its lower and upper bounds.
     package func forEach<E: Error>(
         _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
     ) throws(E) {
@@ -109,11 +106,11 @@ package struct StoreBatch: Sendable {
         while offset < bytes.count { offset = try change(at: offset, visit) }
     }
 
-    /// As `forEach`, by table and then about by key; the changes of one key stay in order. A store that keeps
-    /// its keys sorted finds each place beside the one before it. A change is left out if the next one
-    /// replaces it, as happens to the counters that every page writes.
+    /// Like `forEach`, but ordered by table and roughly by key, so that each memtable insert is near the
+    /// previous one. Changes to one key keep their order. A change is skipped if the next one replaces it, as
+    /// with the counters that every page writes.
     ///
-    /// - Parameter places: Memory for the order, kept from batch to batch.
+    /// - Parameter places: Scratch memory for sorting, reused between batches.
     func forEachByKey<E: Error>(
         _ places: inout [UInt128], _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
     ) throws(E) {
@@ -173,7 +170,7 @@ package struct StoreBatch: Sendable {
         return prefix
     }
 
-    /// Visits the change at `start`, and says where the next one begins.
+    /// Visits the change at `start`, and returns the offset of the next one.
     private func change<E: Error>(
         at start: Int, _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
     ) throws(E) -> Int {
@@ -198,7 +195,7 @@ package struct StoreBatch: Sendable {
         guard let keyBytes = UInt32(exactly: prefixBytes + key.byteCount),
             let valueBytes = UInt32(exactly: value.byteCount + (kind == .deleteRange ? prefixBytes : 0))
         else { preconditionFailure("keys and values must be under 4 GiB") }
-        // One call for the whole header: byte by byte it cost more than key and value together.
+        // Append the header in one call. Byte by byte, it costs more than the key and value together.
         let first = UInt64(kind.rawValue) | UInt64(table.index) << 8 | UInt64(prefixBytes) << 16
         let header = (first | UInt64(keyBytes) << 32, valueBytes)
         unsafe withUnsafeBytes(of: header) { header in

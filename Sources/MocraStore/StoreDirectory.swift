@@ -1,15 +1,12 @@
-// The directory of a store as the file system shows it: whose it is, who holds it, how much it takes.
-// Must not open the database.
-
 import Glibc
 
-/// A store's directory.
+/// Creates, locks, inspects and measures a store's directory, without opening the database.
 package struct StoreDirectory {
-    /// What a directory is to a store.
+    /// What a directory contains.
     package enum Content: Equatable {
-        /// Empty, or left by a process that died while it made a store here: nothing was accepted yet.
+        /// Empty, or left by a process that died while creating a store, before accepting any write.
         case fresh
-        /// A store.
+        /// An existing store.
         case store
     }
 
@@ -22,7 +19,7 @@ package struct StoreDirectory {
         self.path = path
     }
 
-    /// Makes the directory, and those above it, where they are missing.
+    /// Creates the directory and any missing parents.
     ///
     /// - Parameter isPrivate: Whether only the owner may enter a new directory. Those above it stay open.
     package func make(isPrivate: Bool = false) throws(StoreError) {
@@ -45,7 +42,7 @@ package struct StoreDirectory {
             else {
                 throw failure(errno, "cannot be created")
             }
-            // The entry in the parent has to survive a power cut as well as what is written below it.
+            // Sync the parent, so that the new entry survives a power cut.
             let parent = unsafe open(Self.parent(of: directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
             guard parent >= 0 else { throw failure(errno, "cannot be created") }
             defer { close(parent) }
@@ -53,11 +50,11 @@ package struct StoreDirectory {
         }
     }
 
-    /// Takes the directory for this process, for as long as the descriptor is open.
+    /// Locks the directory while the returned descriptor is open.
     ///
-    /// A lock on the directory itself leaves no file behind, ends with the process however that ends, and
-    /// holds against a second opening in this process too. RocksDB's own lock would come too late: the
-    /// directory is read before RocksDB opens it. Where a file system knows no such lock, RocksDB's is left.
+    /// A `flock` on the directory leaves no file, ends with the process, and also blocks a second open in
+    /// this process. RocksDB's own lock comes too late, because the directory is read before RocksDB opens
+    /// it. It remains the fallback on file systems without `flock`.
     package func lock() throws(StoreError) -> Int32 {
         let descriptor = unsafe open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw failure(errno, "cannot be opened") }
@@ -70,8 +67,8 @@ package struct StoreDirectory {
         return descriptor
     }
 
-    /// Gives the directory back. Not by the close alone: a child process that is just being started has the
-    /// descriptor too, and would keep the lock until it becomes another program.
+    /// Unlocks explicitly. A child process that is being spawned shares the descriptor, so closing alone
+    /// would keep the lock until it calls exec.
     package static func unlock(_ descriptor: Int32) {
         _ = flock(descriptor, LOCK_UN)
         Glibc.close(descriptor)
@@ -85,14 +82,14 @@ package struct StoreDirectory {
         return flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK
     }
 
-    /// Refuses what this process may not write, before RocksDB says so in its own words.
+    /// Checks permissions first, to give a clearer error than RocksDB's.
     func checkWritable() throws(StoreError) {
         guard unsafe access(path, R_OK | W_OK | X_OK) == 0 else { throw failure(errno, "cannot be written") }
     }
 
-    /// What the directory is.
+    /// Classifies the directory.
     ///
-    /// Errors: one with other files in it, or a store without the file that leads to all others.
+    /// Errors: `foreign` if it holds other files; `corrupt` if it is a store without its CURRENT file.
     package func content() throws(StoreError) -> Content {
         let names = try names().filter { $0 != "lost+found" && !$0.hasPrefix(Keyring.fileName) }
         if names.contains("CURRENT") { return .store }
@@ -105,12 +102,12 @@ package struct StoreDirectory {
         throw .corrupt(path: path, reason: "the file CURRENT is missing")
     }
 
-    /// The logs that a start reads: RocksDB's own journal of its files, and the write-ahead log.
+    /// The names of the MANIFEST files and write-ahead logs, which are replayed on open.
     func logs() throws(StoreError) -> [String] {
         try names().filter { $0.hasPrefix("MANIFEST-") || Self.isNumbered($0, ".log") }.sorted()
     }
 
-    /// What the files take on the disk. Units: bytes. Files that go meanwhile count as nothing.
+    /// The disk space that the files use, in bytes. Files deleted meanwhile count as 0.
     func bytesOnDisk() throws(StoreError) -> Int {
         try sum(over: names()) { Int($0.st_blocks) * 512 }
     }
@@ -120,7 +117,7 @@ package struct StoreDirectory {
 
     func hasTableFiles() throws(StoreError) -> Bool { try names().contains { Self.isNumbered($0, ".sst") } }
 
-    /// What is in the write-ahead log, which a start reads back. Units: bytes. The disk has more set aside.
+    /// The length of the write-ahead logs in bytes, excluding preallocated space.
     func logBytes() throws(StoreError) -> Int {
         try sum(over: names().filter { Self.isNumbered($0, ".log") }) { Int($0.st_size) }
     }
@@ -154,7 +151,7 @@ package struct StoreDirectory {
         StoreError(errno: number, path: path, what: what)
     }
 
-    /// Whether RocksDB makes a file of this name before a new database has its file CURRENT.
+    /// Whether RocksDB creates this file before it writes a new database's CURRENT file.
     private static func isOfCreation(_ name: String) -> Bool {
         ["LOCK", "LOG", "IDENTITY", "MANIFEST-000001"].contains(name) || name.hasPrefix("LOG.old.")
             || name.hasSuffix(".dbtmp")

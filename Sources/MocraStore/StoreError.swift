@@ -1,5 +1,3 @@
-// What a store can meet, as a person should read it.
-
 /// A failure of the store. `description` gives the cause, the path and the remedy.
 public enum StoreError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Another process has the directory open for writing.
@@ -8,7 +6,7 @@ public enum StoreError: Error, Sendable, Equatable, CustomStringConvertible {
     case format(path: String, found: Int, known: Int)
     /// The directory is not a mocra store.
     case foreign(path: String, reason: String)
-    /// Bytes on the disk are not what was written.
+    /// The stored data is corrupt.
     case corrupt(path: String, reason: String)
     /// The disk is full.
     case full(path: String, reason: String)
@@ -16,7 +14,7 @@ public enum StoreError: Error, Sendable, Equatable, CustomStringConvertible {
     case nearlyFull(path: String, freeBytes: Int, reserveBytes: Int)
     /// The file system is read-only.
     case readOnly(path: String, reason: String)
-    /// Any other refusal of the file system.
+    /// Any other I/O error.
     case io(path: String, reason: String)
     /// The store is closed or has failed, and accepts no more writes.
     case closed(path: String)

@@ -1,13 +1,11 @@
-// The number of the format a directory was written in, and its row. Must not know RocksDB.
-
-/// The version of everything that is written below a store's directory: tables, keys and values.
+/// The version of a store's tables, keys and values.
 ///
-/// Its row in the table `meta`, which no other row of that table may claim:
+/// It is stored in a reserved row of the table `meta`:
 ///
 ///     key    | 66 6f 72 6d 61 74   "format"
 ///     value  | version, 4 bytes, low byte first | later versions may add bytes here
 ///
-/// The row is the first thing that is written into a new directory, and is on the disk before anything else.
+/// This row is written and synced before anything else in a new store.
 package enum StoreFormat {
     /// What this version writes.
     package static let current = 4
@@ -24,7 +22,7 @@ package enum StoreFormat {
         return [0, 8, 16, 24].map { UInt8(truncatingIfNeeded: version >> $0) }
     }
 
-    /// The version in a row's value; nil when it is none.
+    /// Decodes the version from the row's value. Nil if the value is too short.
     package static func version(in value: [UInt8]) -> Int? {
         guard value.count >= 4 else { return nil }
         return (0..<4).reduce(0) { $0 | Int(value[$1]) << (8 * $1) }

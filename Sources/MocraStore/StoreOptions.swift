@@ -1,26 +1,23 @@
-// How a store on disk is to be kept: what the configuration's section `store` says of it.
-// Must not know the keys' names there, nor RocksDB's options.
-
-/// When a commit counts as done.
+/// When a commit is acknowledged.
 package enum StoreSyncMode: String, Sendable, CaseIterable {
-    /// Once the disk has it: it survives a power cut.
+    /// After fsync, so it survives a power cut.
     case fsync
-    /// Once the system has it: it survives `kill -9`, and what a power cut takes are the last commits.
+    /// After the write to the kernel. It survives `kill -9`, but a power cut can lose the latest commits.
     case async
 }
 
 /// Settings of a store on disk.
 package struct StoreOptions: Sendable, Equatable {
-    /// Blocks kept in memory once read, shared by all tables. Units: bytes.
+    /// The size of the block cache, which all tables share. Units: bytes.
     package var blockCacheBytes = 128 << 20
-    /// The write-ahead log grows to this before the tables that hold it are written out. Units: bytes.
+    /// The write-ahead log size that triggers a flush. Units: bytes.
     package var walBytesMax = 512 << 20
-    /// What a close may leave in the log: more is written out, so that the next start need not read it back.
-    /// The default takes about a second. Units: bytes.
+    /// The largest log to leave on close. A larger one is flushed, so that the next start need not replay it.
+    /// Replaying the default takes about a second. Units: bytes.
     package var logBytesLeftMax = 64 << 20
-    /// What may wait in memory for being written out to tables, over all of them. Units: bytes.
+    /// The total size of all memtables. Units: bytes.
     package var writeBufferBytesMax = 80 << 20
-    /// The same of one table; nil: as suits its rows. Units: bytes.
+    /// The size of one table's memtable; nil uses the table's default. Units: bytes.
     package var tableBufferBytesMax: Int?
     /// The key of an encrypted store. Opening a store sets it.
     var key: DataKey?

@@ -1,5 +1,4 @@
-// The tables of a node's store, one column family each. What their keys and values look like is written where
-// they are made; this file must not know.
+// The store's tables, one column family each. Row formats are documented where the rows are written.
 
 /// A table of the store: an ordered map of its own from bytes to bytes.
 ///
@@ -7,23 +6,23 @@
 package enum StoreTable: String, Sendable, CaseIterable {
     /// Format, runs, counters and cursors.
     case meta
-    /// One row a discovered URL: what became of it.
+    /// One row per discovered URL, with its state.
     case seen
-    /// One row a URL that waits to be fetched or is being fetched, with all it takes to fetch it.
+    /// One row per queued or leased URL, with its request.
     case frontier
-    /// Inputs of nodes whose requests are still to be generated.
+    /// Step inputs whose requests have not been generated yet.
     case tasks
-    /// One row a known host: what it asked for and what it was given.
+    /// One row per known host, with its crawl state.
     case hosts
-    /// One row a fetch, in the order in which they ended.
+    /// One row per fetch, in completion order.
     case log
-    /// Items that a sink has not taken yet.
+    /// Items not yet committed to a sink.
     case outbox
-    /// One row a dead letter.
+    /// One row per dead letter.
     case dead
     /// The messages of durable queues.
     case queue
-    /// One row a cookie of a session.
+    /// One row per cookie of each session.
     case cookies
     /// Cached responses in a cache's store. In any other, the history of modules that track changes.
     case responses

@@ -1,17 +1,14 @@
-// Whether a store is whole: every file, every row. Reads only, beside a live node or not.
-// Must not know what rows mean: whoever knows a table brings its check.
-
 import CRocksDB
 
-/// What `mocra verify` does with a store's directory.
+/// Implements `mocra verify`: a read-only check of every file and row, which can run beside a live node.
 ///
-/// It goes on after a fault wherever something is left to be read, so that one run names all there is.
-/// Complexity: reads every byte once. Memory: bounded, the block cache is not filled.
+/// It continues after errors where it can, so one run reports them all. It reads every byte once, in bounded
+/// memory, without filling the block cache.
 package struct StoreVerification: Sendable {
-    /// Says what is wrong with a row; nil when it decodes.
+    /// Returns what is wrong with a row, or nil if it decodes.
     package typealias RowCheck = @Sendable (_ key: RawSpan, _ value: RawSpan) -> String?
 
-    /// Something that is not as it was written.
+    /// One instance of corruption.
     package struct Fault: Sendable, Equatable, CustomStringConvertible {
         /// The table; nil for what concerns a file or the whole directory.
         package var table: StoreTable?
@@ -32,7 +29,7 @@ package struct StoreVerification: Sendable {
             return "table \(table.rawValue), key \(Self.hexadecimal(key)): \(reason)"
         }
 
-        /// Two digits a byte; of a long key its beginning.
+        /// Hexadecimal, truncated to 64 bytes.
         private static func hexadecimal(_ bytes: [UInt8]) -> String {
             let shown = bytes.prefix(64).map { byte in
                 (byte < 16 ? "0" : "") + String(byte, radix: 16)
@@ -72,21 +69,20 @@ package struct StoreVerification: Sendable {
         }
     }
 
-    /// Faults that are listed; of a table whose every row is damaged nobody reads them all.
+    /// The maximum number of faults to list.
     package static let faultsMax = 1_000
 
     private let checks: [StoreTable: RowCheck]
 
-    /// - Parameter checks: per table how to tell a row that does not decode. The format's row in `meta` is
-    ///   not shown to the check of that table.
+    /// - Parameter checks: A row validator for each table. The format row in `meta` is not passed to it.
     package init(checks: [StoreTable: RowCheck] = [:]) {
         self.checks = checks
     }
 
-    /// Looks at a directory.
+    /// Verifies the store in a directory.
     ///
-    /// Errors: what keeps it from being looked at: no such directory, none of ours, of another format.
-    /// Damage is no error, it is in the report.
+    /// Errors: only if it cannot be examined, because it is missing, is not a store, or has an unsupported
+    /// format. Corruption goes in the report.
     package func verify(_ path: String) throws(StoreError) -> Report {
         var (store, report) = try verifyFiles(path)
         guard let store = store.take() else { return report }
@@ -111,7 +107,7 @@ package struct StoreVerification: Sendable {
         do throws(StoreError) {
             report.format = StoreFormat.version(in: try store.value(.meta, StoreFormat.key) ?? [])
         } catch {
-            // The walk through that table names the fault.
+            // The scan of that table will report the error.
             report.format = nil
         }
         return (store, report)
@@ -127,7 +123,7 @@ package struct StoreVerification: Sendable {
         }
     }
 
-    /// Opens as a node would, or else whatever can be opened.
+    /// Opens the store read-only, falling back to skipping corrupt records.
     private func open(
         _ directory: StoreDirectory, _ report: inout Report
     ) throws(StoreError) -> RocksDBStore? {
@@ -136,7 +132,7 @@ package struct StoreVerification: Sendable {
             return try opening.openReadOnly()
         } catch {
             guard case .corrupt(_, let reason) = error else { throw error }
-            // A fault of a log is listed already, with its place.
+            // A corrupt log has already been reported, with its offset.
             if report.isWhole { report.add(nil, nil, reason) }
         }
         do throws(StoreError) {
@@ -164,7 +160,7 @@ package struct StoreVerification: Sendable {
                     let key = prefixed.extracting(droppingFirst: start.count)
                     found.rows += 1
                     found.bytes += key.byteCount + value.byteCount
-                    // Only where a fault may need it: a copy a row would cost more than reading it.
+                    // Remember the key, to report errors and to resume after a corrupt block.
                     unsafe key.withUnsafeBytes { unsafe last = Array($0) }
                     let isFormat = table == .meta && last == StoreFormat.key
                     if !isFormat, let reason = checks[table]?(key, value) {
@@ -177,7 +173,7 @@ package struct StoreVerification: Sendable {
                 let fault = last == nil ? "from the first key: \(reason)" : "after this key: \(reason)"
                 if fault != reported { report.add(table, last, fault) }
                 reported = fault
-                // What the damaged block holds is lost; the next file begins elsewhere.
+                // Skip the rest of the corrupt file, and resume at the first key of the next one.
                 next = store.firstKeys(of: table).first { key in
                     (start + (last ?? [])).lexicographicallyPrecedes(key)
                         && lower.lexicographicallyPrecedes(key)
@@ -190,7 +186,7 @@ package struct StoreVerification: Sendable {
 }
 
 extension RocksDBStore {
-    /// Scans a whole table for a look at every byte, and leaves the block cache to those who need it.
+    /// Scans a range with checksum verification, without filling the block cache.
     func scanUncached(
         _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, isDamaged: Bool,
         _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
@@ -201,8 +197,8 @@ extension RocksDBStore {
         unsafe rocksdb_readoptions_set_verify_checksums(options, 1)
         unsafe rocksdb_readoptions_set_fill_cache(options, 0)
         unsafe rocksdb_readoptions_set_readahead_size(options, 2 << 20)
-        // RocksDB 7.8 fails an assertion when it merges deleted ranges beside a file that it cannot open.
-        // Rows that were deleted so are read too, then.
+        // RocksDB 7.8 fails an assertion when it merges range deletions while a file cannot be opened. In a
+        // damaged store, range-deleted rows are therefore read too.
         unsafe rocksdb_readoptions_set_ignore_range_deletions(options, isDamaged ? 1 : 0)
         try unsafe scan(family, options, from: lower, below: upper, reversed: false, visit)
     }

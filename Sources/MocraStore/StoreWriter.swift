@@ -8,7 +8,7 @@ import Synchronization
 /// Ownership: the store stays the caller's, and open until `stop` has returned.
 /// Shape: submissions wait in memory; the caller bounds how many are in flight.
 package final class StoreWriter: Sendable {
-    /// Adds changes to the batch that gathers.
+    /// Adds changes to the pending batch.
     package typealias Apply = @Sendable (inout StoreBatch) throws(StoreError) -> Void
     /// Receives nil, or the error that kept the changes from the disk.
     package typealias Then = @Sendable (StoreError?) -> Void
@@ -41,13 +41,14 @@ package final class StoreWriter: Sendable {
         client = CommitClient(isDurable: true, run: nil, diskGuard: nil)
     }
 
-    /// Hands changes over. Any thread; never waits.
+    /// Submits changes from any thread, without waiting.
     ///
-    /// `apply` adds to the batch that gathers; when it throws, what it added is taken back and `then` gets
-    /// the error. `then` is called once the batch is on the disk (fsync) or written (async), or failed. After
-    /// a failed write everything fails with the same error, and `apply` is not called any more; what the
-    /// failed batch left on the disk shows after the next start. After `stop` the error is `.closed`, and
-    /// `then` may be called on the caller's thread.
+    /// `apply` adds to the pending batch. If it throws, its changes are rolled back and `then` gets the
+    /// error. Otherwise `then` runs once the batch is synced (fsync), written (async) or has failed.
+    ///
+    /// After a failed write, all submissions fail with the same error without being applied. Only a restart
+    /// shows whether the failed batch reached the disk. After `stop` the error is `.closed`, and `then` may
+    /// run on the caller's thread.
     package func submit(_ apply: @escaping Apply, then: @escaping Then) {
         if !push(.submission(apply, then)) { then(.closed(path: committer.path)) }
     }
@@ -74,7 +75,7 @@ package final class StoreWriter: Sendable {
     /// Runs a closure once this writer's earlier submissions are written, and before its later ones are
     /// applied. Returns false, without running it, after `stop`.
     ///
-    /// Reads that need no more than what is stored by now can be done from any thread, without this.
+    /// Reads that do not depend on pending submissions can use the store directly, from any thread.
     @discardableResult
     package func perform(_ body: @escaping @Sendable () -> Void) -> Bool {
         push(.body(body))
@@ -103,11 +104,11 @@ package final class StoreWriter: Sendable {
 
 /// What a writer did since its start. A batch that several writers share counts for the first of them.
 package struct StoreWriterStatistics: Sendable, Equatable {
-    /// Submissions that were taken, whatever became of them.
+    /// Submissions processed, including failed ones.
     package var submissions = 0
     /// Submissions that ended with an error.
     package var failures = 0
-    /// Batches.
+    /// Batches written.
     package var writes = 0
     /// Batches that were synced.
     package var syncs = 0
