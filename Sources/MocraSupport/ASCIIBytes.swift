@@ -1,5 +1,4 @@
-// ASCII comparison and trimming on borrowed bytes, as HTML's and MIME's grammars need it.
-// Must not know what the bytes mean.
+// ASCII comparison and trimming on spans, for the HTML and MIME grammars.
 
 /// Predicates and folding of single ASCII bytes.
 @usableFromInline package enum ASCII {
@@ -36,8 +35,8 @@ extension Span<UInt8> {
         count == pattern.utf8CodeUnitCount && hasPrefix(ignoringCase: pattern)
     }
 
-    /// True when `pattern`, which is lower-case ASCII, stands somewhere in the bytes, letter case ignored.
-    /// Complexity: O(length × pattern).
+    /// Whether the bytes contain the lowercase ASCII `pattern`, ignoring case. Complexity: O(length ×
+    /// pattern).
     @inlinable package func contains(ignoringCase pattern: StaticString) -> Bool {
         indices.contains { hasPrefix(ignoringCase: pattern, at: $0) }
     }

@@ -1,12 +1,10 @@
-// Dates as pages, sitemaps and feeds write them: W3C date-time in all its precisions, and those of mail.
-// Must not know a clock or what a date is for.
-
-/// Reads a date. What has no zone counts as UTC; what names a part of the calendar counts as its begin.
+/// Parses the W3C and email date formats that pages, sitemaps and feeds use. A missing zone means UTC, and a
+/// partial date means the start of its period.
 ///
 /// Source: W3C Note "Date and Time Formats" (a profile of ISO 8601), RFC 3339, RFC 822 §5 with RFC 2822's
 /// years, RFC 9110 §5.6.7.
 package enum CalendarDate {
-    /// The moment that the text names, in any letter case; nil when it is no date.
+    /// Parses a date, ignoring case. Returns nil if it is invalid.
     package static func parse(_ text: some StringProtocol) -> WallClockInstant? {
         let trimmed = Substring(text).trimmed
         guard (4...64).contains(trimmed.utf8.count), trimmed.utf8.allSatisfy({ $0 < 0x80 }) else {
@@ -78,7 +76,7 @@ package enum CalendarDate {
         "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
     ]
 
-    /// RFC 822 §5.2; what is not there is UTC, as RFC 2822 §4.3 has it for the military zones.
+    /// RFC 822 §5.2. Other zone names mean UTC, as RFC 2822 §4.3 specifies for the military zones.
     private static let zoneHours: [Substring: Int64] = [
         "est": -5, "edt": -4, "cst": -6, "cdt": -5, "mst": -7, "mdt": -6, "pst": -8, "pdt": -7,
     ]
@@ -105,7 +103,7 @@ package enum CalendarDate {
         return WallClockInstant(milliseconds: date.milliseconds + (seconds - offset) * 1_000)
     }
 
-    /// RFC 2822 §4.3: two digits below 50 are this century's, others with up to three the last one's.
+    /// RFC 2822 §4.3: two-digit years below 50 are 20xx. Other two- and three-digit years count from 1900.
     private static func fullYear(_ year: Int, digits: Int) -> Int {
         switch digits {
         case ...2: year < 50 ? 2_000 + year : 1_900 + year
@@ -126,7 +124,7 @@ package enum CalendarDate {
         return sign == "-" ? -seconds : seconds
     }
 
-    /// Midnight UTC of a day that exists.
+    /// Midnight UTC on this date, or nil if the date does not exist.
     package static func moment(_ year: Int, _ month: Int, _ day: Int) -> WallClockInstant? {
         guard (0...9_999).contains(year), (1...12).contains(month), (1...31).contains(day) else { return nil }
         let days = CivilDate(year: Int64(year), month: month, day: day).daysSince1970
@@ -137,7 +135,7 @@ package enum CalendarDate {
     }
 }
 
-/// Reads digits and signs in a row.
+/// A cursor over digits and separators.
 private struct DigitReader: ~Escapable {
     private let text: Span<UInt8>
     private var position = 0
@@ -153,7 +151,7 @@ private struct DigitReader: ~Escapable {
         return true
     }
 
-    /// Exactly so many digits; nil, and nothing is taken, when there are fewer.
+    /// Reads exactly `digits` digits. Returns nil without advancing if there are fewer.
     mutating func number(digits: Int) -> Int? {
         guard text.count - position >= digits else { return nil }
         var value = 0
@@ -165,7 +163,7 @@ private struct DigitReader: ~Escapable {
         return value
     }
 
-    /// One digit or more behind a decimal point, cut to thousandths.
+    /// Reads the digits after a decimal point, truncated to thousandths.
     mutating func thousandths() -> Int? {
         var value = 0
         var weight = 100

@@ -1,10 +1,7 @@
-// What is wrong with a configuration, as a person reads it.
-// Must not know of files and flags: whoever read those adds the place.
-
 /// One error in a configuration.
 public struct ConfigurationError: Error, Sendable, Equatable, CustomStringConvertible {
     public enum Fault: Sendable, Equatable {
-        /// No such key; the nearest one, if any is near.
+        /// The key does not exist. `nearest` is a similar key, if there is one.
         case unknownKey(nearest: String?)
         /// Not a value of the key's type, or out of its range.
         case notAccepted
@@ -15,7 +12,7 @@ public struct ConfigurationError: Error, Sendable, Equatable, CustomStringConver
     public var fault: Fault
     /// The value as it was given.
     public var found: String
-    /// What the key takes; empty for an unknown key.
+    /// A description of the accepted values; empty for an unknown key.
     public var accepted: String
 
     public init(key: String, fault: Fault, found: String, accepted: String) {

@@ -1,4 +1,4 @@
-/// Durations as metrics show them. Adding one allocates nothing.
+/// A histogram of durations for metrics. Recording does not allocate.
 package struct DurationHistogram: Sendable, Equatable {
     /// The upper bound of each bucket but the last, in microseconds.
     package static let boundsUs: [Int] = [
@@ -10,7 +10,6 @@ package struct DurationHistogram: Sendable, Equatable {
     /// Units: microseconds.
     package private(set) var sumUs = 0
 
-    /// Nothing took any time.
     package init() {}
 
     package mutating func add(us: Int) {
@@ -28,7 +27,7 @@ package struct DurationHistogram: Sendable, Equatable {
     }
 
     package static func + (left: Self, right: Self) -> Self { left.combined(with: right, +) }
-    /// What came since `right`.
+    /// The samples added since the snapshot `right`.
     package static func - (left: Self, right: Self) -> Self { left.combined(with: right, -) }
 
     private func combined(with other: Self, _ combine: (Int, Int) -> Int) -> Self {
@@ -43,7 +42,7 @@ package struct DurationHistogram: Sendable, Equatable {
     }
 }
 
-/// A node of a module, as metrics name it.
+/// A module and one of its steps, as metric labels.
 package struct NodePlace: Sendable, Hashable {
     package let module: String
     package let node: String

@@ -1,8 +1,8 @@
-// How far a name is from those that are known.
+// Levenshtein distance, for "did you mean" suggestions.
 
 /// Source: Wagner and Fischer, "The string-to-string correction problem" (1974).
 package enum EditDistance {
-    /// The name with the fewest changed letters, if those are at most a third of it.
+    /// The closest of `names`, if its distance is at most a third of its length.
     package static func nearest(to name: String, among names: [String]) -> String? {
         guard name.utf8.count <= 256 else { return nil }
         let nearest = names.map { ($0, between(name, $0)) }.min { $0.1 < $1.1 }

@@ -1,6 +1,4 @@
-// A queue of values that grows. Must not know what they are.
-
-/// Elements in the order in which they came. Complexity: O(1) a step, amortised.
+/// A growable FIFO queue. Appending and popping are amortised O(1).
 @usableFromInline package struct FirstInFirstOut<Element> {
     @usableFromInline var elements: [Element?] = []
     @usableFromInline var head = 0
@@ -30,14 +28,14 @@
         return element
     }
 
-    /// Visits all, the first one first.
+    /// Visits the elements, oldest first.
     @inlinable package func forEach(_ visit: (Element) -> Void) {
         for index in head..<elements.count {
             if let element = elements[index] { visit(element) }
         }
     }
 
-    /// Takes out the first element that `isMeant` says yes to. Complexity: O(n).
+    /// Removes the first element that satisfies `isMeant`. Complexity: O(n).
     @inlinable package mutating func remove(where isMeant: (Element) -> Bool) -> Element? {
         for index in head..<elements.count {
             guard let element = elements[index], isMeant(element) else { continue }

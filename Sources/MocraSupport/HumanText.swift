@@ -1,7 +1,4 @@
-// Numbers and foreign text as a person reads them on a terminal.
-// Must not know a locale or a terminal.
-
-/// Short forms of numbers.
+/// Formats numbers and untrusted text for a terminal, independent of locale.
 package enum HumanText {
     /// `12,345`.
     package static func count(_ number: Int) -> String {
@@ -46,7 +43,7 @@ package enum HumanText {
         return "\(tenths < 0 ? "-" : "")\(count(Int(tenths.magnitude) / 10)).\(Int(tenths.magnitude) % 10)"
     }
 
-    /// Text from elsewhere with everything that could move a cursor escaped, cut to so many characters.
+    /// Escapes control and other non-printing characters in untrusted text, and truncates it.
     package static func printable(_ text: String, charactersMax: Int = 300) -> String {
         if text.utf8.count <= charactersMax, text.utf8.allSatisfy({ 0x20..<0x7F ~= $0 }) { return text }
         var result = ""

@@ -1,18 +1,18 @@
-// The bridge from any Encodable to JSONRepresentable, through Foundation's encoder.
-// Must not be used where a type can write itself: it allocates for every value.
+// Bridges `Encodable` to `JSONRepresentable` through Foundation. It allocates for every value, so prefer a
+// direct conformance.
 import FoundationEssentials
 
 /// An `Encodable` value as the JSON that it encodes to.
 ///
-/// Encoded when made, so that a value that cannot be encoded fails in the hands of its author and not in a
-/// sink. Keys are in alphabetical order and slashes stand as they are, so equal values give equal bytes.
-/// Dates are ISO 8601, data is base64.
+/// The value is encoded on creation, so an error reaches the caller rather than a sink. Keys are sorted and
+/// slashes are not escaped, so equal values give equal bytes. Dates are ISO 8601, and data is base64.
 public struct EncodedJSON: JSONRepresentable, Equatable {
     /// The JSON text, one line.
     public let bytes: [UInt8]
 
-    /// Errors: `JSONEncodingError` for a number that JSON does not have, or what the value's own `encode`
-    /// throws.
+    /// Encodes `value`.
+    ///
+    /// Errors: `JSONEncodingError` for NaN or infinity, or if the value's own `encode` throws.
     public init(_ value: some Encodable) throws(JSONEncodingError) {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -32,9 +32,9 @@ public struct EncodedJSON: JSONRepresentable, Equatable {
 public struct JSONEncodingError: Error, Equatable, CustomStringConvertible {
     /// The type that was to be encoded.
     public let type: String
-    /// The keys that lead to the place, outermost first.
+    /// The coding path of the failing value, outermost key first.
     public let path: [String]
-    /// What the encoder says.
+    /// The encoder's description of the error.
     public let reason: String
 
     init(type: String, _ error: any Error) {

@@ -1,5 +1,4 @@
-// The face of everything that can write itself as JSON, and the standard types that do.
-// Must not know of Foundation: JSONEncoding.swift has the bridge from Encodable.
+// `JSONRepresentable` and its standard conformances. JSONEncoding.swift bridges from `Encodable`.
 
 /// A value that writes itself as exactly one JSON value.
 public protocol JSONRepresentable: Sendable {

@@ -1,24 +1,23 @@
-// A writer of JSON text into one growable buffer of bytes, for items and summaries on the hot path.
-// Must not know of Foundation, of files, or of the types that are written.
+// The JSON writer for items and summaries on the hot path. It does not use Foundation.
 
 /// Writes JSON (RFC 8259) as UTF-8 bytes, without white space.
 ///
-/// Shape: calls nest as the text does. `beginObject`, then `key` and one value in turns, then `endObject`;
-/// `field` is key and value in one. Commas and colons come by themselves. Several values at the top may
-/// follow one another when `endLine` stands between them (JSON Lines).
+/// Shape: calls nest like the JSON. Call `beginObject`, alternate `key` and one value, then call `endObject`;
+/// `field` writes a key and its value. Commas and colons are inserted automatically. For JSON Lines, call
+/// `endLine` after each top-level value.
 ///
-/// Errors: a text that does not balance is a programmer's error and traps at `endLine` or at the wrong `end`.
+/// Errors: unbalanced calls trap, at `endLine` or at the mismatched `end`.
 ///
 /// Complexity: linear in the text; it allocates only when the buffer grows.
 public struct JSONWriter: Sendable {
     /// What has been written.
     public private(set) var bytes: [UInt8] = []
     private var needsComma = false
-    /// One bit an open level, the innermost lowest: 1 for an object. 64 levels are enough for any item.
+    /// A bit stack of the open containers, innermost lowest: 1 for an object, 0 for an array.
     private var openObjects: UInt64 = 0
     private var depth = 0
 
-    /// Levels of objects and arrays inside one another.
+    /// The maximum nesting depth of objects and arrays.
     public static let depthMax = 64
 
     /// An empty writer with space for `capacity` bytes.
@@ -26,7 +25,7 @@ public struct JSONWriter: Sendable {
         bytes.reserveCapacity(capacity)
     }
 
-    /// Goes on after whole lines that were written before.
+    /// Continues after existing complete lines.
     package init(wholeLines: [UInt8]) {
         bytes = wholeLines
     }
@@ -118,7 +117,7 @@ public struct JSONWriter: Sendable {
         unsafe value.withUnsafeBufferPointer { unsafe bytes.append(contentsOf: $0) }
     }
 
-    /// Writes whatever writes itself.
+    /// Writes a `JSONRepresentable` value.
     public mutating func value(_ value: some JSONRepresentable) { value.writeJSON(to: &self) }
 
     // MARK: Members
@@ -167,7 +166,7 @@ public struct JSONWriter: Sendable {
         endArray()
     }
 
-    /// Writes a member with whatever writes itself.
+    /// Writes a member with a `JSONRepresentable` value.
     public mutating func field(_ name: String, _ value: some JSONRepresentable) {
         key(name)
         value.writeJSON(to: &self)
@@ -220,7 +219,7 @@ public struct JSONWriter: Sendable {
         }
     }
 
-    /// Runs of bytes that need no care are copied whole; `isValid` says that the UTF-8 was checked before.
+    /// Copies runs that need no escaping in bulk. `isValid` means that the text is known to be UTF-8.
     private mutating func appendQuoted(_ text: UnsafeBufferPointer<UInt8>, isValid: Bool) {
         bytes.append(UInt8(ascii: "\""))
         var runStart = 0
@@ -263,9 +262,8 @@ public struct JSONWriter: Sendable {
         if let address = text.baseAddress {
             while position + 8 <= text.count {
                 let word = unsafe UnsafeRawPointer(address + position).loadUnaligned(as: UInt64.self)
-                // A byte's high bit ends up set where it was set, or where a subtraction borrowed. A borrow
-                // may also mark the byte above a real hit, never one below it, so a clean word is clean for
-                // sure.
+                // A byte's high bit is set if it was already, or if a subtraction borrowed. A borrow can flag
+                // extra bytes above a real hit but never hides one, so a clear word has no hits.
                 let quote = word ^ (ones &* UInt64(UInt8(ascii: "\"")))
                 let backslash = word ^ (ones &* UInt64(UInt8(ascii: "\\")))
                 let hits = (word &- ones &* 0x20) | (quote &- ones) | (backslash &- ones) | word

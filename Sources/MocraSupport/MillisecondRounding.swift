@@ -1,7 +1,5 @@
-// From the standard library's Duration to the whole milliseconds that deadlines and delays are counted in.
-
 extension Duration {
-    /// Whole milliseconds, rounded up, so that no delay is undercut; the largest number when it does not fit.
+    /// Whole milliseconds, rounded up so that a delay is never shortened. Saturates on overflow.
     package var millisecondsRoundedUp: Int {
         let (seconds, attoseconds) = components
         let (whole, overflows) = seconds.multipliedReportingOverflow(by: 1_000)

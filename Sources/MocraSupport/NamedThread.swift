@@ -1,11 +1,8 @@
-// A thread with a name that runs an actor's jobs, for work that may take long or block.
-// Must not know what the work is.
-
 import Glibc
 
-/// A serial executor on a thread of its own.
+/// A serial executor with its own named thread, for work that may block or take long.
 ///
-/// Ownership: the thread keeps the object until `stop`; jobs that come after it are the programmer's error.
+/// Ownership: the thread retains the object until `stop`. Enqueuing a job after that is a programmer error.
 ///
 /// Unchecked: everything that changes is guarded by `mutex`.
 @safe package final class NamedThread: SerialExecutor, @unchecked Sendable {
@@ -19,7 +16,7 @@ import Glibc
     private let mutex = UnsafeMutablePointer<pthread_mutex_t>.allocate(capacity: 1)
     private let condition = UnsafeMutablePointer<pthread_cond_t>.allocate(capacity: 1)
     private var thread = pthread_t()
-    /// How many threads were left to a job before this one.
+    /// The number of abandoned threads, which is also the current thread's number.
     private var threadsLeft = 0
     private var jobs = FirstInFirstOut<Job>()
     private var isStopping = false
@@ -34,7 +31,7 @@ import Glibc
         unsafe pthread_mutex_unlock(mutex)
     }
 
-    /// What a new thread is told.
+    /// The argument passed to a new thread.
     private final class Start {
         let owner: NamedThread
         let number: Int
@@ -61,13 +58,13 @@ import Glibc
         pthread_detach(thread)
     }
 
-    /// Leaves the thread to the job that does not give it back; another one goes on with the jobs behind it.
-    /// From any other thread. The jobs must bear that the one that is left may still run beside them.
+    /// Abandons the thread to a stuck job, and starts a new one for the remaining jobs. Call it from another
+    /// thread. The jobs must tolerate the stuck one running concurrently.
     package func leaveThread() {
         unsafe pthread_mutex_lock(mutex)
         threadsLeft += 1
         start()
-        // It may be at rest after all, and ends then.
+        // If the old thread is idle after all, wake it so that it exits.
         unsafe pthread_cond_broadcast(condition)
         unsafe pthread_mutex_unlock(mutex)
     }
@@ -79,7 +76,7 @@ import Glibc
         unsafe mutex.deallocate()
     }
 
-    /// Ends the thread once the jobs that are there have run. From any thread.
+    /// Ends the thread after the queued jobs have run. Callable from any thread.
     package func stop() {
         unsafe pthread_mutex_lock(mutex)
         isStopping = true
@@ -87,7 +84,7 @@ import Glibc
         unsafe pthread_mutex_unlock(mutex)
     }
 
-    /// Runs a closure on the thread, in turn. From any thread.
+    /// Queues a closure on the thread. Callable from any thread.
     package func post(_ closure: @escaping @Sendable () -> Void) {
         push(.closure(closure))
     }
@@ -108,7 +105,7 @@ import Glibc
         return pthread_equal(thread, pthread_self()) != 0
     }
 
-    /// Lets the calling thread, which is this one, do nothing for so long.
+    /// Sleeps for `us` microseconds. Must be called on this thread.
     package func pause(us: UInt32) {
         checkIsolated()
         usleep(us)
@@ -117,7 +114,7 @@ import Glibc
     fileprivate func push(_ job: Job) {
         unsafe pthread_mutex_lock(mutex)
         jobs.append(job)
-        // The thread rests only where there is none, so only the first has to wake it.
+        // The thread waits only when the queue is empty, so only the first job must wake it.
         if jobs.count == 1 { unsafe pthread_cond_signal(condition) }
         unsafe pthread_mutex_unlock(mutex)
     }
@@ -141,7 +138,7 @@ import Glibc
         return number == threadsLeft ? jobs.popFirst() : nil
     }
 
-    /// Names the calling thread, as `top` and a debugger show it. A kernel that refuses costs only the name.
+    /// Sets the thread's name for `top` and debuggers. Failure is harmless.
     private func setName() {
         let descriptor = unsafe open("/proc/thread-self/comm", O_WRONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return }
@@ -150,8 +147,8 @@ import Glibc
     }
 }
 
-/// Keeps a task of an actor on the actor's thread where the library would run a part of it on the shared
-/// pool: whatever can be cancelled, such as a wait for a queue. An object of its own, as `RingTaskExecutor`.
+/// A task executor that keeps an actor's task on its thread during cancellable waits, which would otherwise
+/// hop to the global pool. It is a separate object for the same reason as `RingTaskExecutor`.
 package final class NamedThreadTasks: TaskExecutor {
     private let thread: NamedThread
 

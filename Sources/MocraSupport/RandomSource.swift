@@ -1,5 +1,4 @@
-// Chance that can be repeated: the same seed gives the same run of numbers.
-// Not for secrets.
+// A deterministic random number generator. It is not suitable for secrets.
 
 /// SplitMix64: a small generator with a seed. Source: Steele, Lea, Flood, "Fast splittable pseudorandom
 /// number generators" (2014).

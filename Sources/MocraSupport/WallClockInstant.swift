@@ -1,6 +1,5 @@
-// A moment of the calendar, for what people and other programs read.
-// Must not be used to measure: LoopInstant is for that. The clock is Foundation's, since in a target with
-// several C modules `timespec` counts as a part of whichever of them included time.h first.
+// Wall-clock time, for timestamps. Use `LoopInstant` to measure durations. The clock comes from Foundation
+// because, with several C modules, `timespec` belongs to whichever included time.h first.
 
 import FoundationEssentials
 
@@ -12,7 +11,7 @@ public struct WallClockInstant: Sendable, Hashable, Comparable {
         self.milliseconds = milliseconds
     }
 
-    /// Reads the clock; drivers only, never machines.
+    /// The current time. State machines must take it as an argument instead.
     public static func now() -> WallClockInstant {
         WallClockInstant(milliseconds: Int64((Date.now.timeIntervalSince1970 * 1_000).rounded(.down)))
     }
@@ -29,7 +28,7 @@ extension WallClockInstant: CustomStringConvertible {
         let (days, rest) = Self.flooredDivision(seconds, 86_400)
         let date = CivilDate(daysSince1970: days)
         let digits = max(4, String(date.year).utf8.count)
-        // Every item has one, so it is written digit by digit into one string.
+        // Every item has a timestamp, so it is written directly into one string.
         return unsafe String(unsafeUninitializedCapacity: digits + 20) { buffer in
             var text = unsafe OutputSpan(buffer: buffer, initializedCount: 0)
             Self.append(date.year, digits, then: "-", to: &text)
@@ -43,7 +42,7 @@ extension WallClockInstant: CustomStringConvertible {
         }
     }
 
-    /// Reads what `description` writes, with any number of digits behind the seconds; nil for anything else.
+    /// Parses the format of `description`, with any number of fractional digits. Nil for other text.
     package init?(archived text: String) {
         let bytes = Array(text.utf8)
         func number(_ range: Range<Int>) -> Int? {
@@ -69,7 +68,7 @@ extension WallClockInstant: CustomStringConvertible {
         return remainder < 0 ? (value / divisor - 1, remainder + divisor) : (value / divisor, remainder)
     }
 
-    /// Appends a number with so many digits, a minus sign among them, and one character.
+    /// Appends a number zero-padded to `width`, including any minus sign, followed by `end`.
     private static func append(
         _ value: Int64, _ width: Int, then end: Unicode.Scalar, to text: inout OutputSpan<UInt8>
     ) {
