@@ -1,15 +1,13 @@
-// The answers of an archive, each with what the crawl knew of it. Must not know modules.
-
 import MocraFastPath
 
-/// Goes through the answers of one file: a record together with the metadata that refers to it.
+/// Iterates over a WARC file's responses, pairing each with its metadata record.
 package struct ArchivedAnswers: ~Copyable {
     package struct Answer: Sendable {
         /// `response`, `revisit` or `resource`.
         package var record: WARCRecord
-        /// Nil in the archives of others.
+        /// Nil in archives that mocra did not write.
         package var facts: ArchivedFacts?
-        /// What the file's own record says of the crawl.
+        /// The fields of the file's `warcinfo` record.
         package var crawl: [(name: String, value: String)]
         package var place: Place
     }
@@ -24,10 +22,10 @@ package struct ArchivedAnswers: ~Copyable {
     private let path: String
     private var reader: WARCReader
     private var crawl: [(name: String, value: String)] = []
-    /// Its metadata may come yet.
+    /// The last response read, held back in case its metadata record follows.
     private var waiting: Answer?
     private var lastPlace: Place?
-    /// Where the file breaks off, once that was met: everything before it counts.
+    /// Set once the file is found to be truncated. Earlier records remain valid.
     package private(set) var truncation: WARCError?
     /// The first of the damaged sections that were skipped, and how many there were.
     package private(set) var damage: [WARCError] = []
@@ -45,7 +43,7 @@ package struct ArchivedAnswers: ~Copyable {
         return try answers.next()?.record
     }
 
-    /// The next answer; nil at the end.
+    /// Returns the next response, or nil at the end.
     ///
     /// Errors: the file cannot be read, or is not an archive.
     package mutating func next() throws(WARCError) -> Answer? {

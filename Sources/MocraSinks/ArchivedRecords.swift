@@ -1,24 +1,22 @@
 import MocraFastPath
 
-/// An answer that an archive has already.
+/// An archived response that a `revisit` record can refer to.
 struct ArchivedOriginal: Sendable {
     var id: UUIDv7
     var url: String
     var date: WallClockInstant
 }
 
-/// What becomes of a page: the record of the answer, those of request and facts, and what was digested.
+/// The WARC records for one page: its response or revisit, its request and its metadata.
 struct ArchivedRecords: Sendable {
     var answer: WARCRecord
     var others: [WARCRecord]
-    /// The answer's, so that an equal one can refer to it; nil for one that refers itself, or is small.
+    /// The payload digest that later duplicates can refer to. Nil for a revisit or a small body.
     var original: (digest: SHA1Digest, ArchivedOriginal)?
-    /// From here on a reference is smaller than a second copy.
+    /// The body size from which a revisit record is smaller than a second copy.
     static let repeatedBytesMin = 512
 
-    /// - Parameters:
-    ///   - known: Looks an equal body up.
-    ///   - info: The record at the begin of the file.
+    /// - Parameter known: Looks up an archived response by its payload digest.
     init(_ page: ArchivedPage, ids: UUIDv7Generator, known: (SHA1Digest) -> ArchivedOriginal?) {
         let payload = SHA1Digest(of: page.body.span)
         let head = HTTPHead.forDecodedBody(page.responseHead, bodyBytes: page.isHead ? nil : page.body.count)

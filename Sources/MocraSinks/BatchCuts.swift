@@ -1,13 +1,10 @@
-// Where batches were cut, in a small file: a batch that is sent again after a crash has the items that it
-// had. Must not know who gets the batches.
-
 import Glibc
 import Synchronization
 
-/// Remembers, before a batch is sent, with which item it begins and how many it has.
+/// Records each batch's first item and count before it is sent, so that a crash resends identical batches.
 ///
-/// A receiver that knows batches by a key of theirs can only drop a repeated one if it comes in the same
-/// pieces. Which pieces those are hangs on time, so they are written down.
+/// A receiver that deduplicates by batch key needs the same boundaries again. They depend on timing, so they
+/// are stored in a small file, one per line:
 ///
 /// ```
 /// IDENTITY-OF-THE-FIRST-ITEM COUNT
@@ -15,7 +12,7 @@ import Synchronization
 final class BatchCuts: Sendable {
     private struct State {
         var counts: [String: Int]
-        /// Everything before was taken and will not come again once more is written.
+        /// All recorded batches were accepted, so the next `note` can clear the file.
         var areTaken = false
         var descriptor: Int32
     }
@@ -30,7 +27,7 @@ final class BatchCuts: Sendable {
             let text = String(decoding: try SmallFile.read(path), as: UTF8.self)
             for line in text.split(separator: "\n") {
                 let words = line.split(separator: " ")
-                // A line that a crash cut off was of a batch that was never sent.
+                // A line torn by a crash belongs to a batch that was never sent.
                 guard words.count == 2, let count = Int(words[1]), count > 0 else { continue }
                 counts[String(words[0])] = count
             }
@@ -49,16 +46,16 @@ final class BatchCuts: Sendable {
         _ = Glibc.close(descriptor)
     }
 
-    /// How many items a batch had that began with this one; nil for one that was never sent.
+    /// The size of the batch that began with this item, or nil if none was recorded.
     func count(from identity: String) -> Int? {
         state.withLock { $0.counts[identity] }
     }
 
-    /// Before a batch is sent. On return the disk has it.
+    /// Records a batch durably. Call it before sending the batch.
     func note(_ count: Int, from identity: String) throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             if state.areTaken {
-                // What is written now comes after a commit point that is durable.
+                // A new batch means that the previous commit is durable, so its records are obsolete.
                 guard ftruncate(state.descriptor, 0) == 0 else { throw failure() }
                 state.counts = [:]
                 state.areTaken = false
@@ -71,7 +68,7 @@ final class BatchCuts: Sendable {
         }
     }
 
-    /// Every batch so far was taken, and is about to be committed.
+    /// Notes that all batches so far were accepted and are about to be committed.
     func areTaken() {
         state.withLock { $0.areTaken = true }
     }

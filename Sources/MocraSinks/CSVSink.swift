@@ -1,13 +1,10 @@
-// Items as a table. Must not know queues or files: ItemWriter and ItemFile have them.
 internal import Synchronization
 
 /// Writes each item as one row of a CSV file (RFC 4180), with the names of the fields as its first row.
 ///
-/// Shape: see `JSONLinesSink` for queue and thread. Of an item that is an object each field with a column is
-/// a cell: a text as it is, a number, `true` and `false` as in JSON, arrays and objects as their JSON,
-/// nothing for null and for a field that is missing, `""` for an empty text. What has no column is in the
-/// last one,
-/// `_other`, as a JSON object, unless the columns were named for good (`CSVColumns.only`).
+/// Shape: queued and written like `JSONLinesSink`. Strings are written as text, and other values as JSON.
+/// Null and missing fields are empty, and an empty string is `""`. Fields without a column go into a last
+/// column, `_other`, as a JSON object, unless the columns are fixed with `CSVColumns.only`.
 public final class CSVSink: Sink {
     /// The path as given; `-` is standard output.
     public let path: String
@@ -23,12 +20,12 @@ public final class CSVSink: Sink {
         set { writer.file.escapesFormulas = newValue }
     }
 
-    /// Opens the output, as `JSONLinesSink`. A file that is appended to keeps its columns.
+    /// Opens the output, like `JSONLinesSink`. Appending to a file keeps its columns.
     ///
     /// - Parameters:
-    ///   - columns: The fields that have one.
-    ///   - compression: Nil for what the path's end says: `.gz` or `.zst`.
-    ///   - rotateBytes: From which size on a file ends and the next one begins, with a first row of its own.
+    ///   - columns: Which fields get a column.
+    ///   - compression: Nil infers it from the path's extension, `.gz` or `.zst`.
+    ///   - rotateBytes: The size at which to start a new file, with its own header row.
     ///
     /// Errors: `SinkError.cannotOpen`. An item that is not a JSON object ends the run with `unfit`.
     public init(

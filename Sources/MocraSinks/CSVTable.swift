@@ -1,12 +1,10 @@
-// Items as the rows of a table (RFC 4180). Must not know where the rows go.
-
 /// Which columns a table has.
 public enum CSVColumns: Sendable, Equatable {
     /// Exactly these; other fields of items are left out.
     case only([String])
-    /// These, and a last one, `_other`, with whatever else an item has, as a JSON object.
+    /// These columns, then `_other`, which holds an item's remaining fields as a JSON object.
     case atLeast([String])
-    /// Those of the first items, and `_other`.
+    /// The fields of the first items, then `_other`.
     case ofFirstItems
 
     /// A column for each field that modules declare. If a module's fields are nil, the first items decide.
@@ -17,29 +15,29 @@ public enum CSVColumns: Sendable, Equatable {
     }
 }
 
-/// Makes rows of items.
+/// Converts items to CSV rows (RFC 4180).
 ///
-/// Shape: a text is written as it is, a number, `true` or `false` as in JSON, arrays and objects as their
-/// JSON. Nothing at all stands for a field that is missing or null, `""` for an empty text.
+/// Shape: strings are written as text, and other values as JSON. Null and missing fields are empty, and an
+/// empty string is `""`.
 package struct CSVTable: Sendable {
-    /// The column of what has none.
+    /// The column for fields that have none of their own.
     static let restName = "_other"
-    /// So many items are looked at where they decide about the columns.
+    /// The number of items to collect before inferring the columns.
     static let firstItemsMax = 100
 
-    /// An item that has no place in the table.
+    /// An item or header that does not fit the table.
     package struct Fault: Error, Equatable {
         package let reason: String
     }
 
-    /// Without that of the rest; nil until they are known.
+    /// The column names, excluding `_other`. Nil until they are known.
     package private(set) var names: [String]?
-    /// Whether there is a column for the rest.
+    /// Whether there is an `_other` column.
     let takesRest: Bool
     package var escapesFormulas = true
-    /// Names as items have them: with quotes, and escapes where they are needed.
+    /// The column names as JSON strings, for matching against items.
     private var keys: [[UInt8]] = []
-    /// Items that wait for the columns.
+    /// Items held until the columns are known.
     private var held: [UInt8] = []
     private var heldCount = 0
 
@@ -77,9 +75,9 @@ package struct CSVTable: Sendable {
         return row + Self.lineEnd
     }
 
-    /// Goes on with a table that has this first row already.
+    /// Adopts an existing file's header row.
     ///
-    /// Errors: `Fault` where items would not fit: other columns are wanted, or there is none for the rest.
+    /// Errors: `Fault` if it differs from fixed columns, or lacks a required `_other` column.
     mutating func adopt(_ header: [String]) throws(Fault) {
         let header = header.map { name in
             let isEscaped =
@@ -97,7 +95,7 @@ package struct CSVTable: Sendable {
         }
     }
 
-    /// The fields of the first row of a text; nil where it does not end.
+    /// Parses the first CSV row. Returns nil if it is incomplete.
     static func fields(ofFirstRow text: some Collection<UInt8>) -> [String]? {
         var fields: [String] = []
         var field: [UInt8] = []
@@ -125,7 +123,7 @@ package struct CSVTable: Sendable {
 
     // MARK: Rows
 
-    /// The rows of some items, each a line; none while the columns are not known.
+    /// Converts JSON Lines to rows. Returns nothing while items are held to infer the columns.
     package mutating func rows(_ lines: [UInt8]) throws(Fault) -> [UInt8] {
         guard names == nil else { return try self.rows(of: lines) }
         held += lines
@@ -133,7 +131,7 @@ package struct CSVTable: Sendable {
         return heldCount < Self.firstItemsMax ? [] : try decide()
     }
 
-    /// Decides about the columns by the items that there are, and returns their rows.
+    /// Infers the columns from the held items, and returns their rows.
     package mutating func decide() throws(Fault) -> [UInt8] {
         guard names == nil, !held.isEmpty else { return [] }
         var found: [String] = []
@@ -176,14 +174,14 @@ package struct CSVTable: Sendable {
         }
     }
 
-    /// `cells`: one a column, which any row may overwrite.
+    /// Appends one item's row. `cells` is scratch space, with one entry per column.
     private func append(
         _ line: Span<UInt8>, _ cells: inout [Range<Int>?], to rows: inout [UInt8]
     ) throws(Fault) {
         for index in cells.indices { cells[index] = nil }
         var rest: [UInt8] = []
         var members = JSONLineMembers(line)
-        // Items of one kind have their fields in one order.
+        // Items usually have their fields in the same order, so try the next column first.
         var expected = 0
         while let member = try Self.next(&members) {
             let name = line.extracting(member.name)
@@ -207,7 +205,7 @@ package struct CSVTable: Sendable {
             if !cells.isEmpty { rows.append(UInt8(ascii: ",")) }
             if !rest.isEmpty { Self.append(rest + [UInt8(ascii: "}")], to: &rows) }
         }
-        // A row of one empty field is an empty line, which many readers pass over.
+        // A row with one empty field would be a blank line, which many readers skip.
         if rows.count == start { rows += Array("\"\"".utf8) }
         rows += Self.lineEnd
     }
@@ -215,7 +213,7 @@ package struct CSVTable: Sendable {
     private func column(of name: Span<UInt8>, _ expected: Int) -> Int? {
         if expected < keys.count, Self.isSame(keys[expected], name) { return expected }
         if let column = keys.firstIndex(where: { Self.isSame($0, name) }) { return column }
-        // Other encoders escape other characters.
+        // Another encoder may escape the name differently, so compare it unescaped.
         for index in 0..<name.count where name[index] == UInt8(ascii: "\\") {
             var text: [UInt8] = []
             guard (try? JSONLineMembers(name).appendText(0..<name.count, to: &text)) != nil else {
@@ -270,7 +268,7 @@ package struct CSVTable: Sendable {
 
     private static let lineEnd: [UInt8] = [0x0D, 0x0A]
 
-    /// Appends a field, in quotes where another reader could take it for something else.
+    /// Appends a field, quoting it if a reader could misparse it.
     private static func append(_ field: [UInt8], to row: inout [UInt8]) {
         let isPlain = field.allSatisfy { byte in
             byte != UInt8(ascii: ",") && byte != UInt8(ascii: "\"") && byte >= 0x20

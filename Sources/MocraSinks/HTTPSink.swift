@@ -1,5 +1,4 @@
-// Items as requests to a server of the operator's: a webhook.
-// Must not know how batches are cut or repeated: ItemSender does.
+// A webhook sink. `ItemSender` does the batching and the retries.
 
 public import MocraFastPath
 
@@ -23,15 +22,15 @@ public final class HTTPSink: Sink, ServerSink {
         case array
     }
 
-    /// Everything but the URL has a default.
+    /// The sink's settings, all of which have defaults.
     public struct Options: Sendable {
         public var format = Format.lines
-        /// Items in a request.
+        /// The maximum number of items per request.
         public var batch = 100
-        /// For a request. Units: milliseconds.
+        /// The timeout for one request.
         public var timeoutMs = 30_000
-        /// A file with header fields, one a line, such as `Authorization: Bearer …`. Read for each request,
-        /// so that a secret can be changed while a crawl runs.
+        /// A file with one header per line, such as `Authorization: Bearer …`. It is read for each request,
+        /// so a secret can be rotated during a crawl.
         public var headerFile: String?
         /// Allows loopback, private and other special addresses. A URL with a literal address or `localhost`
         /// is always allowed.
@@ -60,7 +59,7 @@ public final class HTTPSink: Sink, ServerSink {
     public let name: String
     package let sender: ItemSender
 
-    /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
+    /// - Parameter onTrouble: Called with the reason when delivery fails, and with nil when it recovers.
     ///
     /// Errors: `SinkError`, when a file cannot be read or the URL has a password in it.
     public convenience init(
@@ -106,7 +105,7 @@ public final class HTTPSink: Sink, ServerSink {
     }
 }
 
-/// Makes requests of batches, and receipts of answers.
+/// Sends each batch as a request, and converts the response to a receipt.
 private final class HTTPReceiver: ItemReceiver {
     private static let secretHint = "check the secret in the header file"
 
@@ -116,7 +115,7 @@ private final class HTTPReceiver: ItemReceiver {
     private let fetcher: Fetcher
 
     init(_ url: WebURL, _ options: HTTPSink.Options) throws(SinkError) {
-        // Neither a query nor a path that is a secret is for a log.
+        // The path and query may hold secrets, so logs show only the origin.
         place = url.origin
         self.url = url
         self.options = options
@@ -145,7 +144,7 @@ private final class HTTPReceiver: ItemReceiver {
         _ = try fields()
     }
 
-    /// Whether the URL itself says which address is meant, or that it is this machine.
+    /// Whether the URL's host is an IP address or localhost.
     private static func isNamed(_ url: WebURL) -> Bool {
         let host = url.host.filter { $0 != "[" && $0 != "]" }
         return InternetAddress(host) != nil || host == "localhost" || host.hasSuffix(".localhost")

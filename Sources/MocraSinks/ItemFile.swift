@@ -1,27 +1,25 @@
-// Where a sink's items go: plain or packed, to one file or to numbered ones, as lines or as a table.
-// Must not know queues or threads. System calls are JSONLinesFile's.
-
 import MocraFastPath
 import Synchronization
 
-/// The output of a sink, in all its forms.
+/// A sink's file output: plain or compressed, single or rotated, as JSON or CSV. `JSONLinesFile` does the
+/// I/O.
 ///
-/// A place in it, as `commit` names it, is the length of the file that is written, below the file's number:
+/// A position from `commit` combines the current file's number and length:
 ///
 /// ```
-/// number (24 bits, 0 for a file without one) | length (40 bits)
+/// number (24 bits, 0 without rotation) | length (40 bits)
 /// ```
 ///
-/// A numbered file ends once it has its size. Where commits are asked for, it ends at one, so that a file
-/// which has a next one never changes any more.
+/// A file is rotated once it reaches its size. If commits are used, rotation happens only at a commit, so a
+/// finished file never changes.
 ///
 /// Isolation: as `JSONLinesFile`.
 final class ItemFile: Sendable {
     struct Options: Sendable {
         var compression = OutputCompression.none
-        /// From which size on a numbered file ends; nil for one file without a number.
+        /// The size at which to rotate; nil for a single, unnumbered file.
         var rotateBytes: Int?
-        /// Nil for lines.
+        /// The CSV columns; nil for JSON.
         var columns: CSVColumns?
         /// Each file is one JSON array. Its closing bracket follows the last commit, so a resume cuts it off.
         var isArray = false
@@ -29,23 +27,23 @@ final class ItemFile: Sendable {
 
     private struct State: ~Copyable {
         var file: JSONLinesFile
-        /// 0: without one.
+        /// The current file's number; 0 without rotation.
         var number: Int
         var packer: FramePacker?
-        /// What the next frame gets.
+        /// Uncompressed content for the next frame.
         var content: [UInt8] = []
         var table: CSVTable?
-        /// The file that is written has its first row.
+        /// The current file has its header row.
         var hasHeader = false
-        /// Numbered files of an earlier crawl are still there, and to go with the first write.
+        /// An earlier crawl's numbered files remain, and the first write will delete them.
         var hasOldFiles: Bool
-        /// Somebody goes back to commits.
+        /// The caller uses commits, so rotation must wait for one.
         var commits = false
         /// All that was written is committed.
         var isCommitted = false
     }
 
-    /// Content of a frame, at most, but for a single write that is larger.
+    /// The maximum uncompressed size of a frame, unless a single write is larger.
     private static let frameBytes = 1 << 20
     private static let lengthBits: UInt64 = 40
 
@@ -88,13 +86,13 @@ final class ItemFile: Sendable {
         guard isPacked || options.columns != nil || options.isArray else {
             return try JSONLinesFile(path: path, appending: appending)
         }
-        // A frame is large enough for a write of its own, and safe from the failure of the next one.
+        // Frames are unbuffered: each is large enough for its own write, and survives a later one's failure.
         return try JSONLinesFile(
             path: path, appending: appending, bufferBytes: isPacked ? 1 : 256 << 10, takesFrames: true)
     }
 
-    /// A frame for each few items would pack next to nothing, and columns want more than one item. Files end
-    /// at commits, so a commit is to be small beside a file.
+    /// Small commits compress poorly and give too few items to infer columns. Files rotate at commits, so a
+    /// commit must also be small relative to a file.
     var commitBytes: ClosedRange<Int> {
         let most = min(4 << 20, (options.rotateBytes ?? .max) / 16)
         let gathers = options.compression != .none || options.columns == .ofFirstItems
@@ -108,7 +106,7 @@ final class ItemFile: Sendable {
 
     // MARK: Writing
 
-    /// Appends lines, whole ones.
+    /// Appends complete JSON lines.
     func write(_ lines: [UInt8]) throws(SinkError) {
         guard !lines.isEmpty else { return }
         try state.withLock { state throws(SinkError) in
@@ -122,12 +120,12 @@ final class ItemFile: Sendable {
         }
     }
 
-    /// Writes what has collected; of a packed output only whole frames, which would be small ones otherwise.
+    /// Writes buffered output. An unfinished frame stays buffered, because it would compress poorly.
     func flush() throws(SinkError) {
         try state.withLock { state throws(SinkError) in try state.file.flush() }
     }
 
-    /// As `JSONLinesFile.commit`; the place is one for `rewind`.
+    /// Like `JSONLinesFile.commit`. Returns a position for `rewind`.
     func commit() throws(SinkError) -> UInt64? {
         try state.withLock { state throws(SinkError) in
             try dropOldFiles(&state)
@@ -140,7 +138,7 @@ final class ItemFile: Sendable {
         }
     }
 
-    /// Drops everything behind a place that `commit` named. Before the first write.
+    /// Discards everything after a position from `commit`. Call it before the first write.
     func rewind(to position: UInt64) throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             state.commits = true
@@ -152,7 +150,7 @@ final class ItemFile: Sendable {
                     throw .changed(path: files.path(number), committed: length)
                 }
                 if number != state.number {
-                    // The other one is given up as it is: nothing was written to it.
+                    // The file that was open can be dropped, since nothing was written to it.
                     state.file = try Self.open(files.path(number), appending: true, options)
                     state.number = number
                 }
@@ -191,12 +189,12 @@ final class ItemFile: Sendable {
             try putRows(&state) { table throws(CSVTable.Fault) in try table.decide() }
             if state.file.length == 0 { try beginTable(&state) }
             if options.isArray { try put(Array((isEmpty(state) ? "[]\n" : "\n]\n").utf8), &state) }
-            // No bytes are no gzip file, though no items are an output like any other.
+            // An empty file is not valid gzip, so an output without items gets one empty frame.
             if options.compression != .none, !state.content.isEmpty || state.file.length == 0 {
                 try pack(&state)
             }
         } catch {
-            // The descriptor is given back all the same; the first failure is the one to tell.
+            // Close the descriptor anyway, but report the first error.
             try? state.file.close()
             throw error
         }
@@ -247,7 +245,7 @@ final class ItemFile: Sendable {
         try state.file.write(frame)
     }
 
-    /// Puts rows that the table has now, the first one of a file below its header.
+    /// Writes the rows that `make` returns, after the header if the file has none yet.
     private func putRows(
         _ state: inout State, _ make: (inout CSVTable) throws(CSVTable.Fault) -> [UInt8]
     ) throws(SinkError) {
@@ -264,14 +262,13 @@ final class ItemFile: Sendable {
         try put(rows, &state)
     }
 
-    /// Writes the first row, or reads it where the file has one; does nothing while the columns are not
-    /// known.
+    /// Writes the header row, or adopts the file's existing one. Writing waits until the columns are known.
     private func beginTable(_ state: inout State) throws(SinkError) {
         guard !state.hasHeader, let table = state.table else { return }
         if state.file.length == 0, state.content.isEmpty {
             guard let header = table.header else { return }
             try put(header, &state)
-            // A frame of its own, so that it can be read without what follows.
+            // The header gets its own frame, so that it can be read by itself.
             if options.compression != .none { try pack(&state) }
         } else {
             guard let header = header(of: state.file.path) else {
@@ -298,7 +295,7 @@ final class ItemFile: Sendable {
             }
         case .gzip:
             var text: [UInt8] = []
-            // What comes behind the row may be cut, or belong to somebody else.
+            // Ignore errors: the data after the header may be truncated, or written by another program.
             if var inflater = try? GzipInflater(decodedBytesMax: Self.frameBytes, ratioMax: 2_000) {
                 try? inflater.feed(head.span, into: &text)
             }

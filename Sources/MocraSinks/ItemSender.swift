@@ -1,10 +1,9 @@
-// Items on their way to a server: gathered into batches, sent one after the other, again until they are
-// taken. Must not know what kind of server it is: an ItemReceiver does.
+// Batches items and sends them in order to an `ItemReceiver`, retrying until they are accepted.
 
 package import MocraFastPath
 import Synchronization
 
-/// An item with the name that it keeps over restarts.
+/// An item with an ID that is stable across restarts.
 package struct OutgoingItem: Sendable {
     /// Its `_mocra_id`.
     package let identity: String
@@ -16,40 +15,40 @@ package struct OutgoingItem: Sendable {
 
 /// A server that takes items.
 package protocol ItemReceiver: Sendable {
-    /// As a person knows it, without secrets.
+    /// The destination for messages, without secrets.
     var place: String { get }
 
-    /// Hands over a batch, once. A batch may come again when it is not known whether it arrived.
+    /// Makes one attempt to deliver a batch. A batch may be repeated if its outcome is unknown.
     func take(_ items: [OutgoingItem]) async -> ItemReceipt
 
     func close() async
 }
 
-/// What became of a batch.
+/// The outcome of a delivery attempt.
 package enum ItemReceipt: Sendable, Equatable {
     case taken
-    /// Another try may help.
+    /// A temporary failure, which is retried.
     case failed(String, retryAfterMs: Int? = nil)
-    /// No other try will.
+    /// A permanent failure, which ends the run.
     case refused(String)
-    /// Not these items; others may do, or fewer.
+    /// The receiver rejected these items. Other items or a smaller batch may succeed.
     case unfit(String)
 }
 
-/// How batches are cut and repeated.
+/// Settings for batching and retries.
 package struct ItemSenderOptions: Sendable {
     package var itemsMax = 100
     package var bytesMax = 1 << 20
-    /// How long items wait for company when nobody asks for them.
+    /// How long an incomplete batch waits for more items, unless it is flushed.
     package var lingerMs = 1_000
     package var schedule = RetrySchedule.fullJitter(baseMs: 1_000, maxMs: 300_000)
     package var breaker = CircuitBreakerMachine.Configuration(
         window: 10, failuresMin: 8, failureRate: 0.8, openMs: 5_000, openMsMax: 300_000)
-    /// Where items go that the receiver does not take; nil: the first of them ends the run.
+    /// A file for items that the receiver rejects. If nil, the first such item ends the run.
     package var refusedFile: String?
-    /// So many of them one after the other are not the items' fault, and end the run all the same.
+    /// More consecutive rejections than this point to the receiver, and end the run anyway.
     package var refusalsMax = 20
-    /// How long a receiver that takes nothing is waited for when a run that keeps nothing ends.
+    /// How long `close` waits for the receiver to accept the remaining items.
     package var closeMs = 60_000
 
     package init() {}
@@ -57,14 +56,13 @@ package struct ItemSenderOptions: Sendable {
 
 /// Sends batches in order, one at a time.
 ///
-/// Whoever writes waits while `capacity` pages are ahead, so a server that is down slows the crawl down and
-/// loses nothing.
+/// Writers wait while `capacity` pages are queued, so a server outage slows the crawl and loses nothing.
 package final class ItemSender: Sendable {
     private enum Order: Sendable {
         case write([OutgoingItem])
-        /// Send what is there; the answer comes when it was taken.
+        /// Send all pending items, and reply once they are accepted.
         case flush(AsyncStream<Void>.Continuation)
-        /// Send it if it is still the batch of this number.
+        /// The linger timer fired. Send the batch if it still has this number.
         case linger(Int)
     }
 
@@ -73,7 +71,7 @@ package final class ItemSender: Sendable {
     private let queue: BoundedQueue<Order>
     private let options: ItemSenderOptions
     private let outcome = Mutex<SinkError?>(nil)
-    /// Why the last try failed, for who gives up waiting.
+    /// The last attempt's error, reported if the wait times out.
     private let trouble = Mutex<String?>(nil)
     private let onTrouble: @Sendable (String?) -> Void
     private let cuts: BatchCuts?
@@ -83,7 +81,7 @@ package final class ItemSender: Sendable {
     private let session: String
     private let unnamed = Atomic<Int>(0)
 
-    /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
+    /// - Parameter onTrouble: Called with the reason when delivery fails, and with nil when it recovers.
     package convenience init(
         _ receiver: any ItemReceiver, capacity: Int, options: ItemSenderOptions,
         onTrouble: @escaping @Sendable (String?) -> Void
@@ -116,7 +114,7 @@ package final class ItemSender: Sendable {
         }
     }
 
-    /// Returns when everything that was written is taken.
+    /// Waits until all items written so far are accepted.
     package func flush() async throws(SinkError) {
         let (answers, answer) = AsyncStream.makeStream(of: Void.self)
         do {
@@ -132,7 +130,7 @@ package final class ItemSender: Sendable {
     package func close() async throws(SinkError) {
         queue.close()
         let limit = Task {
-            // Cancelled once all is taken.
+            // This task is cancelled if everything is delivered in time.
             guard (try? await Task.sleep(for: .milliseconds(options.closeMs))) != nil else { return }
             abort()
         }
@@ -147,7 +145,7 @@ package final class ItemSender: Sendable {
         self.permitsSending.callback = permitsSending
     }
 
-    /// Nobody waits any more: what is under way is broken off. A run that keeps its items has them still.
+    /// Aborts delivery. A persistent run still has the undelivered items.
     package func abort() {
         sending.withLock { $0 }?.cancel()
         queue.close()
@@ -184,9 +182,9 @@ package final class ItemSender: Sendable {
         /// Counts batches.
         var number = 0
         var hasClock = false
-        /// Since a batch was not taken: at most so many are sent at a time.
+        /// The reduced batch size after a batch was rejected.
         var itemsMax: Int?
-        /// Items that were not taken, one after the other.
+        /// Consecutive rejected items.
         var refusals = 0
     }
 
@@ -220,7 +218,7 @@ package final class ItemSender: Sendable {
         } catch {
             outcome.withLock { $0 = error }
         }
-        // An answer that never comes would hold its asker up.
+        // Finish all pending flushes, or their callers would wait forever.
         queue.close()
         repeat {
             for case .flush(let answer) in orders { answer.finish() }
@@ -233,12 +231,12 @@ package final class ItemSender: Sendable {
         let number = waiting.number
         Task { [queue, options] in
             try? await Task.sleep(for: .milliseconds(options.lingerMs))
-            // A queue that is closed sends everything anyway.
+            // Closing the queue flushes everything, so a failed send is harmless.
             try? await queue.send(.linger(number))
         }
     }
 
-    /// Sends whole batches, or all that waits.
+    /// Sends the full batches, or all pending items if `isAll`.
     private func send(
         _ waiting: inout Waiting, _ breaker: inout CircuitBreakerMachine, isAll: Bool
     ) async throws(SinkError) {
@@ -279,7 +277,7 @@ package final class ItemSender: Sendable {
         }
     }
 
-    /// One item is not taken, whatever comes with it: it is put into a file, and the others go on.
+    /// Saves an item that was rejected on its own to `refusedFile`, so that the others can proceed.
     private func refuse(
         _ item: OutgoingItem, _ reason: String, _ waiting: inout Waiting
     ) throws(SinkError) {
@@ -293,7 +291,7 @@ package final class ItemSender: Sendable {
         }
     }
 
-    /// Tries until the batch is taken. Returns why it is not, where that is for its items.
+    /// Retries until the batch is accepted. Returns the reason if the receiver rejects its items.
     private func deliver(
         _ batch: [OutgoingItem], _ breaker: inout CircuitBreakerMachine
     ) async throws(SinkError) -> String? {
@@ -325,7 +323,7 @@ package final class ItemSender: Sendable {
                 breaker.ended(ticket, .failure, at: .now())
                 trouble.withLock { $0 = reason }
                 failures += 1
-                // One that is repaired at once is nobody's trouble.
+                // Report only the second failure, since a single one is routine.
                 if failures == 2 {
                     onTrouble("cannot deliver items to \(receiver.place): \(reason); retrying")
                 }
@@ -337,7 +335,7 @@ package final class ItemSender: Sendable {
     }
 
     private func rest(ms: Int) async {
-        // Cancelled when nobody waits any more, which the caller looks at.
+        // The caller checks for cancellation.
         try? await Task.sleep(for: .milliseconds(ms))
     }
 }

@@ -1,9 +1,6 @@
-// An item's line taken apart into its members, where it lies. Must not know what becomes of them.
-
-/// Walks through the members of a JSON object that stands on one line, without building anything.
+/// Iterates over the members of a one-line JSON object, in place.
 ///
-/// Lines come from `JSONWriter` or from an encoder, so what is no JSON is a fault and not a form to be
-/// lenient with.
+/// Lines come from `JSONWriter` or an encoder, so invalid JSON is an error.
 struct JSONLineMembers: ~Escapable {
     /// Offsets into the line: a name and a value, each with its quotes where it has them.
     struct Member {
@@ -11,7 +8,7 @@ struct JSONLineMembers: ~Escapable {
         var value: Range<Int>
     }
 
-    /// The line is no object, or no JSON.
+    /// The line is not a valid JSON object.
     struct Fault: Error, Equatable {}
 
     let line: Span<UInt8>
@@ -22,7 +19,7 @@ struct JSONLineMembers: ~Escapable {
         self.line = line
     }
 
-    /// The next member; nil behind the last one.
+    /// The next member, or nil after the last.
     @_lifetime(self: copy self)
     mutating func next() throws(Fault) -> Member? {
         let isFirst = position == 0
@@ -84,8 +81,7 @@ struct JSONLineMembers: ~Escapable {
         throw Fault()
     }
 
-    /// Passes over a value: brackets are counted, texts are passed over, and the rest is left to who reads
-    /// it.
+    /// Skips a value by matching brackets and strings, without validating the rest.
     @_lifetime(self: copy self)
     private mutating func value() throws(Fault) -> Range<Int> {
         let first = try peek()
@@ -122,7 +118,7 @@ struct JSONLineMembers: ~Escapable {
         return start..<end
     }
 
-    /// Appends what a text with its quotes stands for.
+    /// Appends the unescaped contents of a quoted JSON string.
     func appendText(_ range: Range<Int>, to text: inout [UInt8]) throws(Fault) {
         var position = range.lowerBound + 1
         let end = range.upperBound - 1
@@ -147,7 +143,7 @@ struct JSONLineMembers: ~Escapable {
         }
     }
 
-    /// The character behind `\u`, which may take a second escape; half of a pair is U+FFFD.
+    /// Decodes a `\u` escape or surrogate pair. A lone surrogate becomes U+FFFD.
     private func scalar(_ position: inout Int, _ end: Int) throws(Fault) -> Unicode.Scalar {
         let high = try unit(&position, end)
         if 0xD800..<0xDC00 ~= high, position + 6 <= end, line[position] == UInt8(ascii: "\\"),

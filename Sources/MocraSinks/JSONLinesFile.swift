@@ -1,16 +1,13 @@
-// The file or pipe behind the JSON Lines sink: whole lines in, system calls out.
-// Must not know what the lines say.
 import Glibc
 import Synchronization
 
 /// Appends whole lines to a file, a pipe or standard output.
 ///
-/// Lines collect in a buffer that is written when it is large enough, at `flush` and at `close`. A slow
-/// reader holds the writers up (backpressure): nothing is dropped.
+/// Lines are buffered until the buffer fills, or until `flush` or `close`. A slow reader blocks the writers;
+/// nothing is dropped.
 ///
-/// A failure is final: the same error comes back from every later call, and lines that did not reach the
-/// system are lost with it. A regular file that ran full is cut back to its last whole line where the system
-/// allows.
+/// A failure is permanent: every later call throws the same error, and buffered lines are lost. After a
+/// partial write, a regular file is truncated to its last complete line if possible.
 ///
 /// Isolation: any thread; a call may block for as long as the disk or the reader takes, so not on a ring
 /// loop.
@@ -18,7 +15,7 @@ import Synchronization
 public final class JSONLinesFile: Sendable {
     /// The path as given; `-` is standard output.
     public let path: String
-    /// Bytes that collect before they are written.
+    /// The size of the write buffer.
     public let bufferBytes: Int
     /// How long the reader of a pipe may take nothing; nil waits forever.
     public let stallTimeoutMs: Int?
@@ -26,28 +23,28 @@ public final class JSONLinesFile: Sendable {
     private struct State {
         var descriptor: Int32
         var pending: [UInt8] = []
-        /// Bytes of the regular file that end with a whole line.
+        /// The file's length up to its last complete line.
         var wholeBytes: off_t
-        /// Nothing of what the file held before is left, or it is to be kept.
+        /// False while the file's old contents still have to be truncated.
         var isReplaced: Bool
         /// The file was empty when it was opened, and nothing has been written.
         var isUntouched: Bool
         var failure: SinkError?
     }
 
-    /// The path without links, dots and the working directory, so that one file has one name; `-` as given.
+    /// The canonical path, so that each file has one name; `-` for standard output.
     let place: String
     private let state: Mutex<State>
     private let isRegular: Bool
     /// Nil unless the file is in an encrypted directory.
     private let sealed: SealedFile?
-    /// What is written at a time belongs together, and says itself where it ends.
+    /// Each write is a self-delimiting frame rather than lines.
     private let takesFrames: Bool
     /// A pipe that polls as writable takes this much without blocking (POSIX, PIPE_BUF).
     private static let pipeBytes = 4_096
 
-    /// Opens the output. A file is created if it is missing; unless `appending`, what it holds is replaced by
-    /// the first write, or by a close without one, so that a start that fails leaves it as it was.
+    /// Opens the output, creating a missing file. Unless `appending`, the first write or the close replaces
+    /// the old contents, so a failed start leaves them intact.
     ///
     /// Errors: `SinkError.cannotOpen`, also for a directory, or to replace another process's open output.
     public convenience init(
@@ -58,7 +55,7 @@ public final class JSONLinesFile: Sendable {
             takesFrames: false)
     }
 
-    /// As above. `takesFrames`: for other content than lines, which is cut between writes alone.
+    /// With `takesFrames`, the content is not lines, and is truncated only between writes.
     init(
         path: String, appending: Bool, bufferBytes: Int = 256 << 10, stallTimeoutMs: Int? = nil,
         takesFrames: Bool
@@ -92,7 +89,7 @@ public final class JSONLinesFile: Sendable {
         self.bufferBytes = bufferBytes
         self.stallTimeoutMs = stallTimeoutMs
         self.takesFrames = takesFrames
-        // Standard output may be a file that others write to as well: never cut that.
+        // Other processes may also write to standard output's file, so it is never truncated.
         isRegular = status.st_mode & S_IFMT == S_IFREG && path != "-"
         state = Mutex(
             State(
@@ -105,14 +102,14 @@ public final class JSONLinesFile: Sendable {
     }
 
     deinit {
-        // Whoever wants to know whether the last lines arrived calls close(); this only frees the descriptor.
+        // This only frees the descriptor. Call `close()` to flush and see errors.
         let descriptor = state.withLock { $0.descriptor }
         if descriptor >= 0, path != "-" { _ = Glibc.close(descriptor) }
     }
 
-    /// Appends lines. They stay together and in order; a last line without its end gets one.
+    /// Appends lines contiguously and in order, adding a final line feed if it is missing.
     ///
-    /// Errors: as the system reports them, perhaps for lines of an earlier call.
+    /// Errors: `SinkError`, possibly for lines that an earlier call buffered.
     public func write(_ lines: [UInt8]) throws(SinkError) {
         guard let last = lines.last else { return }
         try state.withLock { state throws(SinkError) in
@@ -128,7 +125,7 @@ public final class JSONLinesFile: Sendable {
         state.withLock { ($0.isReplaced ? Int($0.wholeBytes) : 0) + $0.pending.count }
     }
 
-    /// Writes everything that has collected.
+    /// Writes the buffered lines.
     public func flush() throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
@@ -136,9 +133,9 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    /// Writes everything that has collected and waits until the disk has it.
+    /// Writes the buffered lines and syncs the file.
     ///
-    /// Returns: the file's length; nil for what is no regular file, which has none.
+    /// Returns: the file's length, or nil if it is not a regular file.
     public func commit() throws(SinkError) -> UInt64? {
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
@@ -173,9 +170,9 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    /// Writes what has collected and closes; the second call does nothing.
+    /// Flushes and closes the output. Later calls do nothing.
     ///
-    /// Errors: also those that a network file system only reports now. The descriptor is closed in any case.
+    /// Errors: includes those that a network file system defers until close. The descriptor is always closed.
     public func close() throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             guard state.descriptor >= 0 else { return }
@@ -212,7 +209,7 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    /// Empties a file that is to be written anew, once.
+    /// Truncates the file's old contents, once.
     private func replace(_ state: inout State) throws(SinkError) {
         guard !state.isReplaced else { return }
         if let code = truncate(state, to: 0) {
@@ -243,8 +240,8 @@ public final class JSONLinesFile: Sendable {
         state.pending.removeAll(keepingCapacity: true)
     }
 
-    /// After a failure part of a line may stand at the file's end. Should cutting it fail as well, the first
-    /// error is still the one to tell. A file that somebody else appended to is left alone.
+    /// Removes a partial line after a failed write. If that fails too, the first error is still reported. A
+    /// file that another process has appended to is left alone.
     private func cutPartialLine(_ state: State, written: Int) {
         var status = stat()
         guard isRegular, written > 0, unsafe fstat(state.descriptor, &status) == 0 else { return }
@@ -267,7 +264,7 @@ public final class JSONLinesFile: Sendable {
         while position < bytes.count {
             var room = bytes.count - position
             if stallTimeoutMs != nil, !isRegular {
-                // A large write would block inside the call, where nothing counts the time.
+                // A large write could block in the kernel, beyond the reach of the timeout.
                 try waitUntilWritable(descriptor)
                 room = min(room, Self.pipeBytes)
             }
@@ -278,7 +275,7 @@ public final class JSONLinesFile: Sendable {
             if written > 0 {
                 position += written
             } else if written == 0 {
-                // Not said to happen for more than nought bytes; a loop must not depend on that.
+                // A non-empty write should never return 0, but it must not loop forever if it does.
                 throw .cannotWrite(path: path, reason: "the write made no progress")
             } else if errno == EAGAIN {
                 try waitUntilWritable(descriptor)
@@ -288,7 +285,7 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    /// Returns when a write will not fail with EAGAIN; a reader that has gone counts, the write then says so.
+    /// Waits until the descriptor is writable. A closed pipe also ends the wait, and the write reports it.
     private func waitUntilWritable(_ descriptor: Int32) throws(SinkError) {
         let start = ContinuousClock.now
         while true {
@@ -333,7 +330,7 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    /// The system's words for an error, by the thread-safe call.
+    /// The message for an `errno` value. Thread-safe.
     static func reason(_ code: Int32) -> String {
         switch code {
         case EBADMSG: return DataKeys.reason(code)

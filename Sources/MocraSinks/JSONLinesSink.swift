@@ -1,9 +1,7 @@
-// Items as JSON Lines. Must not know queues or files: ItemWriter and ItemFile have them.
-
 /// Writes each item as one line of JSON.
 ///
-/// Shape: loops put batches into a bounded queue; a thread takes them out, in order, and writes. A disk or a
-/// reader that is slow fills the queue, and then the loops' workers wait.
+/// Shape: loops put batches into a bounded queue, and a thread writes them in order. A slow disk or reader
+/// fills the queue, which makes the loops' workers wait.
 public final class JSONLinesSink: Sink {
     /// The path as given; `-` is standard output.
     public let path: String
@@ -16,10 +14,10 @@ public final class JSONLinesSink: Sink {
     /// it held.
     ///
     /// - Parameters:
-    ///   - capacity: Batches in the queue; one batch has the items of one page.
-    ///   - compression: Nil for what the path's end says: `.gz` or `.zst`.
-    ///   - rotateBytes: From which size on a file ends and the next one begins; they are called
-    ///     `items-00001.jsonl`, `items-00002.jsonl` and so on for `items.jsonl`. Nil for one file.
+    ///   - capacity: The number of batches to queue. A batch holds one page's items.
+    ///   - compression: Nil infers it from the path's extension, `.gz` or `.zst`.
+    ///   - rotateBytes: The size at which to start a new file, or nil for one file. `items.jsonl` becomes
+    ///     `items-00001.jsonl`, `items-00002.jsonl` and so on.
     ///
     /// Errors: `SinkError.cannotOpen`.
     public convenience init(

@@ -1,4 +1,3 @@
-// Items that stay in memory. Must not know who reads them.
 internal import Synchronization
 
 /// Collects all items in memory, for tests and small programs.
@@ -11,7 +10,7 @@ public final class ListSink: Sink {
 
     public func close() async throws(SinkError) {}
 
-    /// Each a JSON object, in the order in which they came.
+    /// The items as JSON strings, in the order received.
     public var items: [String] {
         lines.withLock { $0 }.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
     }

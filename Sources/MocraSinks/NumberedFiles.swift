@@ -1,18 +1,15 @@
-// The files of an output that is spread over several: `items-00001.jsonl.gz`, `items-00002.jsonl.gz`, ….
-// Must not know what is in them.
-
 import FoundationEssentials
 import Glibc
 
-/// A row of files whose names differ by a number, which begins with 1.
+/// The files of a rotated output, numbered from 1: `items-00001.jsonl.gz`, `items-00002.jsonl.gz`, ….
 package struct NumberedFiles: Sendable {
-    /// As given, without the last slash; empty for the working directory.
+    /// The directory with its trailing slash; empty for the working directory.
     private let folder: String
     private let stem: String
-    /// All from the dot of the format on.
+    /// The extensions that follow the number.
     private let suffix: String
 
-    /// The number goes before the format, which may have a packed form: `a.jsonl.gz` has `.jsonl.gz`.
+    /// The number goes before the format and compression extensions, such as `.jsonl.gz`.
     package init(_ path: String) {
         let slash = path.lastIndex(of: "/")
         folder = slash.map { String(path[...$0]) } ?? ""
@@ -32,7 +29,7 @@ package struct NumberedFiles: Sendable {
     /// The path with a text in place of the number.
     func path(tag: String) -> String { folder + stem + tag + suffix }
 
-    /// One name for the whole row: that of its folder without links, and a star for the number.
+    /// A canonical name for the whole series, with `*` in place of the number.
     package var place: String {
         guard let resolved = FilePaths.resolved(folder.isEmpty ? "." : folder) else { return path(0) }
         return resolved + "/" + stem + "*" + suffix
@@ -48,7 +45,7 @@ package struct NumberedFiles: Sendable {
             .sorted()
     }
 
-    /// Only names that `path` makes count.
+    /// The number in a file name, if `path` would produce exactly that name.
     private func number(_ name: String) -> Int? {
         guard name.hasPrefix(stem), name.hasSuffix(suffix) else { return nil }
         let digits = name.dropFirst(stem.count).dropLast(suffix.count)
@@ -58,7 +55,7 @@ package struct NumberedFiles: Sendable {
         return number
     }
 
-    /// Removes all files behind a number; the error's number where one stays.
+    /// Deletes the files numbered above `last`. Returns `errno` if a deletion fails.
     func remove(after last: Int) -> Int32? {
         for number in numbers() where number > last {
             guard unsafe unlink(path(number)) == 0 || errno == ENOENT else { return errno }

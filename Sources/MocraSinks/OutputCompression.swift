@@ -1,5 +1,3 @@
-// How an output is packed, and what its name says of that. Must not know how packing is done.
-
 /// The compression of a file.
 ///
 /// Each commit ends a member of gzip or a frame of zstd, so a file can be truncated there and continued;
@@ -15,7 +13,7 @@ public enum OutputCompression: String, Sendable, CaseIterable {
         self = Self.allCases.first { !$0.suffix.isEmpty && name.hasSuffix($0.suffix) } ?? .none
     }
 
-    /// With its dot; empty for none.
+    /// The file extension, including its dot; empty for `none`.
     package var suffix: String {
         switch self {
         case .none: ""

@@ -1,6 +1,3 @@
-// What takes the items of a run.
-// Must not know where they come from.
-
 /// A destination for items.
 ///
 /// Isolation: called from every loop at once.
@@ -39,7 +36,7 @@ extension Sink {
     /// The default makes nothing durable, and returns no position.
     public func commit() async throws(SinkError) -> UInt64? { nil }
 
-    /// Up to 4 MiB: a commit costs little.
+    /// Up to 4 MiB, with no minimum.
     public var commitBytes: ClosedRange<Int> { 0...(4 << 20) }
 
     /// The default does nothing.

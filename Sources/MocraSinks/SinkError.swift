@@ -1,17 +1,14 @@
-// Everything that can go wrong when items leave the process, as a person reads it.
-// Must not know of the sinks that throw it.
-
 /// Why a sink accepts no more items.
 public enum SinkError: Error, Sendable, Equatable {
     /// The output could not be opened; the reason is the system's.
     case cannotOpen(path: String, reason: String)
-    /// The reader of a pipe or of standard output has gone.
+    /// The reader of a pipe or of standard output has closed it.
     case closedPipe(path: String)
     /// The disk or quota is full, or the file has reached its size limit.
     case diskFull(path: String)
     /// The reader of a pipe read nothing for this long.
     case stalled(path: String, timeoutMs: Int)
-    /// Any other failure to write, to make durable or to close; the reason is the system's.
+    /// Any other error in writing, syncing or closing, with the system's message.
     case cannotWrite(path: String, reason: String)
     /// It was closed before this write.
     case closed(path: String)

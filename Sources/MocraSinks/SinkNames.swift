@@ -1,16 +1,13 @@
-// What the store calls a run's sinks. Must not know what they do.
-
-/// The names of sinks, each once. Files beside the store, and those below the node's directory, are named as
-/// from there, so that a directory can be moved, or brought back from a backup elsewhere, and goes on with
-/// them.
+/// The names under which the store tracks a run's sinks. Paths beside the store or under the node's directory
+/// are made relative, so that a moved or restored directory resumes with the same files.
 package struct SinkNames: Sendable {
-    /// Beginnings of paths, and what stands for them.
+    /// Path prefixes and their replacements.
     private let folders: [(path: String, sign: String)]
 
-    /// - Parameter root: What is moved as a whole, beside the store's own folder.
+    /// - Parameter root: A directory that is moved as a whole, in addition to the store's own.
     package init(beside store: any Store, below root: String?) {
         folders = [(FilePaths.folder(of: store.path), "."), (root ?? "", "~")].flatMap { path, sign in
-            // Without links first: the other one may be its end.
+            // Try the resolved path first, because the given one may be a suffix of it.
             [FilePaths.resolved(path), path].compactMap { path in
                 path.flatMap {
                     $0.isEmpty || $0 == "." || $0 == "/" ? nil : (":" + $0 + "/", ":" + sign + "/")
@@ -19,7 +16,7 @@ package struct SinkNames: Sendable {
         }
     }
 
-    /// A sink's own name, or one that an earlier process wrote down.
+    /// Normalizes a sink's own name, or one that an earlier process stored.
     package func name(_ name: String) -> String {
         let bytes = name.utf8
         for (path, sign) in folders {

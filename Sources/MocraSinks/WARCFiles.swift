@@ -1,11 +1,10 @@
-// The files of an archive that is written: records go in, each packed for itself, and an index beside them.
-// Must not know threads or fetches.
+// Writes WARC files, compressing each record separately, with an index beside each file.
 
 import MocraFastPath
 
-/// The answers of late whose bodies can be referred to, so that what a site repeats is stored once.
+/// Recently archived bodies by digest, so that a repeated body is stored once.
 ///
-/// Two generations: when the younger one is full, the older one is forgotten. Memory: some 40 MB at most.
+/// It has two generations, and drops the older when the newer is full. Memory: about 40 MB at most.
 struct ArchivedBodies: Sendable {
     private static let generationMax = 100_000
 
@@ -20,14 +19,14 @@ struct ArchivedBodies: Sendable {
     }
 }
 
-/// Writes an archive: one file, or numbered ones, each with a record about itself first.
+/// Writes an archive as one file or as rotated files, each starting with a `warcinfo` record.
 ///
-/// Guard: whoever has it, one thread at a time.
+/// Isolation: one thread at a time.
 package struct WARCFiles: ~Copyable {
     package struct Options: Sendable {
-        /// From which size on a numbered file ends; nil for one file without a number.
+        /// The size at which to rotate; nil for a single, unnumbered file.
         var rotateBytes: Int?
-        /// What the first record of each file says beside the usual.
+        /// Extra fields for each file's `warcinfo` record.
         package var facts: [(name: String, value: String)] = []
 
         package init(rotateBytes: Int? = nil, facts: [(name: String, value: String)] = []) {
@@ -35,7 +34,7 @@ package struct WARCFiles: ~Copyable {
         }
     }
 
-    /// So much may have been written at a time when the process died: more is not cut off.
+    /// The longest torn tail that a crash can leave. Recovery never truncates more.
     static let tornBytesMax = 64 << 20
 
     private let path: String
@@ -51,10 +50,10 @@ package struct WARCFiles: ~Copyable {
     private var offset: Int
     private var hasOldFiles: Bool
 
-    /// Opens the archive. One that goes on is cut behind its last whole record; another one is replaced by
-    /// the first page.
+    /// Opens the archive. With `appending`, it is truncated after its last complete record. Otherwise the
+    /// first page replaces it.
     ///
-    /// Errors: `SinkError`; `unfit` for a file that is no archive, or damaged before its end.
+    /// Errors: `SinkError`; `unfit` if the file is not WARC or is corrupt before its tail.
     package init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
         let numbered = options.rotateBytes.map { _ in NumberedFiles(path) }
         try numbered?.requireNoOtherWriter()
@@ -89,7 +88,7 @@ package struct WARCFiles: ~Copyable {
     /// The length of the current file.
     package var byteCount: Int { offset }
 
-    /// Adds to what the files say of the crawl; not to one that is begun.
+    /// Adds `warcinfo` fields for files that have not been started yet.
     mutating func tell(_ facts: [(name: String, value: String)]) {
         options.facts += facts
     }
@@ -121,14 +120,14 @@ package struct WARCFiles: ~Copyable {
         if let (digest, original) = records.original { bodies.insert(digest, original) }
     }
 
-    /// Hands what was appended to the system; `isDurable`: returns once the disk has it.
+    /// Writes the appended records, and syncs them if `isDurable`.
     package mutating func commit(isDurable: Bool) throws(SinkError) {
         if isDurable { _ = try file.commit() } else { try file.flush() }
-        // After that, so that it never names what is not there.
+        // Write the index second, so that it never refers to a missing record.
         try index.flush()
     }
 
-    /// Ends the archive, and puts its index in order.
+    /// Closes the archive and sorts its index.
     package mutating func close() throws(SinkError) {
         try file.close()
         try index.close()
@@ -137,7 +136,7 @@ package struct WARCFiles: ~Copyable {
 
     private mutating func beginNext() throws(SinkError) {
         guard let numbered else { preconditionFailure("a file without a number has no next one") }
-        // What it has may be referred to from the next one.
+        // Sync first, because the next file's revisit records may refer to this one.
         _ = try file.commit()
         try close()
         number += 1
@@ -181,19 +180,19 @@ package struct WARCFiles: ~Copyable {
 
     // MARK: After a crash
 
-    /// Cuts off a record that was not written whole, and adds to the index what it lacks. Only what the index
-    /// does not know is read. Returns the length.
+    /// Truncates a torn last record and completes the index, reading only unindexed records. Returns the
+    /// file's length.
     private static func recover(
         _ path: String, _ file: JSONLinesFile, _ index: JSONLinesFile
     ) throws(SinkError) -> Int {
         let known = WARCIndex.end(of: JSONLinesFile.head(of: index.path, bytesMax: .max))
         let length = file.length
-        // An index of another file says nothing about this one.
+        // An index that points past the end belongs to another file, and is rebuilt.
         let isRight = known.offset <= length
         try index.rewind(to: UInt64(isRight ? known.bytes : 0))
         var end = isRight ? known.offset : 0
         do throws(WARCError) {
-            // Heads are what an index is made of.
+            // The index needs only each record's headers.
             var reader = try WARCReader(path: path, from: end, blockBytesMax: 64 << 10)
             while let entry = try reader.next() {
                 guard let length = entry.length else { break }
@@ -207,7 +206,7 @@ package struct WARCFiles: ~Copyable {
                 }
             }
         } catch {
-            // Of a file that is no archive at all nothing is cut off.
+            // Never truncate a file that is not WARC at all.
             let isTorn = if case .truncated = error { true } else { end > 0 }
             guard isTorn, length - end <= tornBytesMax else {
                 throw .unfit(path: path, reason: "\(error)")

@@ -1,16 +1,13 @@
-// The index beside an archive: which URL was fetched when, and where its record lies (CDXJ).
-// Must not know how records are written.
-
 import Glibc
 import MocraFastPath
 
-/// Lines of an index, as pywb and its relatives look pages up by.
+/// The CDXJ index beside an archive, which pywb and similar tools use to find a URL's records.
 ///
 /// ```
 /// org,example)/path 20260131070509 {"url": …, "mime": …, "status": …, "digest": …, "length": …, …}
 /// ```
 enum WARCIndex {
-    /// The line of an answer; nil for a record that is not looked up.
+    /// The index line for a response or revisit record; nil for other records.
     static func line(for record: WARCRecord, offset: Int, length: Int, file: String) -> [UInt8]? {
         guard record.kind == .response || record.kind == .revisit, let url = record.url,
             let date = record.field("WARC-Date")
@@ -34,8 +31,8 @@ enum WARCIndex {
         return Array(key(of: url).utf8) + [0x20] + digits + [0x20] + writer.bytes + [0x0A]
     }
 
-    /// How a URL is sorted: the host's labels from the last to the first, then the path, without what makes
-    /// two names of one page (`www.`, the order of parameters, capitals, extra slashes, session ids).
+    /// The SURT key: reversed host labels, then the path. It normalizes `www.`, parameter order, case,
+    /// repeated slashes and session IDs.
     static func key(of text: String) -> String {
         guard let url = try? WebURL(text) else { return text }
         var labels = url.host.lowercased().split(separator: ".", omittingEmptySubsequences: true)
@@ -71,10 +68,10 @@ enum WARCIndex {
         left.lexicographicallyPrecedes(right) { $0.utf8.lexicographicallyPrecedes($1.utf8) }
     }
 
-    /// Characters stand for themselves where a URL has room for them, whatever they were written as.
+    /// Normalizes percent-encoding, so that only bytes that need it are escaped.
     private static func plain(_ text: Substring) -> String {
         var bytes = Array(text.utf8)
-        // What was escaped twice is the same page too.
+        // Decode repeatedly, because a double-escaped URL is the same page.
         while let fewer = unescaped(bytes) { bytes = fewer }
         var plain = ""
         for byte in bytes {
@@ -108,8 +105,7 @@ enum WARCIndex {
 
     // MARK: Files
 
-    /// How far an index is: the bytes of its lines that are whole, and where the last record that it has
-    /// ends.
+    /// The length of the index's complete lines, and the archive offset at which its last record ends.
     static func end(of index: [UInt8]) -> (bytes: Int, offset: Int) {
         var (bytes, end) = (0, 0)
         var start = 0
@@ -125,7 +121,7 @@ enum WARCIndex {
     }
 
     private static func number(_ name: String, in line: ArraySlice<UInt8>) -> Int? {
-        // A URL has its quotes escaped, so this stands nowhere else.
+        // Quotes in a URL are escaped, so this key cannot match inside one.
         let key = Array("\"\(name)\":\"".utf8)
         var index = line.startIndex
         while index + key.count < line.endIndex {
@@ -142,7 +138,7 @@ enum WARCIndex {
         return nil
     }
 
-    /// Puts the lines in order, as who looks something up needs them. The file is replaced at once.
+    /// Sorts the index, as lookups require, and replaces the file atomically.
     static func sort(_ path: String) throws(SinkError) {
         let bytes = JSONLinesFile.head(of: path, bytesMax: .max)
         let lines = bytes.split(separator: 0x0A).sorted { left, right in

@@ -1,12 +1,11 @@
-// Reads web archives, of whoever wrote them. Must not know what records are for.
-// Source: the WARC Format 1.1 (ISO 28500:2017), with its annex on packed records.
+// Source: the WARC Format 1.1 (ISO 28500:2017), including its annex on compression.
 
 import Glibc
 import MocraFastPath
 
 /// Why an archive cannot be read further.
 public enum WARCError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The file cannot be opened or read; the reason is the system's.
+    /// The file cannot be opened or read, with the system's message.
     case cannotRead(path: String, reason: String)
     /// The file is damaged, or not an archive, from this byte on.
     case damaged(path: String, offset: Int, reason: String)
@@ -25,19 +24,19 @@ public enum WARCError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Goes through the records of one file: plain, packed record by record, or packed as a whole.
+/// Reads the records of a WARC file from any writer: plain, gzipped per record, or gzipped as a whole.
 ///
-/// Any bytes end in records or in a `WARCError`, in time linear in what they unpack to. Memory: one block up
-/// to the bound, fields of 64 KiB, and buffers.
+/// Any input yields records or a `WARCError`, in time linear in its decompressed size. Memory: one block of
+/// up to `blockBytesMax`, 64 KiB of headers, and buffers.
 package struct WARCReader: ~Copyable {
-    /// A record with its place.
+    /// A record and its position.
     package struct Entry: Sendable {
         var record: WARCRecord
-        /// Where it begins in the file, or the member of gzip that it stands in.
+        /// The file offset of the record, or of the gzip member that contains it.
         var offset: Int
-        /// Up to the next one; nil where it shares its member with others, or lacks its end.
+        /// Its length in the file. Nil if it shares its gzip member or lacks its terminator.
         var length: Int?
-        /// The block is longer than was asked for, and cut.
+        /// The block was truncated at `blockBytesMax`.
         var isCut = false
     }
 
@@ -55,10 +54,10 @@ package struct WARCReader: ~Copyable {
     /// Nil unless the file is encrypted.
     private var sealed: SealedFile?
     private let blockBytesMax: Int
-    /// Read from the file and not unpacked yet.
+    /// Bytes read from the file and not yet decompressed.
     private var input: [UInt8] = []
     private var inputPosition = 0
-    /// Of the first byte behind `input`.
+    /// The file offset just after `input`.
     private var inputEnd: Int
     private var content: [UInt8] = []
     private var position = 0
@@ -66,7 +65,7 @@ package struct WARCReader: ~Copyable {
     private var members: GzipMemberReader?
     private var memberStart = 0
     private var isInMember = false
-    /// A record was read from the member that is being read.
+    /// The current gzip member has already yielded a record.
     private var hasRecordBefore = false
     private var isMemberBroken = false
     /// How much was read again in search of records and gzip members.
@@ -88,7 +87,7 @@ package struct WARCReader: ~Copyable {
         } catch {
             throw .cannotRead(path: path, reason: error.description)
         }
-        // A pipe has no place to go to, and needs none.
+        // Seek only if needed, because a pipe cannot seek.
         if offset > 0, lseek(descriptor, off_t(offset), SEEK_SET) < 0 {
             throw .cannotRead(path: path, reason: JSONLinesFile.reason(errno))
         }
@@ -262,7 +261,7 @@ package struct WARCReader: ~Copyable {
 
     // MARK: Records
 
-    /// False at the end of the file.
+    /// Skips blank lines. Returns false at the end of the file.
     private mutating func passBlankLines() throws(WARCError) -> Bool {
         while true {
             while position < content.count {
@@ -275,7 +274,7 @@ package struct WARCReader: ~Copyable {
         }
     }
 
-    /// Whether the two empty lines behind a record are there. Writers that forget them are read as well.
+    /// Consumes the record's terminator and returns whether it was present. Some writers omit it.
     private mutating func endsPlainly() throws(WARCError) -> Bool {
         for byte in Self.terminator {
             guard try hasContent(), content[position] == byte else { return false }
@@ -284,8 +283,8 @@ package struct WARCReader: ~Copyable {
         return true
     }
 
-    /// Whether nothing but line ends is left of the member; it is read to its end then, and its checksum is
-    /// right.
+    /// Whether only line breaks remain in the gzip member. If so, it has been read fully and its checksum
+    /// verified.
     private mutating func endsMember() throws(WARCError) -> Bool {
         while true {
             while position < content.count {
@@ -302,7 +301,7 @@ package struct WARCReader: ~Copyable {
         guard try startsRecord() else { throw damaged(start, Self.noVersion) }
         var end = endOfHead(from: position)
         while end == nil, content.count - position <= Self.headBytesMax {
-            // The end may lie across two pieces.
+            // The blank line may span two chunks.
             let known = max(0, content.count - position - 3)
             guard try fill() else {
                 position = content.count
@@ -331,7 +330,7 @@ package struct WARCReader: ~Copyable {
         return Self.magic.starts(with: content[position...].prefix(Self.magic.count))
     }
 
-    /// Behind the first empty line, if it is there.
+    /// The offset after the first blank line, if there is one.
     private func endOfHead(from start: Int) -> Int? {
         var index = start
         while let feed = content[index...].firstIndex(of: 0x0A) {
@@ -371,9 +370,9 @@ package struct WARCReader: ~Copyable {
 
     // MARK: Bytes
 
-    /// Of the first byte that is not unpacked.
+    /// The file offset of the first byte not yet decompressed.
     private var inputOffset: Int { inputEnd - (input.count - inputPosition) }
-    /// Of the first byte that is not read, in a plain file.
+    /// The file offset of the first unread byte, in a plain file.
     private var contentOffset: Int { inputEnd - (content.count - position) }
 
     private mutating func hasInput() throws(WARCError) -> Bool {
@@ -386,7 +385,7 @@ package struct WARCReader: ~Copyable {
         return try fill()
     }
 
-    /// Reads a piece of the file behind `input`; false at its end.
+    /// Appends a chunk of the file to `input`. Returns false at the end of the file.
     private mutating func read() throws(WARCError) -> Bool {
         input.removeFirst(inputPosition)
         inputPosition = 0
@@ -423,7 +422,7 @@ package struct WARCReader: ~Copyable {
         hasRecordBefore = false
     }
 
-    /// Adds to `content`; false at the end of the file, or of the member. What was read of it is dropped.
+    /// Drops consumed content and appends more. Returns false at the end of the file or gzip member.
     private mutating func fill() throws(WARCError) -> Bool {
         if position > 0 {
             content.removeFirst(position)

@@ -1,15 +1,14 @@
-// Records of web archives as text: head fields, block, digests. Must not know files or fetches.
 // Source: the WARC Format 1.1 (ISO 28500:2017).
 
 import MocraFastPath
 
-/// A record of an archive.
+/// A WARC record: header fields and a content block.
 package struct WARCRecord: Sendable {
     enum Kind: String, Sendable {
         case warcinfo, response, resource, request, metadata, revisit, conversion, continuation
     }
 
-    /// Names as they stand in the file, in order.
+    /// The header fields in order, with their original case.
     var fields: [(name: String, value: String)]
     var block: [UInt8]
 
@@ -18,7 +17,7 @@ package struct WARCRecord: Sendable {
         self.block = block
     }
 
-    /// A record with the fields that all have; `Content-Length` comes last.
+    /// Creates a record with the common fields. `bytes` adds `Content-Length`.
     init(_ kind: Kind, id: UUIDv7, date: WallClockInstant, block: [UInt8]) {
         fields = [
             ("WARC-Type", kind.rawValue), ("WARC-Record-ID", Self.name(id)), ("WARC-Date", "\(date)"),
@@ -36,7 +35,7 @@ package struct WARCRecord: Sendable {
     var kind: Kind? { field("WARC-Type").flatMap { Kind(rawValue: $0.lowercased()) } }
     package var url: String? { field("WARC-Target-URI").map(Self.withoutBrackets) }
 
-    /// The record as it stands in a file that is not packed.
+    /// The serialized, uncompressed record.
     var bytes: [UInt8] {
         var text = "WARC/1.1\r\n"
         for (name, value) in fields { text += "\(name): \(value)\r\n" }
@@ -47,13 +46,13 @@ package struct WARCRecord: Sendable {
     static func name(_ id: UUIDv7) -> String { "<urn:uuid:\(id)>" }
     static func name(_ digest: SHA1Digest) -> String { "sha1:\(digest.base32)" }
 
-    /// Version 1.0 has URLs in angle brackets, and some writers too.
+    /// WARC 1.0, and some later writers, put URLs in angle brackets.
     static func withoutBrackets(_ text: String) -> String {
         text.hasPrefix("<") && text.hasSuffix(">") ? String(text.dropFirst().dropLast()) : text
     }
 
-    /// Lines of `name: value` as a block, the form of `application/warc-fields`. A line end in a value would
-    /// be another field.
+    /// Encodes fields as `application/warc-fields`. Line breaks in values become spaces, or they would start
+    /// new fields.
     static func block(_ fields: [(name: String, value: String)]) -> [UInt8] {
         var text = ""
         for (name, value) in fields {
@@ -62,7 +61,7 @@ package struct WARCRecord: Sendable {
         return Array(text.utf8)
     }
 
-    /// What `block` made.
+    /// Parses an `application/warc-fields` block.
     static func fields(ofBlock block: [UInt8]) -> [(name: String, value: String)] {
         block.split(separator: UInt8(ascii: "\n")).compactMap { line in
             guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { return nil }

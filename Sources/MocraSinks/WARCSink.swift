@@ -1,6 +1,3 @@
-// Every answer of a crawl in a web archive. Must not know what pages mean, nor when a page is done: the lanes
-// wait for what they gave.
-
 import MocraFastPath
 import Synchronization
 
@@ -15,13 +12,13 @@ package protocol ArchiveSink: Sink {
 
 /// Writes each response with its request to an archive (WARC 1.1), with an index beside it.
 ///
-/// Shape: `pages.warc.gz` has each record in a member of gzip of its own; `pages.warc` has them plain. A
-/// response whose body was there before refers to that (`revisit`). `pages.cdxj` is the index, in order once
-/// the crawl has ended. Bodies are stored decoded; fields that told of their coding keep their value as
-/// `X-Crawler-Content-Encoding` and so on. Request fields stand as they were sent, secrets too.
+/// Shape: `pages.warc.gz` compresses each record as its own gzip member, and `pages.warc` is plain. A
+/// repeated body is stored as a `revisit` record. `pages.cdxj` is the index, which is sorted when the crawl
+/// ends. Bodies are stored decoded, and their original coding headers are renamed, as in
+/// `X-Crawler-Content-Encoding`. Request headers are stored as sent, including secrets.
 ///
-/// A page is done only once its response is in the archive: after a crash a page may be there twice, and
-/// never is one missing. Items pass it by.
+/// A page is done only once its response is archived, so a crash can duplicate a page but never lose one.
+/// Items are ignored.
 public final class WARCSink: Sink, ArchiveSink {
     /// The path as given.
     public let path: String
@@ -44,9 +41,9 @@ public final class WARCSink: Sink, ArchiveSink {
     /// Otherwise the first page replaces it.
     ///
     /// - Parameters:
-    ///   - rotateBytes: From which size on a file ends and the next one begins; they are called
-    ///     `pages-00001.warc.gz` and so on. Nil for one file.
-    ///   - facts: What each file says about the crawl in its first record, such as `operator`.
+    ///   - rotateBytes: The size at which to start a new file, or nil for one file. Files are named
+    ///     `pages-00001.warc.gz` and so on.
+    ///   - facts: Extra fields for each file's `warcinfo` record, such as `operator`.
     ///
     /// Errors: `SinkError`.
     public init(
@@ -85,14 +82,14 @@ public final class WARCSink: Sink, ArchiveSink {
 
     // MARK: Pages
 
-    /// A run begins. `isDurable`: pages count as written once the disk has them.
+    /// Starts a run. If `isDurable`, a page counts as written only once it is synced.
     package func begin(isDurable: Bool, _ facts: [(name: String, value: String)]) {
         state.withLock { $0.isDurable = isDurable }
         files.withLock { $0.tell(facts) }
     }
 
-    /// Takes a page; never waits. Whoever gives pages waits for the receipt before the next one, which bounds
-    /// what is here.
+    /// Queues a page without waiting. Callers wait for each receipt before adding more, which bounds the
+    /// queue.
     package func add(_ page: ArchivedPage) -> ArchiveReceipt {
         let receipt = ArchiveReceipt()
         let (failure, wakes) = state.withLock { state -> (SinkError?, Bool) in
@@ -107,7 +104,7 @@ public final class WARCSink: Sink, ArchiveSink {
         return receipt
     }
 
-    /// Writes what there is, again and again, and syncs once for all that came meanwhile.
+    /// Writes queued pages until none are left, with one commit per group.
     private func writeAll() {
         while true {
             let (pages, isDurable) = state.withLock { state in
@@ -131,7 +128,7 @@ public final class WARCSink: Sink, ArchiveSink {
     }
 }
 
-/// Whether a page is in the archive, on its way from the archive's thread to the lane that waits for that.
+/// Carries the result of archiving a page from the archive's thread to the waiting lane.
 package final class ArchiveReceipt: Sendable {
     private enum State: Sendable {
         case running
@@ -152,7 +149,7 @@ package final class ArchiveReceipt: Sendable {
         awaiter?.resume(failure)
     }
 
-    /// Returns once the page is written, or will never be. Once.
+    /// Waits until the page is written or has failed. Call it once.
     package func wait() async -> SinkError? {
         await Awaiter.wait { awaiter in
             let known = state.withLock { state -> SinkError?? in

@@ -1,12 +1,10 @@
-// Whether the records of a web archive are what was written. Must not know where archives are.
-
 import MocraFastPath
 
-/// What reading one archive found.
+/// The result of verifying one WARC file.
 package struct WARCVerification: Sendable {
-    /// Up to the first fault.
+    /// The number of records before the first error.
     package private(set) var records = 0
-    /// It ends within a record, as one does that is being written; a start cuts that off.
+    /// The file ends within a record, as it may while being written. A resume truncates that record.
     package private(set) var isTorn = false
     package private(set) var fault: String?
 

@@ -1,10 +1,7 @@
-// One connection to a Postgres server through libpq, without a call that could wait for ever.
-// Must not know what is stored.
-
 internal import CLibPQ
 import Glibc
 
-/// Why a statement did not do what it was to do.
+/// Why a connection or statement failed.
 struct PostgresFailure: Error, Equatable {
     /// The SQLSTATE, five characters; empty when the connection failed.
     var state = ""
@@ -14,27 +11,27 @@ struct PostgresFailure: Error, Equatable {
     /// Whether another session created the same table, or its row type, at the same time.
     var isConcurrentCreation: Bool { ["23505", "42P07", "42710"].contains(state) }
 
-    /// Whether a constraint of the table keeps it out.
+    /// Whether an item violates a table constraint.
     var isOfConstraint: Bool { state.hasPrefix("23") }
 
-    /// Whether the server has no place for a value of an item: a number of 200,000 digits, say.
+    /// Whether the server cannot represent a value, such as a number with 200,000 digits.
     var isOfData: Bool { state.hasPrefix("22") || state == "54000" }
 
-    /// Whether the same statement may succeed later: the connection failed, the server is busy, starting,
-    /// stopping or without room, or another transaction was in the way (Postgres manual, appendix A).
+    /// Whether a retry may succeed: the connection failed, the server is busy, restarting or out of
+    /// resources, or another transaction conflicted (Postgres manual, appendix A).
     var isPassing: Bool {
         state.isEmpty || ["08", "25", "40", "53", "55", "57", "58"].contains(state.prefix(2))
     }
 }
 
-/// A connection, used by one thread at a time.
+/// A libpq connection, used by one thread at a time.
 ///
-/// Every call is made without blocking, and waits on the socket with a deadline: a server that hangs, or a
-/// network that swallows packets, costs `timeoutMs` and the connection.
+/// Calls are non-blocking and poll the socket with a deadline. A hung server or lost packets cost at most
+/// `timeoutMs` and the connection.
 @safe final class PostgresConnection {
     private let connection: OpaquePointer
     private let timeoutMs: Int
-    /// Ends a wait early.
+    /// Returns true if the caller has given up, which ends a wait early.
     private let isLeft: () -> Bool
 
     /// The default connect timeout for a host that has alternatives.
@@ -76,7 +73,7 @@ struct PostgresFailure: Error, Equatable {
         unsafe self.connection = connection
         self.timeoutMs = timeoutMs
         self.isLeft = isLeft
-        // What a server remarks is nothing for standard error.
+        // Keep server notices off standard error.
         _ = unsafe libpq.PQsetNoticeProcessor(connection, { _, _ in }, nil)
     }
 
@@ -145,7 +142,7 @@ struct PostgresFailure: Error, Equatable {
             let left = unsafe libpq.PQflush(connection)
             if left == 0 { break }
             guard left > 0 else { throw failure() }
-            // The server may have something to say before it reads on.
+            // The server may need its output read before it accepts more.
             try wait(POLLIN | POLLOUT, since: start)
             guard unsafe libpq.PQconsumeInput(connection) == 1 else { throw failure() }
         }
@@ -172,7 +169,7 @@ struct PostgresFailure: Error, Equatable {
     }
 
     private func send(_ statement: String, _ parameters: [String]) -> Bool {
-        // One buffer with all texts, since nested closures would be needed for as many pointers.
+        // One buffer for all parameters avoids a nested `withCString` for each.
         var bytes: [CChar] = []
         var starts: [Int] = []
         for parameter in parameters {
@@ -187,7 +184,7 @@ struct PostgresFailure: Error, Equatable {
         }
     }
 
-    /// Waits until the socket is ready, and looks now and then whether anybody still waits for it.
+    /// Waits until the socket is ready, checking `isLeft` every 200 ms.
     private func wait(
         _ events: Int32, since start: ContinuousClock.Instant, limitMs: Int? = nil
     ) throws(PostgresFailure) {
@@ -219,7 +216,7 @@ struct PostgresFailure: Error, Equatable {
             message: Self.line(libpq.PQresultErrorMessage(result)))
     }
 
-    /// libpq's texts have several lines, the first of which says most.
+    /// The first line of a libpq message, which is the most informative.
     private static func line(_ text: UnsafePointer<CChar>?) -> String {
         guard let text = unsafe text else { return "unknown libpq error" }
         let lines = unsafe String(cString: text).split(separator: "\n")

@@ -1,5 +1,4 @@
-// Items as rows of a Postgres table.
-// Must not know how batches are cut or repeated (ItemSender), nor libpq's pointers (PostgresConnection).
+// `ItemSender` does the batching and the retries, and `PostgresConnection` wraps libpq.
 
 import MocraFastPath
 import Synchronization
@@ -17,7 +16,7 @@ import Synchronization
 /// same id, and changes nothing. While the server is down, the crawl waits and reconnects with backoff. A
 /// persistent run stores the items until the server has committed them.
 public final class PostgresSink: Sink, ServerSink, UpsertingSink {
-    /// Everything has a default.
+    /// The sink's settings, all of which have defaults.
     public struct Options: Sendable {
         /// The table, perhaps with its schema: `crawl.items`.
         public var table = "items"
@@ -25,9 +24,9 @@ public final class PostgresSink: Sink, ServerSink, UpsertingSink {
         /// variables supply what it omits. It is read for each connection, so a password can change during a
         /// crawl.
         public var dsnFile: String?
-        /// Items in a transaction.
+        /// The maximum number of items per transaction.
         public var batch = 1_000
-        /// For a connection, and for a transaction. Units: milliseconds.
+        /// The timeout for connecting, and for each transaction.
         public var timeoutMs = 30_000
         /// The delay before the first retry, which then doubles, with jitter. Nil for 1 s.
         public var retryBaseMs: Int?
@@ -46,9 +45,9 @@ public final class PostgresSink: Sink, ServerSink, UpsertingSink {
     package let sender: ItemSender
     private let receiver: PostgresReceiver
 
-    /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
+    /// - Parameter onTrouble: Called with the reason when delivery fails, and with nil when it recovers.
     ///
-    /// Errors: `SinkError`, when the file cannot be read or the table has no name.
+    /// Errors: `SinkError` if the DSN file cannot be read or the table name is invalid.
     public convenience init(
         options: Options = Options(), onTrouble: @escaping @Sendable (String?) -> Void = { _ in }
     ) throws(SinkError) {
@@ -91,13 +90,13 @@ public final class PostgresSink: Sink, ServerSink, UpsertingSink {
 
     public func close() async throws(SinkError) { try await sender.close() }
 
-    /// Why the table cannot be reached; nil: it is there, if need be from now on.
+    /// Connects and creates the table if needed. Returns the reason if that fails.
     package static func probe(_ options: Options) async throws(SinkError) -> String? {
         try await PostgresReceiver(options).probe()
     }
 }
 
-/// Makes a statement of each batch, on a thread that may wait for the server.
+/// Inserts each batch with one statement, on its own thread so that it can block.
 private actor PostgresReceiver: ItemReceiver {
     nonisolated let place: String
     nonisolated let upserts = Atomic<Bool>(false)
@@ -140,12 +139,13 @@ private actor PostgresReceiver: ItemReceiver {
                 try insert(items)
             } catch {
                 guard error.isOfData else { throw error }
-                // One item must not keep the others out, nor itself: as a text everything has a place.
+                // Insert one by one, so that a bad item cannot block the others and can be stored as a
+                // string.
                 for item in items { try insertAlone(item) }
             }
             return .taken
         } catch {
-            // Whatever state it is in: a new one costs little beside a failure.
+            // The connection's state is unknown, and reconnecting is cheap.
             connection = nil
             if error.isOfConstraint || error.isOfData { return .unfit(error.message) }
             return error.isPassing ? .failed(error.message) : .refused(error.message)
@@ -237,7 +237,7 @@ private actor PostgresReceiver: ItemReceiver {
     }
 
     private func createTable(_ connection: PostgresConnection) throws(PostgresFailure) {
-        // Whoever may insert need not be allowed to make tables.
+        // Check first, because a role that may insert may lack permission to create tables.
         guard try connection.run("SELECT to_regclass($1)::text", [table]) == nil else { return }
         do throws(PostgresFailure) {
             _ = try connection.run(
@@ -265,8 +265,7 @@ private actor PostgresReceiver: ItemReceiver {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// Pages may have NUL characters and halves of characters, which JSON writes as `\u0000` and `\ud83d` and
-    /// jsonb does not take: they become U+FFFD, as in HTML.
+    /// Appends JSON, replacing NUL and lone surrogate escapes, which jsonb rejects, with U+FFFD.
     private static func append(_ json: [UInt8], to bytes: inout [UInt8]) {
         var index = 0
         while index < json.count {
@@ -275,7 +274,7 @@ private actor PostgresReceiver: ItemReceiver {
                 index += 1
                 continue
             }
-            // An escaped backslash is no begin of another escape.
+            // Consume both characters, so that an escaped backslash cannot start another escape.
             var length = 2
             if let unit = escape(json, at: index) {
                 length = 6
