@@ -1,5 +1,4 @@
-// An entry of `limits.accounts[]`: what runs of some accounts may take of a node.
-// Must not know runs.
+// An entry of `limits.accounts[]`.
 
 /// Limits on the runs of some accounts.
 public struct AccountLimit: Sendable, Equatable {
@@ -32,7 +31,7 @@ public struct AccountLimit: Sendable, Equatable {
 extension AccountLimit {
     private static let rateMax = 1_000_000.0
 
-    /// Nil, and faults, for an entry that is wrong.
+    /// Returns nil and records faults if the entry is invalid.
     init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults) else { return nil }
         let before = faults.faults.count

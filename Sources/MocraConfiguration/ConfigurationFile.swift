@@ -1,11 +1,11 @@
-// TOML and YAML files as values with places. The only file that knows toml++ and Yams.
+// Parses TOML and YAML into values with positions. This is the only file that uses toml++ and Yams.
 
 internal import CTOML
 internal import Yams
 
-/// A file of either language.
+/// A parsed TOML or YAML file.
 package struct ConfigurationFile: Sendable {
-    /// As it was named.
+    /// The file's name, as given.
     package let name: String
     package let root: FileValue
 
@@ -26,7 +26,7 @@ package struct ConfigurationFile: Sendable {
 
     enum Language: Sendable { case toml, yaml }
 
-    /// Errors: as above.
+    /// Parses `bytes`, and throws `FileFaults` for the first syntax error.
     init(name: String, _ language: Language, _ bytes: [UInt8]) throws(FileFaults) {
         self.name = name
         guard let text = String(validating: bytes, as: UTF8.self) else {
@@ -48,7 +48,7 @@ package struct ConfigurationFile: Sendable {
     // MARK: TOML
 
     private static func toml(_ bytes: [UInt8], _ name: String) throws(FileFaults) -> FileValue {
-        // The parser bounds brackets within brackets, but not keys such as a.b.c.
+        // The parser limits nested brackets, but not dotted keys such as a.b.c.
         guard !hasLongKey(bytes) else { throw fault(name, "nested more than \(depthMax) levels deep") }
         let read = unsafe bytes.withUnsafeBytes { bytes in
             unsafe mocra_toml_read(bytes.baseAddress?.assumingMemoryBound(to: CChar.self), bytes.count)
@@ -104,12 +104,12 @@ package struct ConfigurationFile: Sendable {
 
     // MARK: YAML
 
-    /// Levels of a file, and values of one with all that its aliases stand for.
+    /// The maximum nesting depth, and the maximum number of values after expanding aliases.
     private static let depthMax = 500
     private static let valuesMax = 100_000
 
     private static func yaml(_ text: String, _ name: String) throws(FileFaults) -> FileValue {
-        // Yams goes down as deep as the file does.
+        // Yams recurses without a depth limit.
         guard !isDeep(text) else { throw fault(name, "nested more than \(depthMax) levels deep") }
         let node: Yams.Node?
         do {
@@ -139,7 +139,7 @@ package struct ConfigurationFile: Sendable {
         return root
     }
 
-    /// Whether a key has very many parts. A text with very many dots and nothing else may be taken for one.
+    /// Whether a dotted key has too many parts. A string with very many dots can be a false positive.
     private static func hasLongKey(_ bytes: [UInt8]) -> Bool {
         var dots = 0
         for byte in bytes {
@@ -155,12 +155,12 @@ package struct ConfigurationFile: Sendable {
         return false
     }
 
-    /// Whether brackets, or the signs that a line begins with, go deeper than a file for people does. A text
-    /// with very many brackets may be taken for one.
+    /// Whether brackets, indentation or anchors nest implausibly deep. A string with very many brackets can
+    /// be a false positive.
     private static func isDeep(_ text: String) -> Bool {
         var brackets = 0
         var signs = 0
-        // Each may stand for what has the one before in it.
+        // Each anchor can add a level, by containing an alias of the previous one.
         var anchors = 0
         var isAtStart = true
         var previous = UInt8(ascii: " ")
@@ -204,7 +204,7 @@ package struct ConfigurationFile: Sendable {
             return .array(values)
         }
         guard let scalar = node.scalar else { return .null }
-        // Quoted, a number is a text.
+        // A quoted scalar is always a string.
         guard scalar.style == .plain || scalar.style == .any else { return .text(scalar.string) }
         if node.null != nil { return .null }
         // Yams reads 1:2:3 in base 60 and overflows on long ones.

@@ -1,7 +1,4 @@
-// The declaration of one key: what a reference page, a schema and an error message say about it.
-// Must not know any particular key: ConfigurationKeys.swift has them.
-
-/// A key of the configuration.
+/// The declaration of a configuration key, used for parsing, errors, the schema and the reference page.
 public struct ConfigurationKey: Sendable {
     typealias Path<Value> = any WritableKeyPath<EngineConfiguration, Value> & Sendable
 
@@ -12,12 +9,12 @@ public struct ConfigurationKey: Sendable {
         /// The same, or unset.
         case optionalNumber(Path<Int?>, ClosedRange<Int>, NumberUnit)
         case boolean(Path<Bool>)
-        /// Printable text of at most so many bytes; the empty text stands for unset.
+        /// Printable text of at most `lengthMax` bytes. Empty means unset.
         case text(Path<String>, lengthMax: Int)
         case optionalText(Path<String?>, lengthMax: Int)
-        /// Several of them; in one text with blanks between.
+        /// A list of strings, which may also be given as one space-separated string.
         case texts(Path<[String]>, lengthMax: Int, TextRule = .any)
-        /// A part of one.
+        /// A fraction from 0 to 1.
         case ratio(Path<Double>)
         /// One of a list of names.
         case choice(
@@ -25,7 +22,7 @@ public struct ConfigurationKey: Sendable {
             write: @Sendable (inout EngineConfiguration, String) -> Void)
     }
 
-    /// What the texts of a list have to be, beside printable.
+    /// Extra validation for a list's strings.
     enum TextRule: Sendable {
         case any, patterns, dnsServers, addresses
         case names([String])
@@ -33,10 +30,10 @@ public struct ConfigurationKey: Sendable {
 
     /// `section.key`.
     public let name: String
-    /// One sentence.
+    /// A one-sentence description.
     public let doc: String
     let kind: Kind
-    /// Whether nobody is to read its value.
+    /// Whether its value must be masked in output.
     let isSecret: Bool
     /// Whether the value is a URL whose user information must be masked.
     private let mayHoldCredentials: Bool
@@ -57,7 +54,7 @@ public struct ConfigurationKey: Sendable {
         return text == "-" ? text : found(text)
     }
 
-    /// What an error says that it found.
+    /// The value as an error message shows it, with secrets masked.
     func found(_ value: String) -> String {
         isSecret ? Redaction.mask : mayHoldCredentials ? Redaction.text(value) : value
     }
@@ -122,13 +119,13 @@ public struct ConfigurationKey: Sendable {
     }
 }
 
-/// What a bare number of a key counts, and how the value is kept.
+/// The unit of a key's bare number, and the unit in which it is stored.
 enum NumberUnit: Sendable {
     case count
     case bytes
     case bytesPerSecond
     case milliseconds
-    /// Counted in seconds, kept in milliseconds.
+    /// Given in seconds, stored in milliseconds.
     case seconds
 
     private static let bitSuffixes: [(String, Int)] = [
@@ -147,7 +144,7 @@ enum NumberUnit: Sendable {
         }
     }
 
-    /// How much of what is kept makes one of what is counted.
+    /// The factor from a bare number to the stored value.
     var storedPerOne: Int {
         switch self {
         case .count, .bytes, .bytesPerSecond, .milliseconds: 1
@@ -155,7 +152,7 @@ enum NumberUnit: Sendable {
         }
     }
 
-    /// Suffixes that a value may have, with what they stand for in what is kept.
+    /// The accepted suffixes, with their factors to the stored value.
     var suffixes: [(String, Int)] {
         switch self {
         case .count: []

@@ -1,4 +1,4 @@
-// The keys of a node that runs as a service. As ConfigurationKeys.swift.
+// The keys for a node that runs as a service. See ConfigurationKeys.swift.
 
 extension EngineConfiguration {
     static let serviceKeys: [ConfigurationKey] = [

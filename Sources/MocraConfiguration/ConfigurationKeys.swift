@@ -1,5 +1,5 @@
-// The one table of keys: name, type, unit, range, what it does. Defaults are those of EngineConfiguration.
-// Must not know how values are read: ConfigurationValues.swift does that.
+// The table of keys: name, type, unit, range and description. `EngineConfiguration` has the defaults, and
+// ConfigurationValues.swift parses the values.
 
 import MocraFastPath
 

@@ -1,5 +1,4 @@
-// A configuration from its sources: what is built in, a file, the environment, flags. The later wins.
-// Must not know any particular key, nor what the modules of a file say.
+// Merges the defaults, a file, the environment and flags. Later sources win.
 
 import Foundation
 import MocraFastPath
@@ -57,7 +56,7 @@ public struct ConfigurationLayers: Sendable {
     /// Where a file opens each section, which may be empty.
     private var sections: [String: ConfigurationSource] = [:]
     private var faults: [FileFault] = []
-    /// As they were given, with the file, variable or flag that named each first.
+    /// Each part's raw value, with the file, variable or flag that first set it.
     private var parts: [ConfigurationPart: (value: FileValue, origin: String)] = [:]
 
     /// Starts with the built-in defaults.
@@ -269,8 +268,8 @@ public struct ConfigurationLayers: Sendable {
 
     // MARK: The environment
 
-    /// Whether a variable means something else: those that other documents name do, and what Kubernetes sets
-    /// for services that are called `mocra`, `mocra-web` and so on.
+    /// Whether a `MOCRA_` variable is not a configuration key: it is documented elsewhere, or Kubernetes set
+    /// it for a service named `mocra`, `mocra-web` and so on.
     private static func isOther(_ name: Substring) -> Bool {
         let others: [Substring] = [
             "RING_DISABLE", "API", "API_KEY_FILE", "API_CA_FILE", "DEBUG_INFO", "WARNINGS_AS_ERRORS",
@@ -283,10 +282,10 @@ public struct ConfigurationLayers: Sendable {
         return !parts.contains("") && (parts.contains("PORT") || parts.suffix(2) == ["SERVICE", "HOST"])
     }
 
-    /// Reads `MOCRA_SECTION__KEY`, and `MOCRA_NAME`. Elements of a list are named by their place, from 0:
+    /// Reads `MOCRA_SECTION__KEY` and `MOCRA_NAME`. List elements are addressed by index, from 0:
     /// `MOCRA_POLICY__OVERRIDES__0__DOMAIN`.
     public mutating func read(environment: [String: String]) {
-        // Elements of a list in their order: the tenth behind the ninth.
+        // Sort numerically, so that element 10 follows element 9.
         let sorted = environment.filter { $0.key.hasPrefix("MOCRA_") }.sorted {
             $0.key.compare($1.key, options: .numeric) == .orderedAscending
         }
@@ -313,7 +312,7 @@ public struct ConfigurationLayers: Sendable {
         }
     }
 
-    /// `MOCRA_API__PORT` for somebody's `MOCRA_API_PORT=8080`, which Kubernetes would have set to an address.
+    /// Suggests `MOCRA_API__PORT` for `MOCRA_API_PORT=8080`. Kubernetes would have set an address instead.
     private static func meant(by name: Substring, _ text: String) -> String? {
         guard Int(text) != nil else { return nil }
         let key = EngineConfiguration.keys.first { $0.name.uppercased().replacing(".", with: "_") == name }
@@ -325,7 +324,7 @@ public struct ConfigurationLayers: Sendable {
         parts.split(separator: "").map { $0.joined(separator: "_") }
     }
 
-    /// Nil when all is well.
+    /// Applies one variable. Returns an error message, or nil on success.
     private mutating func read(_ variable: String, _ words: [String], _ text: String) -> String? {
         let key = words.joined(separator: ".")
         if ConfigurationPart.containing(key) == nil {
@@ -379,7 +378,7 @@ public struct ConfigurationLayers: Sendable {
 }
 
 extension ConfigurationKey {
-    /// Nil where one of them is no text, or would come out as two.
+    /// Joins strings with spaces. Nil if a value is not a string, is empty or contains a space.
     private static func joined(_ values: [FileValue]) -> String? {
         var texts: [String] = []
         for value in values {
@@ -389,11 +388,11 @@ extension ConfigurationKey {
         return texts.isEmpty ? "-" : texts.joined(separator: " ")
     }
 
-    /// A value of a file as `write` takes it; nil for one of another type.
+    /// Converts a file's value to the text that `write` parses. Nil if it has the wrong type.
     func text(of value: FileValue) -> String? {
         switch (kind, value.decimalKind) {
         case (.number, .integer(let number)), (.optionalNumber, .integer(let number)): "\(number)"
-        // A bare number in quotes is a mistake more often than not; one with a unit is not.
+        // A quoted number is usually a mistake, unless it has a unit.
         case (.number, .text(let text)), (.optionalNumber, .text(let text)): Int(text) == nil ? text : nil
         case (.boolean, .boolean(let flag)): "\(flag)"
         case (.texts, .array(let values)): Self.joined(values)

@@ -1,5 +1,3 @@
-// A configuration file of the Rust mocra becomes one of this program. Must not know how either is used.
-
 /// Converts a configuration file of the Rust mocra (0.3, 0.4).
 public struct ConfigurationMigration: Sendable {
     /// The new file, in TOML.
@@ -7,7 +5,7 @@ public struct ConfigurationMigration: Sendable {
     /// The keys that were dropped, one per line, each with its position and the reason or replacement.
     public private(set) var dropped: [String] = []
 
-    /// Keys that both have, with another meaning.
+    /// Keys that exist in both programs with different meanings.
     private static let others = [
         "crawler.module_locker_ttl": "this key now limits a module's time per page (default: 60 s)",
         "download_config.rate_limit": "set it per module: options = { rate_limit = 5 }",
@@ -63,7 +61,7 @@ public struct ConfigurationMigration: Sendable {
                             + " accepted: \(declaration.accepted)")
                     continue
                 }
-                // What has its default anyway is no news.
+                // Omit values that equal the default.
                 if probe != EngineConfiguration() { kept[key] = entry.value.written }
             case .name:
                 if case .text(let name) = entry.value.kind {
@@ -82,7 +80,7 @@ public struct ConfigurationMigration: Sendable {
 }
 
 extension FileValue {
-    /// A single value as TOML has it.
+    /// The value in TOML syntax.
     fileprivate var written: String {
         if case .array(let values) = kind {
             return "[" + values.map(\.written).joined(separator: ", ") + "]"

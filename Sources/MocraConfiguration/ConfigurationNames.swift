@@ -1,7 +1,4 @@
-// What a name in a configuration means: a key, a section, or why there is none.
-// Must not know values.
-
-/// The names of the reference, those included that this version does not have.
+/// Classifies a configuration path as a key, a section or an unknown name, with advice for unsupported keys.
 package enum ConfigurationNames {
     package enum Meaning {
         case name
@@ -19,7 +16,7 @@ package enum ConfigurationNames {
         "crawler.error_task_concurrency", "crawler.backpressure_retry_delay_ms", "store.retention.blobs",
     ]
 
-    /// Keys of the reference whose work something else does here.
+    /// Unsupported keys that have a replacement.
     private static let replaced = [
         "crawler.parser_concurrency": "set node.parser_threads",
         "crawler.dedup_ttl_secs": "URLs are deduplicated per run; use a module's cron to recrawl",
@@ -42,7 +39,7 @@ package enum ConfigurationNames {
     private static let values = Dictionary(
         EngineConfiguration.keys.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
 
-    /// Everything that begins some key: `store` and `store.retention`.
+    /// Every section prefix, such as `store` and `store.retention`.
     private static let sections: Set<String> = {
         var sections: Set<String> = ["policy"]
         for key in values.keys {
@@ -73,7 +70,7 @@ package enum ConfigurationNames {
         return .unknown("no such key" + (nearest.map { "; did you mean \($0)?" } ?? ""))
     }
 
-    /// For keys of other programs that people bring along.
+    /// Advice for keys that users bring from other programs.
     private static func hint(_ path: String) -> String? {
         let parts = path.split(separator: ".")
         if parts.contains("redis") || parts.contains("compensator") || path == "cookie" {

@@ -1,5 +1,4 @@
-// The parts of a configuration that are lists or trees, and how a variable or a flag changes one value there.
-// Must not know what their keys mean.
+// The list- and table-valued parts of a configuration, and how a variable or flag sets a value inside one.
 
 /// A part that has a reader of its own instead of rows in the table of keys.
 package enum ConfigurationPart: String, Sendable, CaseIterable {
@@ -11,7 +10,7 @@ package enum ConfigurationPart: String, Sendable, CaseIterable {
 
     var isList: Bool { ![.proxy, .kafkaProperties, .downloaders].contains(self) }
 
-    /// One sentence.
+    /// A one-sentence description.
     var doc: String {
         switch self {
         case .overrides: "Overrides of the default retry policy for each error kind."
@@ -24,7 +23,7 @@ package enum ConfigurationPart: String, Sendable, CaseIterable {
         }
     }
 
-    /// The part that a key such as `sinks.0.type` lies in, and the way from there.
+    /// The part that contains a key such as `sinks.0.type`, and the remaining path.
     static func containing(_ key: String) -> (part: ConfigurationPart, path: [String])? {
         guard let part = allCases.first(where: { key.hasPrefix($0.rawValue + ".") }) else { return nil }
         return (part, key.dropFirst(part.rawValue.count).split(separator: ".").map(String.init))
@@ -32,12 +31,13 @@ package enum ConfigurationPart: String, Sendable, CaseIterable {
 }
 
 extension FileValue {
-    /// What stands in no file.
+    /// A null value without a file position.
     static let unset = FileValue(kind: .null, place: FilePlace(line: 0, column: 0))
 
-    /// Sets the value at a path, whose numbers are places in lists; what is missing on the way is made.
+    /// Sets the value at a path, creating missing containers. Numeric components are list indices.
     ///
-    /// - Returns: nil, or the length of a list in which that would leave a gap; nothing is changed then.
+    /// - Returns: nil on success. If an index would leave a gap, returns that list's length and changes
+    ///   nothing.
     mutating func set(_ path: ArraySlice<String>, to text: String) -> Int? {
         guard let step = path.first else {
             let number = text.contains(".") ? Double(text).map(Kind.number) : Int(text).map(Kind.integer)

@@ -1,5 +1,4 @@
-// What the table of keys says, for editors (JSON Schema) and for people (a page of the documentation).
-// Must not know any particular key.
+// Generates the JSON Schema and the reference page from the table of keys.
 
 extension EngineConfiguration {
     /// The schema of a configuration file, without that of its modules.
@@ -102,13 +101,13 @@ private struct SchemaSection {
 }
 
 extension ConfigurationKey {
-    /// What a value is in JSON, for interfaces that take one.
+    /// A key's JSON type, for APIs that accept its value.
     package enum Form: Sendable {
         case integer(ClosedRange<Int>)
         case ratio
         case boolean
         case choice([String])
-        /// Printable, and at most so many bytes.
+        /// Printable text, with its maximum length in bytes.
         case text(Int)
     }
 

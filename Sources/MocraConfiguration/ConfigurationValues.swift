@@ -1,5 +1,4 @@
-// Reading, writing and checking values by the table of keys.
-// Must not know any particular key.
+// Parses, formats and validates values according to the table of keys.
 
 import MocraFastPath
 
@@ -106,7 +105,7 @@ extension ConfigurationKey {
         }
     }
 
-    /// Whether `value` could be read and was written. Its range is not looked at.
+    /// Parses and stores `value`, without checking its range. Returns false if it cannot be parsed.
     func write(_ value: String, to configuration: inout EngineConfiguration) -> Bool {
         switch kind {
         case .number(let path, _, let unit):
@@ -145,11 +144,10 @@ extension ConfigurationKey {
         stored.isMultiple(of: unit.storedPerOne) ? String(stored / unit.storedPerOne) : "\(stored)ms"
     }
 
-    /// A number of bytes as keys take it: `100MB`, `64Mi`; nil for another text.
+    /// Parses a size such as `100MB` or `64Mi`. Returns nil for other text.
     package static func byteCount(_ text: String) -> Int? { number(text, .bytes) }
 
-    /// Decimal digits, with a suffix that the unit knows or none; nil when it is more than that or does not
-    /// fit.
+    /// Parses digits with an optional unit suffix. Returns nil for other text, or on overflow.
     private static func number(_ text: String, _ unit: NumberUnit) -> Int? {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         guard !digits.isEmpty, let number = Int(digits) else { return nil }

@@ -1,9 +1,6 @@
-// Everything that can be configured, as one typed value with the defaults.
-// Must not know where a value came from: flags, files and the environment all use `set`.
-
 public import MocraFastPath
 
-/// The configuration of an engine: one value a section, one property a key.
+/// The configuration of an engine, with one value per section and one property per key.
 ///
 /// `EngineConfiguration.keys` declares each key with its unit, default and range; `validate` and `set` use
 /// those declarations.
@@ -55,7 +52,7 @@ public struct NodeConfiguration: Sendable, Equatable {
 public struct DownloadConfiguration: Sendable, Equatable {
     /// The fetch client's settings. Its `userAgent` is empty by default; see `effectiveUserAgent`.
     public var fetch: FetchConfiguration
-    /// Redirects in a row before a URL ends with `redirect_loop`.
+    /// The maximum number of consecutive redirects before a URL fails with `redirect_loop`.
     public var maxRedirects = 10
     /// The largest file that is saved; nil for no limit. Units: bytes.
     public var maxFileSizeBytes: Int?
@@ -109,12 +106,12 @@ public enum RobotsMode: String, Sendable, CaseIterable {
     case ignore
 }
 
-/// Section `politeness`. Delay and concurrency are a host name's; robots.txt is an origin's.
+/// Section `politeness`. Delay and concurrency apply per host name, and robots.txt per origin.
 public struct PolitenessConfiguration: Sendable, Equatable {
     public var robots = RobotsMode.obey
     /// How long a robots.txt is cached. Units: milliseconds.
     public var robotsTtlMs = 86_400_000
-    /// Between two requests to a host. Units: milliseconds.
+    /// The delay between two requests to a host. Units: milliseconds.
     public var delayMs = 1_000
     /// Maximum concurrent requests per host.
     public var perHostConcurrency = 1
@@ -132,9 +129,9 @@ public struct PolitenessConfiguration: Sendable, Equatable {
 
 /// The order in which a host's URLs are fetched. A higher priority always comes first.
 public enum FrontierStrategy: String, Sendable, CaseIterable {
-    /// Then the smaller depth, then as discovered.
+    /// Lowest depth first, then discovery order.
     case breadth
-    /// Then as discovered.
+    /// Discovery order within each priority.
     case best
 }
 
@@ -142,15 +139,15 @@ public enum FrontierStrategy: String, Sendable, CaseIterable {
 public struct FrontierConfiguration: Sendable, Equatable {
     /// Maximum depth from a seed URL; nil for no limit.
     public var maxDepth: Int?
-    /// URLs fetched in a run; nil for no limit.
+    /// Maximum URLs to fetch in a run; nil for no limit.
     public var maxPages: Int?
-    /// URLs fetched of one host in a run; nil for no limit.
+    /// Maximum URLs to fetch from one host in a run; nil for no limit.
     public var maxPagesPerHost: Int?
-    /// URLs fetched of one registrable domain in a run, whatever its hosts; nil for no limit.
+    /// Maximum URLs to fetch from one registrable domain in a run; nil for no limit.
     public var maxPagesPerDomain: Int?
-    /// Bytes received with pages in a run; nil for no limit.
+    /// Maximum bytes of pages to receive in a run; nil for no limit.
     public var maxBytes: Int?
-    /// Bytes received from one host in a run; nil for no limit.
+    /// Maximum bytes to receive from one host in a run; nil for no limit.
     public var maxBytesPerHost: Int?
     /// How long after its first fetch a host is crawled; nil for no limit. Units: milliseconds.
     public var maxTimeMsPerHost: Int?
@@ -167,7 +164,7 @@ public struct FrontierConfiguration: Sendable, Equatable {
     public var exclude: [String] = []
     /// Whether endlessly generated URLs are refused. Turn it off if pages that differ only in numbers matter.
     public var trapGuard = true
-    /// What makes two links one URL: rules of `URLCanonicalization`, by their names in snake case.
+    /// The `URLCanonicalization` rules to apply before deduplication, by their names in snake case.
     public var canonicalize = Self.rules.filter { URLCanonicalization.default.contains($1) }.map(\.key)
 
     public init() {}
@@ -206,7 +203,7 @@ public struct CrawlerConfiguration: Sendable, Equatable {
     public var taskConcurrency = 8
     /// A node exits after it has been idle for this long; 0 disables that. Units: milliseconds.
     public var idleStopMs = 0
-    /// Nil: the name of the machine.
+    /// The node's ID; nil uses the machine's name.
     public var nodeID: String?
 
     public init() {}

@@ -1,5 +1,4 @@
-// The values of a configuration file with their places, whichever language it is written in.
-// Must not know what keys mean.
+// A configuration file's values and their positions, independent of TOML or YAML.
 
 /// A line and a column in a file, both counted from 1.
 public struct FilePlace: Sendable, Hashable, Comparable {
@@ -22,7 +21,7 @@ public struct FileFault: Error, Sendable, Equatable, CustomStringConvertible {
     public var file: String
     /// Its line is 0 if the error has no position.
     public var place: FilePlace
-    /// As `modules[0].nodes[1].fields.price`; empty for the file as a whole.
+    /// The key's path, such as `modules[0].nodes[1].fields.price`; empty for the whole file.
     public var key: String
     /// What was found, what is accepted.
     public var message: String
@@ -50,9 +49,9 @@ package struct FileValue: Sendable {
         case integer(Int)
         case number(Double)
         case boolean(Bool)
-        /// As RFC 3339 writes it.
+        /// A date or time in RFC 3339 form.
         case time(String)
-        /// Of YAML: a key without a value.
+        /// A YAML key without a value.
         case null
     }
 
@@ -101,7 +100,7 @@ package struct FileValue: Sendable {
         }
     }
 
-    /// What it is, for an error.
+    /// A description of the value for error messages.
     package var found: String {
         switch kind {
         case .table: "a table"
@@ -135,7 +134,7 @@ package struct FileValue: Sendable {
         if case .text = kind { "a string" } else { found }
     }
 
-    /// All that it says, without places.
+    /// A serialization of the value, without positions.
     package var content: String {
         switch kind {
         case .table(let entries):
@@ -147,7 +146,7 @@ package struct FileValue: Sendable {
         }
     }
 
-    /// A single value as a person would type it; nil for tables, arrays and nothing.
+    /// A scalar as plain text; nil for tables, arrays and null.
     package var typed: String? {
         switch kind {
         case .text(let text), .time(let text): text
@@ -157,7 +156,7 @@ package struct FileValue: Sendable {
     }
 }
 
-/// Collects what is wrong with a file.
+/// Collects a file's errors.
 package final class FaultList {
     let file: String
     package private(set) var faults: [FileFault] = []
@@ -168,13 +167,13 @@ package final class FaultList {
         faults.append(FileFault(file: file, place: place, key: key, message: message))
     }
 
-    /// Errors: `FileFaults` with all of them, if there are any.
+    /// Throws all recorded errors in file order, if there are any.
     package func finish() throws(FileFaults) {
         guard faults.isEmpty else { throw FileFaults(faults: faults.sorted { $0.place < $1.place }) }
     }
 }
 
-/// Reads a table key by key; what is wrong goes to the list, and what nobody asked for too.
+/// Reads a table key by key, recording invalid values and unknown keys as faults.
 package struct TableReader {
     let path: String
     let place: FilePlace
@@ -182,7 +181,7 @@ package struct TableReader {
     private let faults: FaultList
     private var known: [String] = []
 
-    /// Nil, and a fault, for what is no table.
+    /// Returns nil and records a fault if the value is not a table.
     package init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard case .table(let entries) = value.kind else {
             faults.add(path, at: value.place, "found \(value.foundForTable), accepted: a table")
@@ -194,7 +193,7 @@ package struct TableReader {
         self.faults = faults
     }
 
-    /// The table that a key's value is; nil, and a fault, for any other value.
+    /// A reader for a nested table. Returns nil and records a fault for any other value.
     package func table(_ key: String, _ value: FileValue) -> TableReader? {
         TableReader(value, path(of: key), faults)
     }
@@ -203,7 +202,7 @@ package struct TableReader {
         path.isEmpty ? key : key.isEmpty ? path : "\(path).\(key)"
     }
 
-    /// A value as it is; nil when it is missing.
+    /// Marks the key as known, and returns its raw value if present.
     package mutating func value(_ key: String) -> FileValue? {
         known.append(key)
         return peek(key)
@@ -218,7 +217,7 @@ package struct TableReader {
         return entries
     }
 
-    /// A value that `read` makes of it; nil when it is missing or wrong. `accepted` completes the error.
+    /// Converts a key's value with `read`. Nil if it is missing or invalid; the fault then quotes `accepted`.
     package mutating func read<Value>(
         _ key: String, _ accepted: String, _ read: (FileValue.Kind) -> Value?
     ) -> Value? {
@@ -285,7 +284,7 @@ package struct TableReader {
         }
     }
 
-    /// The values of an array; of a single value an array of one.
+    /// An array's elements, or a single value as a list of one.
     package mutating func list(_ key: String) -> [FileValue] {
         guard let value = value(key) else { return [] }
         if case .array(let values) = value.kind { return values }
@@ -297,10 +296,10 @@ package struct TableReader {
         faults.add(path(of: key), at: value.place, message)
     }
 
-    /// As above, at the table's own place.
+    /// Records a fault at the table's own position.
     package func fault(_ key: String, _ message: String) { faults.add(path(of: key), at: place, message) }
 
-    /// Notes the keys that nobody asked for, with the nearest one that is known.
+    /// Records a fault for each key that was never read, suggesting the closest known one.
     package func finish() {
         for entry in entries where !known.contains(entry.key) {
             let nearest = EditDistance.nearest(to: entry.key, among: known)

@@ -1,6 +1,4 @@
-// An entry of `logger.outputs[]`. Must not know how a log is written.
-
-/// Where the lines of a node's log go.
+/// A destination for a node's log: one entry of `logger.outputs[]`.
 public enum LogOutput: Sendable, Equatable {
     /// When a log file is rotated, in UTC.
     public enum Rotation: String, Sendable, CaseIterable {
@@ -18,7 +16,7 @@ extension LogOutput {
         case console, file
     }
 
-    /// Nil, and faults, for an entry that is wrong.
+    /// Returns nil and records faults if the entry is invalid.
     init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults), let kind: Kind = table.type() else { return nil }
         let before = faults.faults.count

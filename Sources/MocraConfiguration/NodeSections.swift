@@ -1,10 +1,9 @@
-// Sections of the configuration that are a node's, which runs modules again and again and has an API.
-// Must not know the node.
+// The configuration sections that apply to a long-running node.
 
 /// Section `api`.
 public struct APIConfiguration: Sendable, Equatable {
     public var bind = "127.0.0.1"
-    /// Nil: there is no API. 0: one that the system chooses.
+    /// The API's port. Nil disables the API, and 0 lets the system choose.
     public var port: Int?
     /// A key with full access. `apiKeyFile` is safer.
     public var apiKey: String?
@@ -52,7 +51,7 @@ public struct LimitsConfiguration: Sendable, Equatable {
     public var maxInflight = 256
     /// A module's circuit breaker opens after this many failed runs within `breakerWindowMs`.
     public var breakerFailures = 5
-    /// Units: milliseconds.
+    /// The window in which `breakerFailures` are counted. Units: milliseconds.
     public var breakerWindowMs = 10_000
     /// How long the circuit breaker stays open. Units: milliseconds.
     public var breakerOpenMs = 30_000
@@ -69,11 +68,11 @@ public struct LimitsConfiguration: Sendable, Equatable {
 
 /// Section `warmup`: how a starting node checks its components.
 public struct WarmupConfiguration: Sendable, Equatable {
-    /// For one attempt. Units: milliseconds.
+    /// The timeout for one attempt. Units: milliseconds.
     public var timeoutMs = 30_000
     /// After this many attempts the node starts without the component, and is degraded.
     public var attempts = 5
-    /// After the first attempt; it doubles with each further one. Units: milliseconds.
+    /// The delay after the first attempt, which then doubles. Units: milliseconds.
     public var backoffMs = 500
 
     public init() {}
@@ -85,7 +84,7 @@ public struct TelemetryConfiguration: Sendable, Equatable {
     public var metricsEnabled = true
     /// `ADDRESS:PORT` of a separate metrics listener, which also works without an API.
     public var metricsBind: String?
-    /// Where traces go, by OTLP over HTTP.
+    /// The OTLP/HTTP endpoint for traces.
     public var otlpEndpoint: String?
     /// The node's service name in traces.
     public var serviceName = "mocra"
@@ -107,7 +106,7 @@ public struct SchedulerConfiguration: Sendable, Equatable {
 
 /// Section `event_bus`.
 public struct EventBusConfiguration: Sendable, Equatable {
-    /// Events that may wait for one listener.
+    /// The maximum number of events queued for one listener.
     public var capacity = 1_024
     /// Maximum concurrent readers of a node's events.
     public var concurrency = 64
@@ -123,7 +122,7 @@ public enum LogLevel: String, Sendable, CaseIterable {
 /// How a line of a node's log is written.
 public enum LogFormat: String, Sendable, CaseIterable {
     case text
-    /// One object a line.
+    /// One JSON object per line.
     case json
 }
 
@@ -131,7 +130,7 @@ public enum LogFormat: String, Sendable, CaseIterable {
 public struct LoggerConfiguration: Sendable, Equatable {
     public var level = LogLevel.info
     public var format = LogFormat.text
-    /// Each of them gets every line.
+    /// The destinations, each of which receives every line.
     public var outputs: [LogOutput] = [.console]
     /// Lowers the level `.debug` to trace. The released `LogLevel` cannot gain a case.
     private var isTracing = false

@@ -1,4 +1,4 @@
-// An entry of `policy.overrides[]` as a file has it. Must not know what it changes.
+// Parses an entry of `policy.overrides[]`.
 
 import MocraFastPath
 
@@ -7,7 +7,7 @@ extension PolicyOverride {
         case linear, exponential
     }
 
-    /// Nil, and faults, for an entry that is wrong; `index` is its place in the list.
+    /// Returns nil and records faults if the entry is invalid. `index` is its position in the list.
     init?(_ value: FileValue, _ path: String, _ index: Int, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults) else { return nil }
         let before = faults.faults.count

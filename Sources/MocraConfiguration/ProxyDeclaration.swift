@@ -1,4 +1,4 @@
-// Section `proxy`: what a node's fetches go through. Must not know a fetch.
+// Section `proxy`.
 
 import Foundation
 package import MocraFastPath
@@ -17,7 +17,7 @@ public struct ProxyDeclaration: Sendable, Equatable {
         var proxy: FetchProxy
         /// A file whose first line is its password.
         var passwordFile: String?
-        /// Fetches a second.
+        /// Maximum requests per second.
         var rate: Double?
     }
 
@@ -27,19 +27,19 @@ public struct ProxyDeclaration: Sendable, Equatable {
 
     var isEnabled = true
     var ways: [Way] = []
-    /// Where lists of proxies are, one a line.
+    /// URLs that list proxies, one per line.
     var providers: [WebURL] = []
     var options = ProxyPool.Options()
     private var isTrusted = false
 
-    /// A table; nil, and a fault that does not say what was there, since that may have a password.
+    /// Like `TableReader.init`, but the fault omits the value, which may contain a password.
     private static func table(_ value: FileValue, _ path: String, _ faults: FaultList) -> TableReader? {
         if case .table = value.kind { return TableReader(value, path, faults) }
         faults.add(path, at: value.place, "accepted: a table")
         return nil
     }
 
-    /// Nil, and faults, for a section that is wrong.
+    /// Returns nil and records faults if the section is invalid.
     init?(_ value: FileValue, _ faults: FaultList) {
         guard var table = Self.table(value, "proxy", faults) else { return nil }
         let before = faults.faults.count
@@ -118,11 +118,11 @@ public struct ProxyDeclaration: Sendable, Equatable {
         pool.finish()
     }
 
-    // MARK: In use
+    // MARK: Building the pool
 
-    /// The pool for all runs of a node; nil where the section is switched off.
+    /// The pool that all of a node's runs share; nil if the section is disabled.
     ///
-    /// Errors: what is wrong with a password file.
+    /// Errors: a password file is unreadable or empty.
     package func pool() throws(FetchError) -> ProxyPool? {
         guard isEnabled else { return nil }
         var proxies: [FetchProxy] = []
@@ -138,11 +138,11 @@ public struct ProxyDeclaration: Sendable, Equatable {
         return ProxyPool(tiers: [own], options: options, rates: rates) {
             var found: [FetchProxy] = []
             for provider in providers {
-                // One that is away for a moment has the proxies that it had.
+                // A provider that is temporarily down keeps its last list.
                 let list = try? await Self.list(of: provider, isTrusted: isTrusted)
                 found += known.list(of: provider, now: list)
             }
-            // What the file names goes before what a service does.
+            // Proxies from the file are preferred to those from providers.
             return own.isEmpty ? [found] : [own, found]
         }
     }
@@ -166,7 +166,7 @@ public struct ProxyDeclaration: Sendable, Equatable {
             isTrusted: way.proxy.isTrusted)
     }
 
-    /// Lines of a service; those that name no proxy are left out.
+    /// Fetches a provider's list, skipping lines that are not proxies.
     private static func list(of provider: WebURL, isTrusted: Bool) async throws -> [FetchProxy] {
         var configuration = FetchConfiguration()
         configuration.usesSearchDomains = true
@@ -211,15 +211,15 @@ public struct ProxyDeclaration: Sendable, Equatable {
         text.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
     }
 
-    /// Gives the buffers back, which the fetcher's end waits for.
+    /// Releases the response, which the fetcher's shutdown waits for.
     private static func discard(_ response: consuming FetchResponse) {}
 }
 
-/// What services named last.
+/// Each provider's last non-empty list.
 private final class ProviderLists: Sendable {
     private let lists = Mutex<[WebURL: [FetchProxy]]>([:])
 
-    /// `now`: nil where the service did not say.
+    /// Updates and returns a provider's list. `now` is nil if its fetch failed.
     func list(of provider: WebURL, now: [FetchProxy]?) -> [FetchProxy] {
         lists.withLock { lists in
             if let now, !now.isEmpty { lists[provider] = now }

@@ -1,6 +1,3 @@
-// What is wrong with a cron expression, and what to write instead.
-// Must not know how expressions are read.
-
 /// An invalid cron expression.
 public struct CronError: Error, Sendable, Equatable {
     /// The whole text, as it was given.

@@ -1,14 +1,13 @@
-// When something is to run, again and again: a cron expression in a time zone, or an interval.
-// Must not know a clock or what runs.
-
 /// A cron schedule.
 ///
-/// Shape: `MINUTE HOUR DAY MONTH WEEKDAY`, with a `SECOND` in front if wanted. A field is `*` or a list of
-/// values, ranges (`1-5`, `mon-fri`, `22-2`) and steps (`*/15`, `8-18/2`). Weekdays go from 0, Sunday, to 6;
-/// 7 is Sunday too. A day has to match either field of days where both leave some out, as in crontab(5). For
-/// days there are also `L` (the last one), `L-3`, `15W` (the nearest working day), `LW`, `FRI#2` (the second
-/// Friday) and `FRIL` (the last one); `?` is `*`. `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly`
-/// are the usual shorthands, `@every 90s` for an interval. `CRON_TZ=Europe/Berlin` in front names a zone.
+/// Shape: `MINUTE HOUR DAY MONTH WEEKDAY`, optionally preceded by `SECOND`. A field is `*` or a list of
+/// values, ranges (`1-5`, `mon-fri`, `22-2`) and steps (`*/15`, `8-18/2`). Weekdays run from 0, Sunday, to 6;
+/// 7 is also Sunday. If both day fields are restricted, a day may match either, as in crontab(5).
+///
+/// The day fields also accept `L` (the last day), `L-3`, `15W` (the nearest working day), `LW`, `FRI#2` (the
+/// second Friday), `FRIL` (the last Friday), and `?` for `*`. The shorthands are `@yearly`, `@monthly`,
+/// `@weekly`, `@daily`, `@hourly`, and `@every 90s` for an interval. A prefix such as `CRON_TZ=Europe/Berlin`
+/// sets the time zone.
 ///
 /// When clocks go forward, a skipped time fires once, immediately. When they go back, a repeated time fires
 /// only the first time. An expression that matches every hour, such as `*/15 * * * *`, keeps its interval
@@ -20,9 +19,9 @@ public struct CronExpression: Sendable, Equatable {
         case interval(Int64)
     }
 
-    /// As it was written.
+    /// The expression as it was written.
     public let text: String
-    /// The zone of its times.
+    /// The time zone in which it is evaluated.
     public let timeZone: TimeZoneRules
     private let rhythm: Rhythm
 
@@ -53,7 +52,7 @@ public struct CronExpression: Sendable, Equatable {
         }
     }
 
-    /// The first time after `instant`; nil when the calendar has no more. An interval counts from `anchor`.
+    /// The first matching time after `instant`, or nil if there is none. An interval counts from `anchor`.
     ///
     /// Complexity: some microseconds, even for a time that is decades away.
     public func next(
@@ -71,7 +70,7 @@ public struct CronExpression: Sendable, Equatable {
         }
     }
 
-    /// The last time before `instant`, as `next`.
+    /// The last matching time before `instant`. See `next`.
     public func previous(
         before instant: WallClockInstant, anchor: WallClockInstant = WallClockInstant(milliseconds: 0)
     ) -> WallClockInstant? {
@@ -88,12 +87,12 @@ public struct CronExpression: Sendable, Equatable {
         }
     }
 
-    // MARK: Times of the day
+    // MARK: Fixed times of day
 
     private func fixed(_ fields: CronFields, _ second: Int64) -> Int64? {
         let segment = timeZone.segment(at: second)
         var local = second + segment.offset + 1
-        // Times that are there twice had their turn.
+        // Skip the local times that repeat after the clocks go back, since they have already fired.
         if let start = segment.start { local = max(local, start + segment.offsetBefore) }
         return fields.next(from: local).map(timeZone.instant(ofLocal:))
     }
@@ -105,7 +104,7 @@ public struct CronExpression: Sendable, Equatable {
         return fields.previous(upTo: local).map(timeZone.instant(ofLocal:))
     }
 
-    // MARK: What follows the clock
+    // MARK: Schedules that match every hour
 
     private func following(_ fields: CronFields, _ second: Int64) -> Int64? {
         var instant = second + 1
@@ -113,7 +112,7 @@ public struct CronExpression: Sendable, Equatable {
         var searched: (from: Int64, found: Int64)?
         while true {
             let local = instant + segment.offset
-            // Between the two there is none, wherever the clock was put.
+            // The last search stays valid for any local time between its start and its result.
             if searched.map({ local < $0.from || local > $0.found }) ?? true {
                 guard let found = fields.next(from: local) else { return nil }
                 searched = (local, found)
@@ -149,6 +148,6 @@ public struct CronExpression: Sendable, Equatable {
 }
 
 extension CronExpression: CustomStringConvertible {
-    /// As it was written.
+    /// The expression as it was written.
     public var description: String { text }
 }

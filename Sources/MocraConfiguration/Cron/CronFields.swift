@@ -1,7 +1,4 @@
-// The fields of a cron expression as sets of bits, and the search for the times that they name.
-// Must not know time zones: times are those of a clock on a wall, in seconds since 1970-01-01T00:00:00 there.
-
-/// Second, minute, hour, day and month that are to match.
+/// A cron expression's fields as bit sets. Times are local, in seconds since 1970-01-01T00:00:00.
 struct CronFields: Equatable {
     /// Bits 0 to 59.
     var seconds: UInt64 = 1
@@ -13,7 +10,7 @@ struct CronFields: Equatable {
     /// Bits 1 to 12.
     var months: UInt64 = 0
 
-    /// The calendar repeats itself after so many months, weekdays too: 146,097 days are 20,871 weeks.
+    /// The Gregorian calendar repeats every 400 years, including weekdays: 146,097 days are 20,871 weeks.
     private static let cycleMonths = 400 * 12
     private static let daySeconds: Int64 = 86_400
 
@@ -120,33 +117,33 @@ struct CronFields: Equatable {
     }
 }
 
-/// The days that a month has of those that two fields name.
+/// The day-of-month and weekday fields, which together select a month's days.
 struct CronDays: Equatable {
     /// Days of the month, bits 1 to 31.
     var days: UInt32 = 0
     /// Days before the last one of the month, bits 0 to 30.
     var daysBeforeLast: UInt32 = 0
-    /// Days whose nearest working day is meant, bits 1 to 31.
+    /// Days given as `15W`, bits 1 to 31.
     var nearest: UInt32 = 0
     /// The month's last working day.
     var isLastWorkingDay = false
     /// Weekdays, bits 0 (Sunday) to 6.
     var weekdays: UInt8 = 0
-    /// Weekdays by their number in the month, from 0: bit 7 × number + weekday.
+    /// Weekdays given as `FRI#2`: bit 7 × (occurrence − 1) + weekday.
     var numbered: UInt64 = 0
-    /// Weekdays whose last one in the month is meant, as `weekdays`.
+    /// Weekdays given as `FRIL`, with the same bits as `weekdays`.
     var last: UInt8 = 0
 
     private static let everyDay: UInt32 = ~1
     private static let everyWeekday: UInt8 = 0x7F
 
-    /// Whether the field of days leaves a day out.
+    /// Whether the day-of-month field is restricted.
     private var namesDays: Bool { days != Self.everyDay }
     private var namesWeekdays: Bool { weekdays != Self.everyWeekday }
 
-    /// The month's days that match, bits 1 to 31. `firstDay` is the month's first since 1970.
+    /// The month's matching days, as bits 1 to 31. `firstDay` is its first day, counted from 1970.
     ///
-    /// A day has to match either field when both leave some out, and both otherwise, as crontab(5) has it.
+    /// If both fields are restricted, a day may match either, as in crontab(5).
     func mask(year: Int64, month: Int, firstDay: Int64) -> UInt32 {
         let length = Self.length(year: year, month: month)
         let all = ~(~1 << UInt32(length)) & Self.everyDay

@@ -1,13 +1,10 @@
-// Reads a cron expression: fields, names, ranges, steps, and what Quartz added for days.
-// Must not know time zones or clocks.
-
-/// Reads a text once, front to back; what is wrong is said with its column.
+/// Parses a cron expression, including Quartz's day extensions. Errors give their column.
 struct CronParser {
     /// What a field may hold.
     private struct Kind {
         let name: String
         let range: ClosedRange<Int>
-        /// Three letters each, from the range's first value on.
+        /// Three-letter names for the values, in order.
         var names: [String] = []
 
         static let second = Kind(name: "second", range: 0...59)
@@ -38,13 +35,13 @@ struct CronParser {
         "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
         "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
     ]
-    /// Longer ones are nobody's schedule.
+    /// The maximum length of an expression.
     private static let lengthMax = 1_000
     private static let form = "write MINUTE HOUR DAY MONTH WEEKDAY, as in \"0 3 * * *\""
 
     let text: String
     let words: [Word]
-    /// What stood behind `CRON_TZ=` or `TZ=`.
+    /// The value of a `CRON_TZ=` or `TZ=` prefix.
     let zone: Word?
 
     init(_ text: String) throws(CronError) {
@@ -74,7 +71,7 @@ struct CronParser {
         self.zone = zone
     }
 
-    // MARK: The whole
+    // MARK: Expressions
 
     /// Milliseconds of an `@every`; nil for other expressions.
     func interval() throws(CronError) -> Int64? {
@@ -156,7 +153,7 @@ struct CronParser {
         }
     }
 
-    /// `*`, `7`, `mon`, `1-5`, `22-2`, and each with a step behind a slash.
+    /// Parses `*`, `7`, `mon`, `1-5` or `22-2`, each with an optional `/step`.
     private func values(_ part: Word, _ kind: Kind) throws(CronError) -> UInt64 {
         let pieces = part.text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         let range = Word(text: pieces[0], column: part.column)
@@ -177,7 +174,7 @@ struct CronParser {
                 last = max(first, kind.last)
             }
         }
-        // A range may go over the end: 22-2 is the night, fri-mon the long week-end.
+        // A range may wrap around, as in 22-2 or fri-mon.
         if first > kind.last, last < first { first -= kind.count }
         let length = last >= first ? last - first : last - first + kind.count
         var found: UInt64 = 0
@@ -212,7 +209,7 @@ struct CronParser {
         guard word.text.utf8.allSatisfy(ASCII.isDigit), let step = Int(word.text), step > 0 else {
             throw error(word, "\(word.text.debugDescription) is not a valid step", "use a positive integer")
         }
-        // Such a step would begin anew with every round of the field, which nobody means.
+        // A step restarts with each cycle of its field, so a larger one would not give the intended interval.
         guard step <= kind.count else {
             let unit = [Kind.second.name: "s", Kind.minute.name: "m", Kind.hour.name: "h"][kind.name]
             throw error(
@@ -223,7 +220,7 @@ struct CronParser {
         return step
     }
 
-    // MARK: Days as Quartz has them
+    // MARK: Quartz day extensions
 
     /// `L`, `L-3`, `LW`, `15W`; false when it is none of them.
     private func nearDay(_ part: Word, _ days: inout CronDays) throws(CronError) -> Bool {

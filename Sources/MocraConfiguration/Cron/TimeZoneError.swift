@@ -1,5 +1,3 @@
-// What keeps a time zone from being known, as a person reads it.
-
 /// An unknown or unreadable time zone.
 public struct TimeZoneError: Error, Sendable, Equatable {
     /// What is wrong.

@@ -1,17 +1,14 @@
-// The format of zone files: TZif, versions 1 to 4 (RFC 9636), and the rule at their end for the years to
-// come. Must not know where files lie. Any bytes end in a value or in nil.
-
-/// Reads the bytes of a zone file.
+/// Parses TZif time zone files, versions 1 to 4 (RFC 9636), including the footer's rule for future years.
 struct TimeZoneFile {
-    /// Until when the rule at the end is written out as changes.
+    /// The last year for which the footer's rule is expanded into transitions.
     static let lastYear: Int64 = 2_200
-    /// Farther from UTC no clock is.
+    /// The largest plausible offset from UTC.
     private static let offsetMax: Int64 = 26 * 3_600
 
     private let bytes: [UInt8]
     private var position = 0
 
-    /// The changes and offsets of `TimeZoneRules`; nil for bytes that are no zone file.
+    /// Parses a zone file. Returns nil if it is invalid.
     static func rules(_ bytes: [UInt8], name: String) -> TimeZoneRules? {
         var file = TimeZoneFile(bytes: bytes)
         return file.rules(name)
@@ -19,7 +16,7 @@ struct TimeZoneFile {
 
     private struct Header {
         var version: UInt8
-        /// As the format has them: local and UTC marks, leap seconds, changes, kinds of time, characters.
+        /// In file order: UT and standard indicators, leap seconds, transitions, time types and characters.
         var counts: [Int]
     }
 
@@ -27,7 +24,7 @@ struct TimeZoneFile {
         guard var head = header() else { return nil }
         var width = 4
         if head.version > 0 {
-            // What old readers need comes first, once more.
+            // Skip the version 1 block, which repeats the data with 32-bit times.
             guard skip(Self.size(head, width: 4)), let second = header() else { return nil }
             (head, width) = (second, 8)
         }

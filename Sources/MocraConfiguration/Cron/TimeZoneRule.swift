@@ -1,9 +1,6 @@
-// The rule for the years to come, as `TZ` has it: `CET-1CEST,M3.5.0,M10.5.0/3` (POSIX, chapter 8.3).
-// Must not know files.
-
-/// A standard time, and perhaps a summer time with its begin and end in each year.
+/// A POSIX `TZ` rule (chapter 8.3), such as `CET-1CEST,M3.5.0,M10.5.0/3`: standard and optional summer time.
 struct TimeZoneRule: Equatable {
-    /// A day of each year, and the seconds from its midnight by the clock.
+    /// A yearly transition: its day, and its local time in seconds after midnight.
     struct Change: Equatable {
         enum Day: Equatable {
             /// `J60`: 1 to 365; February 29th is never counted.
@@ -23,7 +20,7 @@ struct TimeZoneRule: Equatable {
     /// Begin and end of the summer time.
     var changes: (begin: Change, end: Change)?
 
-    /// Nil for a text that is no rule.
+    /// Returns nil if the rule is invalid.
     init?(_ text: String) {
         guard !text.isEmpty else { return }
         var reader = Reader(rest: text[...])
@@ -40,13 +37,13 @@ struct TimeZoneRule: Equatable {
         changes = (begin, end)
     }
 
-    /// Writes the rule out behind the changes that a file lists.
+    /// Appends the rule's transitions after those that the file lists, through `lastYear`.
     func append(to moments: inout [Int64], _ offsets: inout [Int64], through lastYear: Int64) {
         guard let standard, let changes else { return }
         let last = moments.last ?? .min
         let firstYear = moments.last.map { CivilDate(daysSince1970: max($0, 0) / 86_400).year } ?? 1_970
         for year in stride(from: firstYear, through: lastYear, by: 1) {
-            // Each is told by the clock as it goes before.
+            // A transition's local time uses the offset in effect before it.
             let begin = (Self.second(changes.begin, year) - standard, summer)
             let end = (Self.second(changes.end, year) - summer, standard)
             for (moment, offset) in begin.0 <= end.0 ? [begin, end] : [end, begin]
@@ -57,7 +54,7 @@ struct TimeZoneRule: Equatable {
         }
     }
 
-    /// The seconds since 1970 of a change in a year, by the clock.
+    /// A transition's local time in `year`, in seconds since 1970.
     private static func second(_ change: Change, _ year: Int64) -> Int64 {
         let newYear = CivilDate(year: year, month: 1, day: 1).daysSince1970
         let day: Int64
@@ -140,7 +137,7 @@ struct TimeZoneRule: Equatable {
                 guard let number = number(0...365) else { return nil }
                 day = .ordinal(number)
             }
-            // Two in the morning, unless it says otherwise.
+            // The default time is 02:00.
             guard take("/") else { return Change(day: day, seconds: 7_200) }
             return time(hoursMax: 167).map { Change(day: day, seconds: $0) }
         }

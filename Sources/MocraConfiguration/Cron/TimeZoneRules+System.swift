@@ -1,13 +1,13 @@
-// Where a Linux system keeps its time zones, and which one is its own.
+// Loads the system's time zones.
 
 import Glibc
 
 extension TimeZoneRules {
     private static let wayOut = "use a name such as Europe/Berlin; see `ls /usr/share/zoneinfo`"
 
-    /// A zone of the system's, such as `Europe/Berlin`, from `/usr/share/zoneinfo` or where `TZDIR` says.
+    /// Loads a zone such as `Europe/Berlin` from `TZDIR`, or from `/usr/share/zoneinfo`.
     ///
-    /// Errors: `TimeZoneError` for a name that is not there.
+    /// Errors: `TimeZoneError` if the zone does not exist.
     public init(named name: String) throws(TimeZoneError) {
         if ["UTC", "GMT", "Z", "Etc/UTC"].contains(name) {
             self = TimeZoneRules(name: name, changes: [], offsets: [0])
@@ -29,9 +29,9 @@ extension TimeZoneRules {
         try self.init(path: folder + "/" + name, name: name)
     }
 
-    /// The machine's own zone: what `TZ` names, or `/etc/localtime`; UTC where there is neither.
+    /// The machine's zone, from `TZ` or else `/etc/localtime`. UTC if there is neither.
     ///
-    /// Errors: `TimeZoneError` when `TZ` names none.
+    /// Errors: `TimeZoneError` if `TZ` is invalid.
     public static func current() throws(TimeZoneError) -> TimeZoneRules {
         if var name = variable("TZ") {
             if name.hasPrefix(":") { name.removeFirst() }
@@ -72,7 +72,7 @@ extension TimeZoneRules {
         self = rules
     }
 
-    /// What the link behind a path says after `zoneinfo/`.
+    /// The zone name after `zoneinfo/` in the resolved path.
     private static func linkedName(_ path: String) -> String? {
         guard let words = FilePaths.resolved(path)?.split(separator: "/") else { return nil }
         guard let folder = words.lastIndex(of: "zoneinfo"), folder + 1 < words.count else { return nil }

@@ -1,21 +1,20 @@
-// When a time zone's clocks are put forward and back, from the system's zone files (RFC 9636).
+// Time zone transitions, from the system's zone files (RFC 9636).
 //
-// Foundation has time zones too, but the part that the engine links knows no names, and the whole brings the
-// tables of ICU, which weigh more than the rest of a static binary. The files come with every Linux system,
-// are kept up to date by it (governments change clocks at short notice), and list each change, which is what
-// a search for times needs.
+// Foundation is not used: the part that the engine links has no named zones, and the rest needs ICU's tables,
+// which outweigh the rest of a static binary. The system keeps its files up to date, and they list every
+// transition, which the cron search needs.
 
 /// The offsets of a time zone from UTC, and when they change.
 public struct TimeZoneRules: Sendable, Equatable {
-    /// A time without a change of the clocks.
+    /// A period with a constant offset.
     struct Segment: Equatable {
-        /// Its first second since 1970; nil when nothing was before.
+        /// Its start, in seconds since 1970; nil for the first segment.
         var start: Int64?
-        /// The second after its last one; nil when nothing follows.
+        /// Its exclusive end; nil for the last segment.
         var end: Int64?
         /// Seconds east of UTC.
         var offset: Int64
-        /// The same just before `start`.
+        /// The offset just before `start`.
         var offsetBefore: Int64
     }
 
@@ -29,14 +28,14 @@ public struct TimeZoneRules: Sendable, Equatable {
     /// Coordinated Universal Time.
     public static let utc = TimeZoneRules(name: "UTC", changes: [], offsets: [0])
 
-    /// `changes` are in order; those that change nothing are left out.
+    /// `changes` must be sorted. Those that keep the same offset are dropped.
     init(name: String, changes: [Int64], offsets: [Int64]) {
         precondition(offsets.count == changes.count + 1)
         var kept: [Int64] = []
         var keptOffsets = [offsets[0]]
         for (change, offset) in zip(changes, offsets.dropFirst()) {
             if kept.last == change {
-                // Of two at once the later counts.
+                // Of two simultaneous changes, the later one wins.
                 kept.removeLast()
                 keptOffsets.removeLast()
             }
@@ -55,7 +54,7 @@ public struct TimeZoneRules: Sendable, Equatable {
         return Int(segment(at: rest < 0 ? quotient - 1 : quotient).offset)
     }
 
-    /// The moment as a clock there shows it, with its offset: `2026-01-31T08:05:09+01:00`.
+    /// Formats an instant as local time with its offset: `2026-01-31T08:05:09+01:00`.
     public func text(of instant: WallClockInstant) -> String {
         let offset = offsetSeconds(at: instant)
         let local = WallClockInstant(milliseconds: instant.milliseconds + Int64(offset) * 1_000)
@@ -82,9 +81,10 @@ public struct TimeZoneRules: Sendable, Equatable {
             offset: offsets[index], offsetBefore: offsets[max(0, index - 1)])
     }
 
-    /// The moment of a time on the clock: the first one when it comes twice, the change when it is left out.
+    /// Converts a local time to UTC. A repeated time gives its first occurrence, and a skipped one the
+    /// transition.
     func instant(ofLocal local: Int64) -> Int64 {
-        // No clock is more than 26 hours from another, and none was put by more than a day.
+        // Start two days early, which exceeds any offset or transition.
         var segment = segment(at: local - 2 * 86_400)
         while let end = segment.end, local >= end + segment.offset { segment = self.segment(at: end) }
         return max(local - segment.offset, segment.start ?? .min)
