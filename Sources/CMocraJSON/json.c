@@ -22,7 +22,7 @@ static bool refuse(reader *reader, uint32_t offset, const char *reason) {
     return false;
 }
 
-// The byte at hand; at the end one that JSON has no use for.
+// The current byte, or 0 at the end, which is invalid in JSON.
 static inline uint8_t peek(const reader *reader) {
     return reader->at < reader->length ? reader->data[reader->at] : 0;
 }
@@ -33,7 +33,7 @@ static inline void skip_spaces(reader *reader) {
     while (at < reader->length && data[at] <= ' ') {
         if (data[at] != ' ' && data[at] != '\n' && data[at] != '\r' && data[at] != '\t') break;
         at++;
-        // Lines of printed JSON begin with many.
+        // Skip indentation eight spaces at a time.
         uint64_t block;
         while (reader->length - at >= 8 && (memcpy(&block, data + at, 8), block == 0x2020202020202020u))
             at += 8;
@@ -59,7 +59,7 @@ static uint32_t find_string_end(const reader *reader, uint32_t at) {
         memcpy(&block, data + at, 8);
         uint64_t quote = block ^ ones * '"';
         uint64_t backslash = block ^ ones * '\\';
-        // The high bit of each byte that is zero, or below 32. Those above the first hit may be false ones.
+        // Sets the high bit of each matching byte. Only the first hit is reliable.
         uint64_t found =
             ((quote - ones) & ~quote) | ((backslash - ones) & ~backslash) | ((block - ones * ' ') & ~block);
         if ((found & highs) != 0) return at + (uint32_t)__builtin_ctzll(found & highs) / 8;
@@ -83,7 +83,7 @@ static bool take_escape(reader *reader) {
            refuse(reader, start, "unknown escape sequence");
 }
 
-// From the quote on.
+// Reads a string, starting at its opening quote.
 static bool take_string(reader *reader, mocra_json_node *node) {
     uint32_t start = reader->at++;
     bool has_escapes = false;
@@ -188,7 +188,7 @@ static bool take_name(reader *reader) {
     return true;
 }
 
-// Behind a value: closes what ends here, up to where the next value begins. False at the end, or at a fault.
+// After a value, closes finished containers and moves to the next value. False at the end or on an error.
 static bool close_ended(reader *reader, const uint32_t *open, uint32_t *depth) {
     while (*depth > 0) {
         mocra_json_node *parent = &reader->tree->nodes[open[*depth - 1]];
@@ -208,8 +208,7 @@ static bool close_ended(reader *reader, const uint32_t *open, uint32_t *depth) {
     return false;
 }
 
-// The next value, up to where the one behind it may begin. An array or object that has something in it stays
-// open, and its first value is next.
+// Reads one value. A non-empty container is left open, with its first value next.
 static bool take_value(reader *reader, uint32_t *open, uint32_t *depth) {
     skip_spaces(reader);
     uint8_t byte = peek(reader);
@@ -240,7 +239,7 @@ int mocra_json_tree_init(mocra_json_tree *tree, const uint8_t *data, size_t leng
         *fault = (mocra_json_fault){MOCRA_JSON_BYTES_MAX, "longer than 1 GiB"};
         return -EINVAL;
     }
-    // A value for each 16 bytes is what texts have, more or less.
+    // Typical JSON has about one node per 16 bytes.
     uint32_t capacity = (uint32_t)length / 16 + 16;
     *tree = (mocra_json_tree){.data = data, .capacity = capacity};
     tree->nodes = malloc(capacity * sizeof(*tree->nodes));
@@ -261,7 +260,7 @@ void mocra_json_tree_free(mocra_json_tree *tree) {
     *tree = (mocra_json_tree){0};
 }
 
-// What strings mean
+// Unescaping
 
 static uint32_t hex_scalar(const uint8_t *digits) {
     uint32_t scalar = 0;
@@ -269,7 +268,7 @@ static uint32_t hex_scalar(const uint8_t *digits) {
     return scalar;
 }
 
-// Behind "\u": one scalar, of two escapes where they are a pair.
+// Decodes the digits after "\u", and a second escape if they start a surrogate pair.
 static uint32_t take_scalar_escape(const uint8_t *data, size_t length, size_t *at) {
     uint32_t scalar = hex_scalar(data + *at);
     *at += 4;
@@ -295,7 +294,7 @@ static size_t put_scalar(uint32_t scalar, uint8_t *out) {
     return length;
 }
 
-// What stands at `at`, which is moved behind it: a byte, or the scalar of an escape. Gives its length.
+// Decodes the byte or escape at `*at` into `out`, advances `*at`, and returns the decoded length.
 static size_t take_meaning(const uint8_t *data, size_t length, size_t *at, uint8_t out[4]) {
     static const char kinds[] = "bfnrt";
     static const char meanings[] = "\b\f\n\r\t";

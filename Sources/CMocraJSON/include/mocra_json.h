@@ -1,6 +1,6 @@
-// A reader for JSON that is in memory as a whole (RFC 8259): nodes are numbers in one array, in the order of
-// the text, and refer to its bytes. Nothing is converted: a number keeps all its digits. Knows no paths.
-// mocra_script.h converts the literals of JavaScript for it.
+// Parses a complete JSON text (RFC 8259) into an array of nodes in document order. Nodes point into the text
+// and nothing is converted, so numbers keep all their digits. mocra_script.h converts JavaScript literals to
+// JSON for it.
 #ifndef MOCRA_JSON_H
 #define MOCRA_JSON_H
 
@@ -15,62 +15,62 @@ typedef enum mocra_json_kind {
     MOCRA_JSON_NUMBER,
     MOCRA_JSON_STRING,
     MOCRA_JSON_ARRAY,
-    // Its children are names and values in turns.
+    // Its children alternate between names and values.
     MOCRA_JSON_OBJECT,
 } mocra_json_kind;
 
 typedef struct mocra_json_node {
-    // As written: a string without its quotes, an array or object with its brackets.
+    // The source range. It excludes a string's quotes, and includes a container's brackets.
     uint32_t start;
     uint32_t end;
-    // The number behind this node and all that is in it.
+    // The index of the first node after this one's subtree.
     uint32_t next;
     // Elements of an array, members of an object.
     uint32_t count;
     uint8_t kind;
-    // Of a string: it does not mean itself.
+    // The string contains escapes, so it must be decoded.
     bool has_escapes;
-    // A member's; its value is the node behind it.
+    // The string is a member's name, and the next node is its value.
     bool is_name;
 } mocra_json_node;
 
 typedef struct mocra_json_tree {
     const uint8_t *data;
-    // The first one is the whole text's value.
+    // nodes[0] is the root.
     mocra_json_node *nodes;
     uint32_t count;
     uint32_t capacity;
 } mocra_json_tree;
 
 typedef struct mocra_json_fault {
-    // Where, in bytes from the start of the text.
+    // The byte offset of the error.
     size_t offset;
-    // What was wrong, in a few words; lives as long as the process.
+    // A short, static description.
     const char *reason;
 } mocra_json_fault;
 
 enum {
-    // Arrays and objects in one another.
+    // The maximum nesting depth.
     MOCRA_JSON_DEPTH_MAX = 1024,
     MOCRA_JSON_BYTES_MAX = 1 << 30,
 };
 
-// Reads UTF-8, whose being well-formed is the caller's to see to, from `data`, which has to stay as long as
-// the tree. 0; -EINVAL with a fault; -ENOMEM; nothing to free then.
+// Parses `data`, which must be valid UTF-8 and must outlive the tree. Returns 0, -EINVAL with `fault` set, or
+// -ENOMEM. After an error there is nothing to free.
 //
-// Complexity: linear; a node takes 20 bytes, and there are no more of them than half the bytes.
+// Complexity: linear. A node takes 20 bytes, and there is at most one per two bytes of input.
 int mocra_json_tree_init(mocra_json_tree *tree, const uint8_t *data, size_t length, mocra_json_fault *fault);
 
 void mocra_json_tree_free(mocra_json_tree *tree);
 
-// Writes what a string means and gives its length, which is never more than that of the string as written.
-// Half a surrogate pair becomes U+FFFD.
+// Unescapes a string into `out` and returns its length, which never exceeds `length`. A lone surrogate
+// becomes U+FFFD.
 size_t mocra_json_decode(const uint8_t *data, size_t length, uint8_t *out);
 
-// Whether a string means these bytes.
+// Whether a string node, once unescaped, equals these bytes.
 bool mocra_json_equals(const mocra_json_tree *tree, uint32_t string, const uint8_t *text, size_t length);
 
-// The value of the object's member with this name; of several the last one's, as in browsers; 0: none.
+// The value node of the object's member with this name, or 0. The last duplicate wins, as in browsers.
 uint32_t mocra_json_member(const mocra_json_tree *tree, uint32_t object, const uint8_t *name, size_t length);
 
 #endif
