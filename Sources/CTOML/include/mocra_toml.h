@@ -1,5 +1,5 @@
-// TOML as a flat list of values with their places, so that every error can name line and key.
-// Plain C over toml++; it knows nothing of what a file is for.
+// A C interface to toml++. It returns a flat list of values with positions, so that errors can name their
+// line and key.
 #ifndef MOCRA_TOML_H
 #define MOCRA_TOML_H
 
@@ -27,7 +27,7 @@ typedef struct mocra_toml_node {
     uint32_t kind;
     uint32_t line;
     uint32_t column;
-    // Of a value in a table.
+    // The key, if the value is in a table.
     const char *key;
     size_t key_bytes;
     const char *text;
@@ -35,14 +35,14 @@ typedef struct mocra_toml_node {
     int64_t integer;
     double number;
     bool boolean;
-    // Places in the list, 0 for none: the first value within, and the next one beside.
+    // The indices of the first child and the next sibling; 0 for none.
     size_t first;
     size_t next;
 } mocra_toml_node;
 
-// What was read, or what is wrong with it.
+// The parsed nodes, or a parse error.
 typedef struct mocra_toml_document {
-    // The first one is the file's table. NULL after an error.
+    // nodes[0] is the root table. NULL after an error.
     const mocra_toml_node *nodes;
     size_t count;
     // One line, empty without an error.
@@ -51,8 +51,7 @@ typedef struct mocra_toml_document {
     uint32_t column;
 } mocra_toml_document;
 
-// Reads a file's text, any bytes. NULL only when memory runs out. The caller gives it back to
-// mocra_toml_free.
+// Parses arbitrary bytes. Returns NULL only if allocation fails. Free the result with mocra_toml_free.
 const mocra_toml_document *mocra_toml_read(const char *text, size_t bytes);
 void mocra_toml_free(const mocra_toml_document *document);
 
