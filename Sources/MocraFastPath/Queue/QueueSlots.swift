@@ -57,7 +57,7 @@ struct QueuePlaces<Element: ~Copyable>: @unchecked Sendable {
         }
     }
 
-    /// Moves the elements out of the slots of a chain, behind those of `ring`, which has room for them.
+    /// Moves a chain's elements to the end of `ring`, which must have space for them.
     @inlinable
     func empty(_ chain: QueueChain, into ring: inout RingBuffer<Element>) {
         var slot = chain.first
