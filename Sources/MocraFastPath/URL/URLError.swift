@@ -20,7 +20,7 @@ public enum URLError: Error, Sendable, Equatable {
 }
 
 extension URLError: CustomStringConvertible {
-    /// One line for a person: what is wrong, where, and what to do.
+    /// A one-line description of the error and how to fix it.
     public var description: String {
         switch self {
         case .empty:

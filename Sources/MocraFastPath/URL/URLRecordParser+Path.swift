@@ -44,7 +44,7 @@ extension URLRecordParser {
         }
     }
 
-    /// 1 or 2 for a segment of so many dots, percent-encoded ones included; else 0.
+    /// 1 for a single-dot segment and 2 for a double-dot segment, even if percent-encoded; else 0.
     private static func dotCount(_ segment: [UInt8]) -> Int {
         guard segment.count <= 6 else { return 0 }
         switch String(decoding: segment, as: UTF8.self).lowercased() {

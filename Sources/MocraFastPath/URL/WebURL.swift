@@ -37,9 +37,9 @@ public struct WebURL: Sendable {
 
     /// Offsets into `href`, in bytes.
     ///
-    /// In `https://user:secret@host:8080/path?query#fragment` `usernameEnd` is the colon after `user`,
+    /// In `https://user:secret@host:8080/path?query#fragment`, `usernameEnd` is the colon after `user`,
     /// `hostStart` the `h` of `host`, `hostEnd` the colon after it, `pathStart` the slash, `pathEnd` the
-    /// question mark and `queryEnd` the number sign. A part that is absent has a width of nought.
+    /// question mark and `queryEnd` the number sign. An absent component has zero length.
     struct Layout: Sendable {
         var isSecure = false
         var port: UInt16 = 0
