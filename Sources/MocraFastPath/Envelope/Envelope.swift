@@ -80,7 +80,7 @@ public struct Envelope: Sendable, Hashable {
     public var moduleVersion: UInt32 = 0
     /// The version of the account's profile, or 0.
     public var profileVersion: UInt32 = 0
-    /// The version of the node configuration, or 0.
+    /// The version of the module's settings, or 0.
     public var configurationVersion: UInt32 = 0
     /// The number of earlier attempts.
     public var attempt: UInt32 = 0

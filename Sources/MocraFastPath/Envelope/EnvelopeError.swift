@@ -51,7 +51,7 @@ public enum JSONFault: Sendable, Equatable {
 }
 
 extension EnvelopeError: CustomStringConvertible {
-    /// One line for a person: what is wrong, where, and what can be done.
+    /// A one-line description of the error, its location and any remedy.
     public var description: String {
         switch self {
         case .messagePack(let error): "the envelope is damaged: \(error)"

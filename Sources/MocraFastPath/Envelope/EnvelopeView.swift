@@ -40,7 +40,7 @@ public struct EnvelopeView: ~Escapable {
     public private(set) var moduleVersion: UInt32 = 0
     /// The version of the account's profile, or 0.
     public private(set) var profileVersion: UInt32 = 0
-    /// The version of the node configuration, or 0.
+    /// The version of the module's settings, or 0.
     public private(set) var configurationVersion: UInt32 = 0
     /// The number of earlier attempts.
     public private(set) var attempt: UInt32 = 0
