@@ -41,7 +41,7 @@ public struct MessagePackError: Error, Sendable, Equatable {
 }
 
 extension MessagePackError: CustomStringConvertible {
-    /// One line for a person: what is wrong, and where.
+    /// A one-line description of the error and its offset.
     public var description: String {
         if kind == .noRoom { return "MessagePack needs a buffer of \(offset) bytes" }
         let what =

@@ -25,7 +25,7 @@ extension MessagePackReader {
         return unsafe input[unchecked: position]
     }
 
-    /// The word behind the marker.
+    /// The big-endian word after the marker.
     @inlinable
     @inline(__always)
     func word<Word: FixedWidthInteger & BitwiseCopyable>(_ type: Word.Type) throws(MessagePackError) -> Word {
