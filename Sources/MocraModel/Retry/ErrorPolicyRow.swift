@@ -21,7 +21,7 @@ package struct ErrorPolicyRow: Sendable, Equatable {
         case waits
     }
 
-    /// Who caused it; nil where nobody did, since it is no error.
+    /// Who caused it; nil for a skip reason, which is not an error.
     package var blame: Blame?
     package var retries: Retries
     package var backoff: RetrySchedule
