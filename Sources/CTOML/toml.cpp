@@ -1,5 +1,5 @@
-// The one place that knows toml++ (3.3, Debian). It is a header library; without exceptions its parser
-// returns what is wrong.
+// The only file that uses toml++ (3.3, Debian), a header-only library. Exceptions are disabled, so its parser
+// returns errors instead.
 #define TOML_EXCEPTIONS 0
 #include "mocra_toml.h"
 
@@ -15,7 +15,7 @@ namespace {
 
 struct document : mocra_toml_document {
     std::vector<mocra_toml_node> list;
-    // A deque does not move what it has.
+    // A deque keeps its elements at stable addresses.
     std::deque<std::string> texts;
     std::string problem;
 };
@@ -35,7 +35,7 @@ template <typename Value> std::string written(const Value &value) {
 
 size_t add(document &to, const toml::node &value);
 
-// Chains the values within `parent`, in the order of the file: a table of toml++ is sorted by key.
+// Links the children of `parent` in file order, because toml++ sorts a table by key.
 struct child {
     const toml::node *value;
     std::string_view key;
