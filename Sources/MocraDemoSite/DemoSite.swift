@@ -1,5 +1,3 @@
-// The demo site as its users see it: start it, ask for its addresses and its truth, shut it down.
-// It wires the pure web to the sockets and knows nothing of crawling.
 import Glibc
 import NIOCore
 import NIOHTTP1
@@ -8,8 +6,8 @@ import Synchronization
 
 /// A synthetic web on loopback that knows which of its URLs a correct crawl reaches.
 ///
-/// `GET /_truth.json` and `GET /_log.json` on the first host publish the truth and the requests seen so far;
-/// `POST /_reset` there sets the counters of tries back, `POST /_reset?log` empties the log, too.
+/// On the first host, `GET /_truth.json` returns the expected results and `GET /_log.json` the requests so
+/// far. `POST /_reset` resets the attempt counters, and `POST /_reset?log` also clears the log.
 ///
 /// Ownership: holds its sockets and threads until `shutdown()`.
 /// Isolation: safe to use from everywhere.
@@ -24,9 +22,9 @@ public final class DemoSite: Sendable {
     private let running: Mutex<Running?>
     /// The port of all hosts.
     public let port: Int
-    /// `127.0.0.1` and on, or the names that share them, without the extra ports.
+    /// The host addresses from `127.0.0.1`, or the names that share them, without the extra ports.
     public let hosts: [String]
-    /// Where the names are, as hosts(5) has it; empty where hosts are addresses.
+    /// The names' addresses in hosts(5) format; empty if the hosts are addresses.
     public let hostsFile: String
 
     private init(state: SiteState, _ configuration: DemoSiteConfiguration, running: Running) {
@@ -81,13 +79,13 @@ public final class DemoSite: Sendable {
     /// What a correct crawl from all of `truth.startURLs` finds.
     public var truth: DemoTruth { state.truth }
 
-    /// The requests seen so far, in the order of their answers; the first million is kept.
+    /// The first million requests, in the order in which they were served.
     public var requestLog: [DemoRequest] { state.log.snapshot().requests }
 
     /// Requests that came after the log was full.
     public var requestsDropped: Int { state.log.snapshot().dropped }
 
-    /// Sets the counters of tries back, so that pages which healed fail again.
+    /// Resets the attempt counters, so that pages that recovered fail again.
     public func resetAttempts() {
         state.resetAttempts()
     }
@@ -162,7 +160,7 @@ public final class DemoSite: Sendable {
         do {
             try await running.group.shutdownGracefully()
         } catch {
-            // Loops that end late still end; there is nobody who could do more about it.
+            // The loops still end, and the caller could do nothing about the error.
         }
     }
 }

@@ -1,25 +1,22 @@
-// What a demo site is started with, and the ranges that are accepted.
-// Values only: nothing here opens a socket or a file.
-
 /// Which web the demo site serves.
 public enum Scenario: String, CaseIterable, Sendable, Codable {
     /// HTML pages with plain `a` links only; every page of every site is reachable, robots.txt allows all.
     /// The reachable set has exactly `pages` members.
     case plain
-    /// Everything that a crawl must cope with and that ends: all kinds of links, decoys, redirects, errors
-    /// that heal or stay, slow and dripping pages, codings and framings, robots rules, a calendar of thirty
-    /// days.
+    /// A finite web with everything that a crawler must handle: all link forms, decoys, redirects, temporary
+    /// and permanent errors, slow pages, codings, framings, robots rules and a thirty-day calendar.
     case mixed
     /// `mixed`, and endless spaces of URLs: a calendar, session ids in paths, repeating segments, pagination.
     /// A crawl of it ends only by a limit.
     case traps
-    /// `plain`, and answers that break HTTP. A crawl reports each as a failure and reaches all other pages.
+    /// `plain`, plus responses that violate HTTP. A crawl must report each as a failure and reach all other
+    /// pages.
     case hostile
 }
 
-/// Times of the demo site.
+/// The demo site's delays.
 ///
-/// Units: in the names. Shorter times make tests quick without changing what is served.
+/// Units: in the names. Shorter delays speed up tests without changing the content.
 public struct DemoTiming: Sendable, Equatable {
     /// How long the slow page waits before its first byte.
     public var slowFirstByteMs: Int
@@ -27,7 +24,7 @@ public struct DemoTiming: Sendable, Equatable {
     public var dripTotalMs: Int
     /// `Crawl-delay` of the site that has one.
     public var crawlDelaySeconds: Int
-    /// `Retry-After` of the page that answers 429.
+    /// `Retry-After` of the page that responds with 429.
     public var retryAfterSeconds: Int
 
     /// The times as documented: 1.5 s, 2 s, 1 s, 1 s.
@@ -46,22 +43,22 @@ public struct DemoTiming: Sendable, Equatable {
 public struct DemoSiteConfiguration: Sendable, Equatable {
     /// The port of all hosts; 0 takes one that is free on all of them.
     public var port: Int
-    /// Hosts are 127.0.0.1, 127.0.0.2 and on, 1 to 4,000.
+    /// The number of hosts, 1 to 4,000. Their addresses are 127.0.0.1, 127.0.0.2 and so on.
     public var hosts: Int
-    /// With 0 each host is one site. Otherwise so many sites (from `hosts` to 20,000) share them by name:
-    /// `site1.test` and on. A client finds them by `DemoSite.hostsFile`.
+    /// The number of named sites (`site1.test` and so on) that share the hosts, from `hosts` to 20,000. 0
+    /// makes each host one site. Clients resolve the names with `DemoSite.hostsFile`.
     public var names: Int
     /// Further sites on 127.0.0.1, each on a port of its own (`port` + 1 …, or any free one), 0 to 16.
     public var extraPorts: Int
-    /// HTML pages over all sites, index pages included, special pages and orphans not: from the number of
-    /// sites to 10 million.
+    /// The total number of ordinary HTML pages, from the number of sites to 10 million. It includes index
+    /// pages, but not special pages or orphans.
     public var pages: Int
     /// Decides sizes, texts and links.
     public var seed: UInt64
     public var scenario: Scenario
-    /// The first so many sites take `timing.dripTotalMs` for each of their ordinary pages.
+    /// How many of the first sites take `timing.dripTotalMs` for each ordinary page.
     public var slowSites: Int
-    /// Requests are also written to this file, a JSON object a line. An existing file is replaced.
+    /// A JSON Lines file that also receives the request log. An existing file is replaced.
     public var logPath: String?
     /// Threads that serve, 1 to 64.
     public var threads: Int
@@ -86,10 +83,10 @@ public struct DemoSiteConfiguration: Sendable, Equatable {
         self.timing = timing
     }
 
-    /// Sites that are not on further ports.
+    /// The number of sites, excluding extra ports.
     var sites: Int { max(hosts, names) }
 
-    /// The first value that is out of its range, in words.
+    /// A description of the first out-of-range value, or nil.
     func problem() -> String? {
         let checks: [(name: String, value: Int, range: ClosedRange<Int>)] = [
             ("port", port, 0...65_535),

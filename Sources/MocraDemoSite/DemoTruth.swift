@@ -1,8 +1,6 @@
-// What is known of a demo web: which URLs a correct crawl reaches, and what it meets elsewhere.
-// Values only; TruthWalk computes them.
-
-/// The truth of a demo site, for a crawler whose product token is `mocra`, that starts at all of `startURLs`,
-/// stays on their sites, obeys robots.txt, follows ten redirects and retries three times.
+/// The expected result of crawling a demo site, as `TruthWalk` computes it. It assumes a crawler with the
+/// product token `mocra` that starts at all `startURLs`, stays on their sites, obeys robots.txt, follows ten
+/// redirects and retries three times.
 ///
 /// Shape: lists are sorted and without repeats; URLs are absolute and canonical. No URL is in two of
 /// `reachable`, `redirects`, `errors`, `disallowed`, `sitemapOnly`, `nonHTML`, `broken` and
@@ -16,26 +14,26 @@ public struct DemoTruth: Sendable, Codable, Equatable {
         public var status: Int
     }
 
-    /// A URL whose last answer, after all retries, is an error.
+    /// A URL whose final response, after all retries, is an error.
     public struct Failure: Sendable, Codable, Equatable {
         public var url: String
         public var status: Int
     }
 
-    /// A URL that answers well after `after` failures. It is in `reachable`, too.
+    /// A URL that succeeds after `after` failures. It is also in `reachable`.
     public struct Heal: Sendable, Codable, Equatable {
         public var url: String
         public var after: Int
     }
 
-    /// A URL whose answer breaks HTTP, and how. The crawl must report it as a failure and go on.
+    /// A URL whose response violates HTTP, and how. The crawl must report a failure and continue.
     public struct Broken: Sendable, Codable, Equatable {
         public var url: String
         public var kind: String
     }
 
     public var startURLs: [String]
-    /// Every URL that answers 200 with HTML, after redirects and retries.
+    /// Every URL that responds with 200 and HTML, after redirects and retries.
     public var reachable: [String]
     public var redirects: [Redirect]
     public var errors: [Failure]
@@ -49,12 +47,12 @@ public struct DemoTruth: Sendable, Codable, Equatable {
     /// Prefixes that must never be requested: found in comments, in scripts, in files that are not HTML, or
     /// as images and style sheets.
     public var forbidden: [String]
-    /// Linked URLs that answer 200 with something else than HTML.
+    /// Linked URLs that respond with 200 and a type other than HTML.
     public var nonHTML: [String]
     /// `Crawl-delay` in seconds by host.
     public var crawlDelay: [String: Int]
     public var broken: [Broken]
-    /// What lies behind more than ten redirects: must not be reached.
+    /// URLs more than ten redirects away, which must not be reached.
     public var beyondRedirectLimit: [String]
 
     private enum CodingKeys: String, CodingKey {

@@ -1,6 +1,5 @@
-// DEFLATE (RFC 1951) with fixed Huffman codes and one-candidate matching, in gzip (RFC 1952) and zlib (RFC
-// 1950) wrappings. Made here, so that the bytes of a compressed page do not depend on which zlib a machine
-// has. It knows bytes only: nothing of pages, HTTP or files.
+// DEFLATE (RFC 1951) with fixed Huffman codes, in gzip (RFC 1952) and zlib (RFC 1950) containers. It is
+// implemented here so that compressed pages do not depend on the machine's zlib version.
 
 package enum Compression {
     /// One gzip member without name or time, so that equal input gives equal output.
@@ -69,8 +68,8 @@ package enum Compression {
     private static let windowBytes = 32_768
     private static let matchBytesMax = 258
 
-    /// One final block with fixed codes. A match looks at the last place with the same three bytes, no
-    /// further.
+    /// Emits one final block with fixed codes. The only match candidate is the last position with the same
+    /// hash.
     private static func deflate(_ input: [UInt8]) -> [UInt8] {
         var writer = BitWriter()
         writer.append(1, count: 1)

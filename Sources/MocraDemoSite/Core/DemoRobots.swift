@@ -1,5 +1,4 @@
-// robots.txt of one site as data: it is written out for crawlers and evaluated here for the truth (RFC 9309).
-// It knows targets, not sites or pages.
+// One site's robots.txt as data. It is both served to crawlers and evaluated for `DemoTruth` (RFC 9309).
 
 package struct DemoRobots: Sendable, Equatable {
     package struct Rule: Sendable, Equatable {
@@ -112,8 +111,8 @@ extension DemoRobots {
 
     package static let standard = DemoRobots(groups: [Group(["*"], standardRules)])
 
-    /// Everybody is shut out but mocra, whose rules are in two groups that must be combined; a longer product
-    /// token that starts the same is somebody else.
+    /// Disallows all crawlers but mocra, whose rules are in two groups that must be merged. `mocrabot` checks
+    /// that a longer token with the same prefix does not match.
     package static let ownGroup = DemoRobots(groups: [
         Group(["mocrabot", "othercrawler"], [.disallow("/")]),
         Group(["mocra"], standardRules + [.disallow("/mocra-only/")]),
@@ -129,6 +128,6 @@ extension DemoRobots {
         DemoRobots(groups: [Group(["*"], standardRules, crawlDelaySeconds: seconds)])
     }
 
-    /// The site on another port of the first host: rules are by port too (section 2.3).
+    /// Rules for a second port of the first host, since robots.txt applies per port (section 2.3).
     package static let otherPort = DemoRobots(groups: [Group(["*"], [.disallow("/port-private/")])])
 }

@@ -1,5 +1,5 @@
-// Where a thing of the demo web lives, and the many ways a page may write a link to it.
-// A link keeps its target beside its spelling, so the truth never depends on parsing what was written.
+// URLs of the demo web, and the ways a page can write links to them. Each link stores its target, so the
+// expected results never depend on parsing.
 
 /// One site: an address and a port. robots.txt belongs to a site, politeness delays to its host.
 package struct Authority: Hashable, Sendable {
@@ -15,8 +15,8 @@ package struct Authority: Hashable, Sendable {
     package var text: String { port == 80 ? host : "\(host):\(port)" }
 }
 
-/// A canonical place: the site's index and the path with its query, as a correct crawler writes them
-/// (no fragment, no dot segments, upper-case percent escapes, no empty query).
+/// A canonical URL: a site's index, and the path and query as a correct crawler writes them (no fragment, dot
+/// segments or empty query, and upper-case percent escapes).
 package struct DemoURL: Hashable, Sendable {
     package var site: Int
     package var target: String

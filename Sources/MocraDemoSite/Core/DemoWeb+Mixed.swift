@@ -1,6 +1,5 @@
-// The catalogue of the scenario `mixed`: which special pages exist and where. Each family stands once in the
-// web, spread over the sites that carry special pages, except the robots pages, which every one of these
-// sites has.
+// The special pages of the scenario `mixed`. Each family appears on one of the carrier sites, except for the
+// robots pages, which are on all of them.
 
 extension DemoWeb {
     mutating func addMixed() {
@@ -45,7 +44,7 @@ extension DemoWeb {
             Link(leaf(site, "/links/two%20words.html"), .rawCharacters),
             Link(leaf(site, "/links/padded.html"), .padded),
             Link(leaf(site, "/links/empty-query.html"), .emptyQuery),
-            // The order of a query's parts has a meaning: these are two URLs.
+            // Parameter order matters, so these are two URLs.
             Link(leaf(site, "/links/query.html?a=1&b=2"), .relative),
             Link(leaf(site, "/links/query.html?b=2&a=1"), .relative),
             Link(leaf(site, "/links/query.html?q=a%20b"), .rawCharacters),
@@ -124,7 +123,7 @@ extension DemoWeb {
         _ = hop(&self, "loop/b", 302, url("loop/a"), .relative)
         links.append(Link(hop(&self, "self", 301, url("self"), .absolute)))
 
-        // Longer than any crawler follows; what lies behind it is not reachable.
+        // A chain longer than the redirect limit, so its target is unreachable.
         links.append(Link(url("long/1")))
         for number in 1...15 {
             let next = number < 15 ? url("long/\(number + 1)") : leaf(site, "/redirect/to/long.html")
@@ -232,7 +231,7 @@ extension DemoWeb {
         addHub(DemoURL(site, "/hub/files.html"), PageContent(title: "Files", links: links))
     }
 
-    /// Thirty days, each with a link to the day before and after: a trap that ends.
+    /// A finite calendar trap: thirty days, each linked to its neighbours.
     private mutating func addCalendar(at site: Int) {
         let days = (1...30).map { DemoURL(site, "/calendar/2024-06-\($0 < 10 ? "0" : "")\($0).html") }
         for (place, day) in days.enumerated() {

@@ -1,5 +1,5 @@
-// The ordinary pages: a tree by number on each site, with links across, computed when asked for.
-// Also the sitemaps, which name these pages and the orphans.
+// The ordinary pages, computed on demand: a numbered tree on each site, with cross links. Also the sitemaps,
+// which list these pages and the orphans.
 
 extension DemoWeb {
     /// Page n > 0 hangs below page (n - 1) / fanOut, so every page is reachable from its index.
@@ -63,7 +63,7 @@ extension DemoWeb {
         page.links += hubs[url.site]
     }
 
-    /// All sites, or where they are very many those below it in a tree of them all.
+    /// The sites that an index links to: all of them, or in a very large web its children in a tree.
     private func neighbours(of site: Int) -> Range<Int> {
         guard authorities.count > Self.neighboursMax else { return authorities.indices }
         let first = min(authorities.count, site * Self.fanOut + 1)

@@ -1,5 +1,4 @@
-// Endless spaces of URLs for the scenario `traps`, computed from the URL itself: every page of one leads to
-// further pages of the same. What the pages of a kind say is in TrapKind.swift.
+// The infinite URL spaces of the scenario `traps`. Each page is computed from its URL; see TrapKind.swift.
 
 extension DemoWeb {
     /// The site that carries the traps.

@@ -1,28 +1,26 @@
-// The pure core: a synthetic web as a function of (scenario, seed, size, sites). Given a site, a target and
-// the number of the try, it plans the answer. It knows no socket, no clock and no counter; the server around
-// it has those.
+// The pure core: a synthetic web as a function of scenario, seed, size and sites. It plans the response for a
+// site, target and attempt number. The server has the sockets, clock and counters.
 
 package struct DemoWeb: Sendable {
-    /// What a site is for. Rules for crawlers differ by role.
+    /// A site's role, which selects its robots.txt.
     package enum Role: Sendable, Equatable {
         case open, standard, ownGroup, robotsMissing, robotsFailing, crawlDelay, otherPort
     }
 
-    /// The product token that the truth is computed for.
+    /// The product token that `DemoTruth` is computed for.
     package static let product = "mocra"
     package static let redirectsMax = 10
     package static let retriesMax = 3
-    /// A site that is slow or closed to crawlers by its role has few pages, so that a crawl of the default
-    /// web stays short.
+    /// Slow and disallowed sites get few pages, so that a crawl of the default web stays short.
     private static let pagesOfCappedSite = 6
 
     package let scenario: Scenario
     package let seed: UInt64
     package let authorities: [Authority]
     package let timing: DemoTiming
-    /// Of the authorities, from the first on; the rest are further ports.
+    /// How many leading authorities are distinct hosts. The rest are extra ports.
     package let hosts: Int
-    /// The first so many sites drip their ordinary pages.
+    /// How many leading sites drip their ordinary pages.
     private let slowSites: Int
     package let roles: [Role]
     /// Ordinary pages by site, the index included.
@@ -128,20 +126,20 @@ package struct DemoWeb: Sendable {
         return nil
     }
 
-    /// Whether answers at this URL depend on the number of the try.
+    /// Whether this URL's response depends on the attempt number.
     package func countsAttempts(_ url: DemoURL) -> Bool {
         if case .failing = special[url] { return true }
         return false
     }
 
-    /// The target as its resource is known: an empty query means no query.
+    /// Drops an empty query from a request target.
     package static func canonicalTarget(_ target: String) -> String {
         target.hasSuffix("?") ? String(target.dropLast()) : target
     }
 
     // MARK: - Plan
 
-    /// The answer to one request.
+    /// Plans the response to one request.
     ///
     /// - Parameters:
     ///   - attempt: counted by URL, from 1.
@@ -195,7 +193,7 @@ package struct DemoWeb: Sendable {
             body: PageRenderer.render(page, at: url, authorities, seed: seed))
     }
 
-    /// Without links: what stands on an error page is not part of the reachable web.
+    /// Error pages have no links, so they add nothing to the reachable set.
     private func errorPage(_ status: Int, _ url: DemoURL) -> PlannedResponse {
         let page = PageContent(title: "\(status) \(PlannedResponse.reason(status))", fillerBytes: 512)
         return PlannedResponse(
@@ -215,7 +213,7 @@ package struct DemoWeb: Sendable {
 
     // MARK: - Building
 
-    /// Puts a resource at a place that is free; two of them at one place would be a mistake in the catalogue.
+    /// Adds a resource. A duplicate URL is a bug in the catalogue.
     mutating func add(_ url: DemoURL, _ resource: Resource) {
         precondition(special[url] == nil, "\(url.target) is planned twice")
         special[url] = resource

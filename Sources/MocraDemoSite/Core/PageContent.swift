@@ -1,12 +1,12 @@
-// What an HTML page of the demo web says, before it is bytes: title, links, decoys, size, encoding.
-// It knows neither the site's plan nor HTTP; PageRenderer turns it into bytes.
+// The content of a demo HTML page: title, links, decoys, size and encoding. `PageRenderer` turns it into
+// bytes.
 
 package struct PageContent: Sendable {
     package enum Charset: Sendable {
         case utf8
-        /// ISO-8859-1, said by the Content-Type field.
+        /// ISO-8859-1, declared in the Content-Type header.
         case latin1Header
-        /// ISO-8859-1, said by a `meta` element only.
+        /// ISO-8859-1, declared only in a `meta` element.
         case latin1Meta
     }
 
@@ -26,9 +26,9 @@ package struct PageContent: Sendable {
     package var headDecoys: [String]
     /// Filler text of about this size is added before and between the links.
     package var fillerBytes: Int
-    /// Text that stands on the page as it is.
+    /// Literal text for the page.
     package var paragraphs: [String] = []
-    /// Pages of one subject have the same filler text; without one it is the page's own.
+    /// Pages with the same subject have the same filler text. Nil gives the page its own.
     package var subject: String?
     /// The path that a `base` element names.
     package var base: String?
@@ -77,7 +77,7 @@ package enum Decoy {
         "<link rel=\"stylesheet\" href=\"\(assetPrefix)\(name).css\">"
     }
 
-    /// Schemes that a crawl does not speak, and a host outside of every scope.
+    /// Links with unsupported schemes, and one to an out-of-scope host.
     package static let otherSchemes = [
         "<a href=\"mailto:someone@example.invalid\">write to us</a>",
         "<a href=\"javascript:void(0)\">do nothing</a>",
@@ -86,7 +86,7 @@ package enum Decoy {
         "<a href=\"https://outside.invalid/page.html\">another site</a>",
     ]
 
-    /// Links that are no links: no address, an address that cannot be parsed, the page itself.
+    /// Anchors that yield no new URL: no href, an invalid one, or the page itself.
     package static let malformed = [
         "<a name=\"part-2\">a name only</a>",
         "<a href=\"\">this page</a>",

@@ -1,13 +1,12 @@
-// One answer of the demo web, complete and pure: status, fields, body, delivery, and from these the wire
-// bytes. It reads no clock (there is no Date field, so that equal requests get equal bytes) and no socket.
+// A planned response and its wire bytes. It has no Date header, so identical requests get identical bytes.
 
 package struct PlannedResponse: Sendable, Equatable {
     package var status: Int
     package var fields: [HeaderField]
-    /// As it is before any content coding.
+    /// The body before any content coding.
     package var body: [UInt8]
     package var delivery: Delivery
-    /// Set for answers that break HTTP: what is sent instead of the rest.
+    /// If set, this protocol violation is sent instead of a normal response.
     package var breakage: Breakage?
     package var timing: DemoTiming
 
@@ -23,7 +22,7 @@ package struct PlannedResponse: Sendable, Equatable {
         self.timing = timing
     }
 
-    /// A short answer for people.
+    /// A one-line plain-text response.
     package static func text(_ status: Int, _ line: String, _ fields: [HeaderField] = []) -> PlannedResponse {
         PlannedResponse(
             status: status, fields: [HeaderField("Content-Type", "text/plain; charset=utf-8")] + fields,
@@ -34,7 +33,7 @@ package struct PlannedResponse: Sendable, Equatable {
         fields.contains { $0.name == "Content-Type" && $0.value.hasPrefix("text/html") }
     }
 
-    /// Whether the same bytes may be sent again at once from a cache.
+    /// Whether the response has no delay or breakage, so that its bytes can be cached.
     package var isImmediate: Bool {
         switch delivery {
         case .slow, .drip: false
@@ -44,8 +43,8 @@ package struct PlannedResponse: Sendable, Equatable {
 
     // MARK: - Wire
 
-    /// The steps that put this answer on a connection. The last one is `close` or `reset` exactly when the
-    /// connection must end after it.
+    /// The steps that send this response. The last is `close` or `reset` if and only if the connection must
+    /// end.
     package func wireSteps(_ client: ClientTraits) -> [WireStep] {
         if let breakage { return brokenSteps(breakage) }
         let coding = contentCoding(client)

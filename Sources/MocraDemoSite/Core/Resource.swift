@@ -1,16 +1,16 @@
-// What the demo web holds at one URL, and how its bytes are to be handed over. No bytes yet, no socket.
+// What the demo web serves at a URL, and how it is delivered.
 
 package enum Resource: Sendable {
     case page(PageContent, Delivery)
-    /// Answers with `status` and a Location that spells `target` in `form`.
+    /// Responds with `status` and a Location that spells `target` in `form`.
     case redirect(status: Int, target: DemoURL, form: HrefForm)
-    /// Answers `status` to the first `failures` tries, counted by URL, and with the page after them.
-    /// Without a page it never heals.
+    /// Responds with `status` to the URL's first `failures` attempts, and then with the page. Without a page
+    /// it always fails.
     case failing(status: Int, retryAfterSeconds: Int?, failures: Int, then: PageContent?)
-    /// An error that stays.
+    /// A permanent error status.
     case status(Int)
     case file(contentType: String, [UInt8])
-    /// An answer that breaks HTTP; a crawler reports it as a failure and goes on.
+    /// A response that violates HTTP. A crawler must report a failure and continue.
     case broken(Breakage)
 }
 
@@ -21,14 +21,14 @@ package enum Delivery: Sendable, CaseIterable {
     case chunked
     /// HTTP/1.1 without a length: the end of the connection ends the body (RFC 9112 section 6.3).
     case closeDelimited
-    /// An HTTP/1.0 server's answer, closed after the body.
+    /// An HTTP/1.0 response, followed by a close.
     case http10
     /// gzip with a length, when the client accepts it.
     case gzip
     case gzipChunked
     /// The zlib wrapping, when the client accepts `deflate`.
     case deflate
-    /// Nothing for a while, then everything.
+    /// A delay, then the whole response.
     case slow
     /// A few bytes at a time.
     case drip
@@ -37,11 +37,11 @@ package enum Delivery: Sendable, CaseIterable {
 package enum Breakage: String, Sendable, CaseIterable {
     /// The connection ends before Content-Length is reached.
     case truncated
-    /// The same, by a reset.
+    /// Like `truncated`, but with a reset.
     case reset
     /// The connection ends before any byte.
     case silent
-    /// A chunk size that is no number.
+    /// A non-numeric chunk size.
     case badChunk = "bad-chunk"
     /// The connection ends inside a chunked body.
     case shortChunks = "short-chunks"
@@ -51,7 +51,7 @@ package enum Breakage: String, Sendable, CaseIterable {
     case endlessHeader = "endless-header"
     /// Two Content-Length fields that differ (RFC 9112 section 6.3 calls it unrecoverable).
     case twoLengths = "two-lengths"
-    /// Content-Encoding: gzip with a body that is none.
+    /// Content-Encoding: gzip with a body that is not gzip.
     case badGzip = "bad-gzip"
 }
 
@@ -73,7 +73,7 @@ package enum WireStep: Sendable, Equatable {
     case reset
 }
 
-/// What a client said that shapes the bytes of an answer.
+/// The request properties that affect a response's bytes.
 package struct ClientTraits: Sendable, Equatable {
     package var acceptsGzip: Bool
     package var acceptsDeflate: Bool

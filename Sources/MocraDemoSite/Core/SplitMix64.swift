@@ -1,5 +1,4 @@
-// The only source of chance in the demo web: a seeded SplitMix64 and a way to mix several numbers into one
-// seed. It knows no clock and no system randomness, so that a seed always gives the same web.
+// The demo web's only source of randomness, so that a seed always gives the same web.
 
 /// SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", 2014).
 package struct SplitMix64: RandomNumberGenerator, Sendable {
@@ -9,7 +8,7 @@ package struct SplitMix64: RandomNumberGenerator, Sendable {
         state = seed
     }
 
-    /// The generator of one named thing: its numbers do not depend on what was drawn for other things.
+    /// An independent stream for the object that `first` and `second` identify.
     package init(seed: UInt64, _ first: UInt64, _ second: UInt64 = 0) {
         state = Self.scramble(Self.scramble(Self.scramble(seed) ^ first) ^ second)
     }
@@ -19,8 +18,7 @@ package struct SplitMix64: RandomNumberGenerator, Sendable {
         return Self.scramble(state)
     }
 
-    /// A number in `0 ..< bound`. The bias of the plain remainder is far below what a web of pages could
-    /// show.
+    /// A number in `0 ..< bound`. The modulo bias is negligible here.
     package mutating func below(_ bound: Int) -> Int {
         precondition(bound > 0, "an empty range has no number to draw")
         return Int(next() % UInt64(bound))

@@ -1,8 +1,5 @@
-// The kinds of crawler traps of the demo web: what their URLs look like and where each page leads.
-// Must not know of sites or of HTML.
-
-/// A way in which real sites make URLs without end. All pages of a kind say the same but for numbers, dates,
-/// names of their own and, where there are filters, a choice of what there is.
+/// A way in which real sites generate endless URLs. A trap's pages differ only in numbers, dates, generated
+/// names and, with filters, the items shown.
 package enum TrapKind: String, CaseIterable, Sendable {
     /// Days and their neighbours, by path and by query.
     case calendar, events
@@ -12,9 +9,9 @@ package enum TrapKind: String, CaseIterable, Sendable {
     case repeating = "repeat"
     /// Relative links that lead ever deeper, by folders of different names.
     case growing = "grow"
-    /// A list that has a next page wherever it is.
+    /// Pagination that always has a next page.
     case pages
-    /// Links that add one parameter more, in any order and as often as one likes.
+    /// Links that append another parameter, in any order and without limit.
     case filters
     /// A search with filters that can be combined.
     case facets
@@ -25,17 +22,17 @@ package enum TrapKind: String, CaseIterable, Sendable {
     /// Each page links to URLs that redirect to further pages.
     case moved
 
-    /// What a page does beside saying what all of its kind say.
+    /// The parts of a trap page that depend on its URL.
     struct Step {
-        /// What follows the prefix in the URLs that the page leads to.
+        /// The URLs that the page leads to, without the trap's prefix.
         var next: [String]
-        /// Without one the URL stands there.
+        /// Nil uses the URL as the title.
         var title: String?
         var paragraphs: [String] = []
         var isRedirect = false
     }
 
-    /// What the targets of all its URLs begin with.
+    /// The prefix of all of the trap's request targets.
     package var prefix: String {
         switch self {
         case .events, .account, .pages, .filters, .facets: "/trap/\(rawValue)?"
@@ -43,7 +40,7 @@ package enum TrapKind: String, CaseIterable, Sendable {
         }
     }
 
-    /// What follows the prefix in the URL that leads into the trap.
+    /// The trap's entry URL, without the prefix.
     var first: String {
         switch self {
         case .calendar: "2024/1/1"
@@ -61,7 +58,7 @@ package enum TrapKind: String, CaseIterable, Sendable {
         }
     }
 
-    /// Where the page goes on whose URL has `rest` after the prefix; nil when there is no such page.
+    /// The page whose URL has `rest` after the prefix, or nil if there is none.
     func step(from rest: String, seed: UInt64) -> Step? {
         switch self {
         case .calendar: Self.day(rest)
@@ -129,7 +126,7 @@ package enum TrapKind: String, CaseIterable, Sendable {
         return Step(next: names.map { rest + $0 + "/" })
     }
 
-    /// Shows some of thirty things, whatever is chosen.
+    /// A faceted search page, which shows some of thirty items for any choice of filters.
     private static func choice(_ rest: String, _ seed: UInt64) -> Step? {
         var chosen: [String: Int] = [:]
         for part in rest.split(separator: "&") {

@@ -1,5 +1,4 @@
-// Computes the truth of a demo web by walking its plan: links are followed as data, nothing is rendered,
-// parsed or fetched. The rules are those that DemoTruth names.
+// Computes a `DemoTruth` by following the planned links as data, without rendering, parsing or fetching.
 
 package struct TruthWalk {
     private let web: DemoWeb
@@ -81,7 +80,8 @@ package struct TruthWalk {
         for link in page.links { discover(link.target, redirects: 0) }
     }
 
-    /// The catalogue links to nothing of a chain but its start, so nothing else leads here.
+    /// Marks the rest of a redirect chain as beyond the limit. Only a chain's start is linked, so no other
+    /// path reaches these URLs.
     private mutating func leaveOut(from first: DemoURL) {
         var url = first
         while seen.insert(url).inserted {

@@ -1,13 +1,13 @@
-// When what a connection reads reached the kernel. The thread that reads may be late by some time, and a log
-// that is to show the distances a crawler kept must not be. It knows no HTTP.
+// Timestamps requests by their arrival in the kernel. The reading thread may run late, which would distort
+// the politeness delays that the log shows.
 import Glibc
 import NIOCore
 import Synchronization
 
-/// The receive buffers of one connection, and when the bytes of the last one had arrived.
+/// One connection's receive allocator, which also records when each read's bytes arrived.
 ///
-/// NIO asks for the size of a buffer just before it reads into it; that is the moment to ask the kernel for
-/// the arrival of the bytes that are first in the queue, since a plain read does not tell it.
+/// NIO asks for a buffer size just before each read. That is when this peeks at the kernel's timestamp of the
+/// first queued byte, which a plain read does not return.
 ///
 /// Isolation: NIO calls it on the connection's event loop only, while the socket is open.
 /// Source: socket(7) on SO_TIMESTAMPNS, recvmsg(2) on MSG_PEEK.
@@ -15,9 +15,9 @@ final class ArrivalClock: RecvByteBufferAllocator {
     private static let bufferBytes = 4_096
     /// SO_TIMESTAMPNS, and the control message of the same name. Its times are of the machine's word size.
     private static let option: CInt = 35
-    /// Two readings that are so close count as one moment. Units: nanoseconds.
+    /// Two clock readings this close count as simultaneous. Units: nanoseconds.
     private static let gapEnough: UInt64 = 20_000
-    /// A stamp that is older says that somebody set the clock.
+    /// An older timestamp means that the wall clock was changed.
     private static let ageMax: UInt64 = 3_600_000_000_000
 
     private let socket: NIOBSDSocket.Handle
@@ -29,10 +29,9 @@ final class ArrivalClock: RecvByteBufferAllocator {
         last = Atomic(NIODeadline.now().uptimeNanoseconds)
     }
 
-    /// Has the kernel stamp what arrives on the connections of a listening socket, also before they are
-    /// accepted.
+    /// Enables kernel timestamps on a listener's connections, including data that arrives before accept.
     ///
-    /// Where that fails, the log has the times at which requests were read.
+    /// If that fails, the log has the times at which requests were read.
     static func stampArrivals(_ listener: CInt) {
         var on: CInt = 1
         _ = unsafe setsockopt(listener, SOL_SOCKET, option, &on, socklen_t(MemoryLayout<CInt>.size))
@@ -60,16 +59,16 @@ final class ArrivalClock: RecvByteBufferAllocator {
         let stamp = firstStamp()
         let (now, wall) = Self.bothClocks()
         guard let stamp else { return last.store(now, ordering: .relaxed) }
-        // What lies between stamp and now is the same on each clock.
+        // The timestamp's age is the same on both clocks.
         let age = wall.subtractingReportingOverflow(stamp)
         let isSound = !age.overflow && age.partialValue < min(Self.ageMax, now)
         last.store(isSound ? now - age.partialValue : now, ordering: .relaxed)
     }
 
-    /// NIO's clock and that of the stamps, at one moment.
+    /// Reads NIO's clock and the wall clock at the same moment.
     ///
-    /// On a busy machine the thread may stand still for milliseconds between two readings, by which an
-    /// arrival would then seem earlier than it was: so the closest of some pairs counts.
+    /// Preemption between the two readings would make an arrival seem earlier, so it takes the closest of
+    /// several pairs.
     private static func bothClocks() -> (now: UInt64, wall: UInt64) {
         var best: (now: UInt64, wall: UInt64) = (0, 0)
         var gapMin = UInt64.max
@@ -83,7 +82,7 @@ final class ArrivalClock: RecvByteBufferAllocator {
         return best
     }
 
-    /// When the first byte that waits to be read had arrived, since 1970; nil if there is none or no stamp.
+    /// The arrival time of the first unread byte, in ns since 1970. Nil if there is no byte or timestamp.
     private func firstStamp() -> UInt64? {
         var byte: UInt8 = 0
         // The head of a control message (length, level, type) and a timespec: 16 bytes each.

@@ -1,5 +1,5 @@
-// One connection of the demo site: reads requests, answers them one after the other in their order, with the
-// pauses and endings that an answer asks for. What to answer is SiteState's matter.
+// One connection of the demo site. It responds to requests in order, with the pauses and closes that each
+// response plans. `SiteState` chooses the responses.
 import NIOCore
 import NIOHTTP1
 import NIOPosix
@@ -13,7 +13,7 @@ final class DemoConnection: ChannelDuplexHandler {
     /// Pipelined requests beyond this stop the reading, so that a client cannot fill the memory.
     private static let waitingMax = 64
 
-    /// Which listener it came by.
+    /// The index of the listener that accepted it.
     private let place: Int
     private let state: SiteState
     private let arrivals: ArrivalClock
@@ -37,7 +37,7 @@ final class DemoConnection: ChannelDuplexHandler {
         case .head(let head):
             self.head = head
         case .body:
-            // No answer depends on a request's body.
+            // No response depends on a request's body.
             break
         case .end:
             guard let head, !isOver else { return }
@@ -61,7 +61,7 @@ final class DemoConnection: ChannelDuplexHandler {
         context.fireChannelInactive()
     }
 
-    /// A client that closes its sending side has said all it wanted; what is asked is still answered.
+    /// After a half-close, pending requests still get their responses.
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case ChannelEvent.inputClosed? = event as? ChannelEvent {
             isInputClosed = true
@@ -115,8 +115,8 @@ final class DemoConnection: ChannelDuplexHandler {
 
     private func answered(_ context: ChannelHandlerContext) {
         if !waiting.isEmpty {
-            // Through the loop, since a long row of waiting requests would otherwise deepen the stack one by
-            // one.
+            // Schedule it on the loop, since recursing through many pipelined requests would overflow the
+            // stack.
             context.eventLoop.assumeIsolated().execute { self.answerNext(context) }
         } else if isInputClosed {
             context.close(promise: nil)
@@ -127,7 +127,7 @@ final class DemoConnection: ChannelDuplexHandler {
         }
     }
 
-    /// The next step waits until these bytes are with the kernel: a slow reader holds one answer, not many.
+    /// Waits for the write before the next step, so a slow reader buffers only one response.
     private func send(_ bytes: ByteBuffer, then rest: ArraySlice<WireStep>, _ context: ChannelHandlerContext)
     {
         context.writeAndFlush(wrapOutboundOut(bytes)).assumeIsolated().whenComplete { result in
@@ -138,12 +138,12 @@ final class DemoConnection: ChannelDuplexHandler {
         }
     }
 
-    /// Lingering for no time turns the close into a reset (socket(7), SO_LINGER).
+    /// A zero linger time turns the close into a reset (socket(7), SO_LINGER).
     private func reset(_ context: ChannelHandlerContext) {
         guard let socket = context.channel as? any SocketOptionProvider else {
             preconditionFailure("connections of the demo site are sockets")
         }
-        // If the option fails, the client sees an early end instead of a reset: broken all the same.
+        // If the option fails, the client sees an early close, which is still a broken response.
         socket.setSoLinger(linger(l_onoff: 1, l_linger: 0)).assumeIsolated().whenComplete { _ in
             context.close(promise: nil)
         }
@@ -161,7 +161,7 @@ final class DemoConnection: ChannelDuplexHandler {
             arrivedAt: arrivedAt)
     }
 
-    /// Named, and not with weight zero (RFC 9110 section 12.5.3).
+    /// Whether the field names the coding with a non-zero weight (RFC 9110 section 12.5.3).
     private static func accepts(_ coding: String, _ field: String) -> Bool {
         let parts = field.split(separator: ";").map { $0.filter { $0 != " " } }
         guard parts.first == coding else { return false }

@@ -1,5 +1,5 @@
-// Listening sockets on loopback addresses, made before the server runs: the ports must be known before the
-// web is planned, and a port that is taken must be a clear error. It knows nothing of HTTP.
+// Loopback listeners are opened before the server runs, because planning the web needs their ports, and a
+// port conflict must give a clear error.
 import Glibc
 
 /// A listening socket that nothing accepts from yet; the kernel queues connections meanwhile.
@@ -45,7 +45,7 @@ struct LoopbackListener {
     {
         if port != 0 { return try openAll(hosts, port) }
         for _ in 0..<freePortTriesMax {
-            // The kernel picks a port for the first host; the others may have it taken, then it picks again.
+            // The kernel picks a port for the first host. If it is taken on another host, pick again.
             let first = try open(hosts[0], 0)
             do throws(DemoSiteError) {
                 return [first] + (try openAll(Array(hosts.dropFirst()), first.port))
@@ -70,7 +70,7 @@ struct LoopbackListener {
         return listeners
     }
 
-    /// The wished port, or any that is free when it is taken or past the last one.
+    /// Opens `port`, or any free port if it is taken or out of range.
     private static func openNear(_ host: String, _ port: Int) throws(DemoSiteError) -> LoopbackListener {
         if port <= 65_535 {
             do throws(DemoSiteError) {

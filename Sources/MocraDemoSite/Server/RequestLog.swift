@@ -1,5 +1,4 @@
-// Every request that the server answered, in memory up to a bound, and in a file when one was asked for.
-// Times are handed in; it knows no clock and no HTTP.
+// The log of served requests: bounded in memory, and optionally also written to a file.
 import Glibc
 import Synchronization
 
@@ -14,9 +13,9 @@ public struct DemoRequest: Sendable, Equatable {
     public var port: Int
     /// With the query, as received.
     public var path: String
-    /// 0 when the answer was no HTTP.
+    /// The response's status, or 0 if the response was not HTTP.
     public var status: Int
-    /// Counted by URL, from 1; always 1 where the number of the try makes no difference.
+    /// The attempt number for this URL, from 1. Always 1 if the response does not depend on it.
     public var attempt: Int
     public var userAgent: String
 
@@ -142,8 +141,8 @@ package final class RequestLog: Sendable {
         }
     }
 
-    /// The file is a help beside the log in memory: when its disk is full the site serves on and says so in
-    /// the log.
+    /// Writes the buffer to the file. If that fails, the site keeps serving and reports the error in the
+    /// in-memory log.
     private static func flush(_ state: inout State) {
         guard state.descriptor >= 0, !state.fileBuffer.isEmpty else { return }
         var start = 0

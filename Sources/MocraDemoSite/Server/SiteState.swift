@@ -1,22 +1,21 @@
-// What all connections of a demo site share: the web, the counters of tries, the log, and answers ready to
-// send. It turns a request into wire steps; it owns no socket and does no waiting.
+// The state that all connections share: the web, attempt counters, the log and cached responses. It turns
+// requests into wire steps, without I/O.
 import FoundationEssentials
 import NIOCore
 import Synchronization
 
-/// One request, as far as the answer depends on it.
+/// The parts of a request that determine its response.
 struct SiteRequest {
     var method: String
     var target: String
     var hostField: String?
     var userAgent: String
     var client: ClientTraits
-    /// When it reached the kernel: neither reading nor answering it may blur the distances that a crawler
-    /// kept.
+    /// When it reached the kernel, so that server delays do not distort the logged intervals.
     var arrivedAt: NIODeadline
 }
 
-/// How to answer: bytes that are ready, or steps.
+/// A response, as cached bytes or as steps.
 enum SiteAnswer {
     case ready(ByteBuffer)
     case steps([WireStep])
@@ -41,7 +40,7 @@ final class SiteState: Sendable {
     private static let resetPath = "/_reset"
 
     let web: DemoWeb
-    /// Listeners that the sites without a port of their own share.
+    /// The number of listeners on the main port, which the sites share.
     private let addresses: Int
     private let sites: [String: Int]
     let truth: DemoTruth
@@ -64,7 +63,7 @@ final class SiteState: Sendable {
 
     // MARK: - Answering
 
-    /// `place` is the listener that the request came by.
+    /// `place` is the index of the listener that received the request.
     func answer(_ request: SiteRequest, place: Int) -> SiteAnswer {
         if place == 0, let answer = controlAnswer(request) {
             return .steps(answer.wireSteps(request.client))
@@ -91,7 +90,7 @@ final class SiteState: Sendable {
             request, site, plan.breakage == .garbage || plan.breakage == .silent ? 0 : plan.status,
             attempt: attempt)
         let steps = plan.wireSteps(request.client)
-        // URLs that do not exist are without number; they must not take the place of pages.
+        // Do not cache 404s. Nonexistent URLs are unlimited, and would fill the cache.
         if isPlain, !counts, plan.status != 404, plan.isImmediate, steps.count == 1,
             case .bytes(let bytes) = steps[0]
         {
@@ -104,7 +103,7 @@ final class SiteState: Sendable {
         site < web.hosts ? site % addresses : site - web.hosts + addresses
     }
 
-    /// RFC 9112 section 3.2: a request without Host is bad; one for another site went the wrong way.
+    /// A request without Host gets 400 (RFC 9112 section 3.2), and one for another site gets 421.
     private static func misdirected(_ request: SiteRequest, _ here: Authority) -> PlannedResponse {
         request.hostField == nil
             ? .text(400, "the Host field is missing") : .text(421, "this is \(here.text)")
@@ -150,7 +149,7 @@ final class SiteState: Sendable {
 
     // MARK: - Control
 
-    /// The places for testers. They are not linked, not logged, and answer on the first site only.
+    /// Control endpoints for tests. They are unlinked, unlogged, and served only by the first site.
     private func controlAnswer(_ request: SiteRequest) -> PlannedResponse? {
         let json = HeaderField("Content-Type", "application/json")
         let isRead = request.method == "GET" || request.method == "HEAD"
