@@ -11,7 +11,7 @@ bool mocra_address_parse(const uint8_t *host, size_t length, mocra_address *out)
         host++;
         length -= 2;
     }
-    // inet_pton would stop at a NUL and take what stands before it.
+    // inet_pton would stop at a NUL and accept the text before it.
     if (length == 0 || length >= sizeof(text) || memchr(host, '\0', length) != NULL) return false;
     memcpy(text, host, length);
     text[length] = '\0';
@@ -43,7 +43,7 @@ void mocra_address_set_port(mocra_address *address, uint16_t port) {
         address->v6.sin6_port = htons(port);
 }
 
-// A prefix of an address; the first that fits decides, so exceptions stand before their range.
+// An address prefix. The first match decides, so exceptions precede their range.
 typedef struct range {
     uint8_t prefix[16];
     uint8_t bits;

@@ -1,6 +1,5 @@
-// Who holds which buffer: a count a buffer, since one buffer can carry a head and parts of a body. Numbers
-// below receive_count are the driver's receive buffers, those from there on are plaintext buffers of TLS
-// connections.
+// Buffer reference counts. One buffer can hold a head and several parts of a body. Numbers below
+// receive_count are the driver's receive buffers, and the rest are TLS plaintext buffers.
 #include <stdlib.h>
 #include <string.h>
 

@@ -16,7 +16,7 @@ int mocra_bytes_reserve(mocra_bytes *bytes, size_t extra) {
     size_t needed = bytes->length + extra;
     size_t capacity = bytes->capacity < BYTES_CAPACITY_MIN ? BYTES_CAPACITY_MIN : bytes->capacity * 2;
     capacity = capacity < needed ? needed : capacity;
-    // Without content there is nothing to copy.
+    // An empty array uses malloc, so that realloc does not copy stale bytes.
     uint8_t *data = bytes->length > 0 ? realloc(bytes->data, capacity) : malloc(capacity);
     if (data == NULL) {
         return MOCRA_ERR_MEMORY;

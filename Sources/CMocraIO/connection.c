@@ -44,13 +44,13 @@ static void give_slot(mocra_loop *loop, connection *item) {
     loop->connections_free = item->index;
 }
 
-// Connections come from the address that the options name, where there is one.
+// Binds the socket to the configured local address, if there is one.
 static int bind_socket(const mocra_loop *loop, int fd, const mocra_address *address) {
     const mocra_address *from = &loop->bind_address;
     if (from->length == 0) return MOCRA_OK;
     if (from->any.sa_family != address->any.sa_family) return MOCRA_ERR_CONNECT_UNREACHABLE;
     int on = 1;
-    // The port is chosen when it is known where to, so that one is not taken from all destinations.
+    // Defer choosing the port until connect, so that different destinations can share it.
     (void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
     return bind(fd, &from->any, from->length) == 0 ? MOCRA_OK : MOCRA_ERR_CONNECT_FAILED;
 }
@@ -74,7 +74,7 @@ int connection_open_socket(const mocra_loop *loop, const mocra_address *address,
         return MOCRA_ERR_DESCRIPTORS;
     }
     int on = 1;
-    // A refusal leaves Nagle's algorithm on: slower, and still right.
+    // On failure Nagle's algorithm stays on, which is only slower.
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     limit_buffer(fd, loop->options.window_bytes_per_s);
     int result = bind_socket(loop, fd, address);
@@ -127,9 +127,9 @@ static void describe(const connection *item, fetch *owner) {
     if (facts.resumed) response->flags |= MOCRA_RESPONSE_TLS_RESUMED;
 }
 
-// Whether nothing came that has not been read yet: the end of the stream may have come together with the last
-// answer. Asked before a request that may not be repeated, and where one waits; others find out, and go
-// again. What the kernel has received for us already is not seen, the end behind it is.
+// Whether the connection has no unread input, such as a close that arrived with the last response. It is
+// checked before a non-repeatable request and before handing the connection to a waiter; other requests just
+// retry. It misses data that the ring has already received, but sees a close after that data.
 static bool is_quiet(const connection *item) {
     if (item->tls != NULL && !mocra_tls_is_dry(item->tls)) return false;
     uint8_t byte;
@@ -158,8 +158,8 @@ void connection_assign(mocra_loop *loop, connection *item, fetch *owner) {
     connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_ASSIGN});
 }
 
-// The fetch leaves the connection. If the kernel still reads its request, that memory stays with the
-// connection.
+// Detaches the fetch from the connection. If the kernel is still reading its request, the connection keeps
+// that buffer.
 static fetch *detach(mocra_loop *loop, connection *item, bool request_needed) {
     fetch *owner = fetch_at(loop, item->fetch);
     if (item->sending && item->tls == NULL && item->negotiation == NULL) {
@@ -167,7 +167,7 @@ static fetch *detach(mocra_loop *loop, connection *item, bool request_needed) {
         mocra_bytes_free(&item->outgoing);
         item->outgoing = moved;
         owner->request = (mocra_bytes){0};
-        // Out of memory leaves an empty request, which the caller sees by its length.
+        // If allocation fails, the caller sees an empty request.
         if (request_needed) (void)mocra_bytes_append(&owner->request, moved.data, moved.length);
     }
     item->fetch = MOCRA_NONE;
@@ -224,23 +224,23 @@ static void start_request(mocra_loop *loop, connection *item) {
     owner->response.requested_ns = loop->now;
     item->asked = false;
     item->tls_chatter = 0;
-    // A streamed body is received so that it can be stopped; what is armed was armed before.
+    // A streamed body needs a receive that can be paused, so cancel the previous request's receive.
     if (owner->streams_body && item->receiving && item->machine.reused && item->tls == NULL)
         mocra_driver_cancel(loop->driver, owner_of(item), MOCRA_OPERATION_RECEIVE);
     content_begin(loop, owner);
-    // Of a TLS stream the end of the handshake may still be on its way; the request goes with it.
+    // With TLS, the end of the handshake may still be unsent, and the request follows it.
     if (item->tls == NULL) item->sent = 0;
     int result = item->tls != NULL ? content_next(loop, item, owner) : MOCRA_OK;
     if (result != MOCRA_OK) {
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = result});
         return;
     }
-    // Said once the bytes of the request go, which may have to wait for the end of the handshake.
+    // Report MOCRA_REQUESTED only when the request's bytes are sent, after any handshake bytes.
     item->note_due = true;
     connection_send_more(loop, item);
 }
 
-// The server agreed on HTTP/2: the fetch becomes the first stream, those that wait for the origin the next.
+// ALPN chose HTTP/2. The fetch becomes the first stream, followed by those waiting for the origin.
 static void start_multiplex(mocra_loop *loop, connection *item) {
     fetch *owner = detach(loop, item, false);
     owner->response.secured_ns = loop->now;
@@ -250,7 +250,7 @@ static void start_multiplex(mocra_loop *loop, connection *item) {
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = result});
         return;
     }
-    // The first stream may be over already, and its place with another origin.
+    // The first stream may have ended already, and the pool may have given the slot to another origin.
     if (item->pooled) mocra_pool_share(loop->pool, item->index, loop->options.streams_per_connection_max);
     while (item->pooled) {
         uint32_t waiting = mocra_pool_take_waiting(loop->pool, item->index);
@@ -324,7 +324,7 @@ static void start_close(mocra_loop *loop, connection *item, int error) {
     if (item->http2 != NULL) http2_fail_all(loop, item, error);
 }
 
-// close_notify, or the alert of a failed handshake: as far as the kernel takes it now.
+// Sends close_notify, or a failed handshake's alert, if that is possible without blocking.
 static void say_goodbye(connection *item) {
     if (item->tls == NULL || item->sending || item->sent < item->outgoing.length) return;
     mocra_tls_finish(item->tls);
@@ -355,7 +355,7 @@ static void recycle(mocra_loop *loop, connection *item) {
 }
 
 static void release(mocra_loop *loop, connection *item) {
-    // Whoever waits gets the connection, or its place if there is no more to be had from it.
+    // If the server has closed the connection, give a waiter its pool slot instead of the dead connection.
     if (mocra_pool_waiting(loop->pool) > 0 && !is_quiet(item)) {
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_END});
         return;
@@ -401,7 +401,7 @@ void connection_event(mocra_loop *loop, connection *item, mocra_connection_event
 }
 
 void connection_settle(mocra_loop *loop, connection *item) {
-    // Only once no caller further up still uses the slot.
+    // Recycle the slot only when no caller up the stack is still using it.
     if (item->entered > 0 || item->operations > 0 || item->starved) return;
     if (item->machine.state != MOCRA_CONNECTION_CLOSING) return;
     mocra_connection_update update;
@@ -451,8 +451,8 @@ static void on_sent(mocra_loop *loop, connection *item, int result) {
         connection_event(
             loop, item, (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = MOCRA_ERR_SEND_FAILED});
     }
-    // A server that answers early and closes breaks the send; what it said is still to be received, and so is
-    // the reset if it said nothing.
+    // ECONNRESET and EPIPE do not fail the fetch here. A server that responds early and closes breaks the
+    // send, but the receive still gets its response, or reports the reset if there was none.
 }
 
 static bool wants_input(const connection *item) {
@@ -519,8 +519,7 @@ void connection_driver_event(mocra_loop *loop, const mocra_driver_event *event) 
 
 void connection_rearm_starved(mocra_loop *loop) {
     if (loop->starved_first == MOCRA_NONE) return;
-    // Responses under way must not wait for each other's buffers: what they hold moves to memory of their
-    // own.
+    // Copy in-flight responses to the heap, so that they cannot deadlock on each other's buffers.
     if (mocra_driver_buffers_free(loop->driver) == 0) {
         for (uint32_t i = 0; i < loop->fetches_made; i++) {
             fetch *item = fetch_at(loop, i);

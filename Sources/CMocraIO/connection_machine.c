@@ -17,7 +17,7 @@ static void fail(machine_t *machine, update_t *update, uint32_t how, int error) 
     move(machine, MOCRA_CONNECTION_CLOSING, update, how | MOCRA_ACTION_CLOSE);
 }
 
-// The way to the origin stands.
+// The path to the origin is open, so start TLS or send the request.
 static void go_on(machine_t *machine, update_t *update, uint32_t actions) {
     if (machine->secure)
         move(machine, MOCRA_CONNECTION_HANDSHAKING, update, actions | MOCRA_ACTION_HANDSHAKE);
@@ -91,8 +91,8 @@ static void on_handshaking(machine_t *machine, event_t event, update_t *update) 
     }
 }
 
-// A pooled connection that the server closed while the request was under way: the request was not answered,
-// so one that may be repeated goes over another connection (RFC 9112 §9.3.1).
+// Whether to retry on another connection: a pooled connection closed before any response, and the request is
+// repeatable (RFC 9112 §9.3.1).
 static bool is_stale(const machine_t *machine) {
     return machine->reused && machine->repeatable;
 }
@@ -154,7 +154,7 @@ static void on_idle(machine_t *machine, event_t event, update_t *update) {
     case MOCRA_EVENT_ASSIGN:
         move(machine, MOCRA_CONNECTION_REQUESTING, update, MOCRA_ACTION_SEND);
         return;
-    case MOCRA_EVENT_BYTES:  // bytes that nobody asked for: what they answer is unknown
+    case MOCRA_EVENT_BYTES:  // unsolicited bytes
     case MOCRA_EVENT_END:
     case MOCRA_EVENT_FAILED:
     case MOCRA_EVENT_EVICT:

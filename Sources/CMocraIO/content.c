@@ -1,5 +1,5 @@
-// What a request carries: sent at once, when the server asks for it, or as it is pushed (RFC 9110 §10.1.1,
-// RFC 9112 §7.1).
+// Request bodies: sent immediately, after 100 Continue, or as they are pushed (RFC 9110 §10.1.1, RFC 9112
+// §7.1).
 #include <stdio.h>
 
 #include "loop.h"
@@ -10,12 +10,12 @@ void content_begin(mocra_loop *loop, fetch *item) {
     item->out_limit = waits ? item->expect_bytes : (uint32_t)item->request.length;
     fetch_set_phase(loop, item, waits ? PHASE_CONTINUE : PHASE_FIRST_BYTE);
     if (waits || !item->content_open || item->upgrades) return;
-    // An answer is due only once the request is there; until then the total time counts.
+    // The first-byte timeout starts once the whole request is sent. Until then only the total one applies.
     item->phase_deadline = MOCRA_NEVER;
     mocra_timers_set(&loop->timers, item->index, item->total_deadline);
 }
 
-// Moves pushed content into the place of the request that is out.
+// Refills the sent request's buffer with pushed content, adding chunk framing if needed.
 static int take_pushed(fetch *item) {
     mocra_bytes *request = &item->request;
     request->length = 0;
@@ -46,7 +46,7 @@ int content_next(mocra_loop *loop, connection *item, fetch *owner) {
     bool is_whole = owner->out_limit == owner->request.length;
     bool has_more = owner->content.length > 0 || (!owner->content_open && owner->content_chunked);
     if (is_out && is_whole && has_more) {
-        // Of a TLS stream more than this does not have to lie here.
+        // With TLS, wait for the pending ciphertext to drain, which bounds the buffering.
         if (!plain && item->sent < item->outgoing.length) return MOCRA_OK;
         int result = take_pushed(owner);
         if (result != MOCRA_OK) return result;
@@ -87,7 +87,7 @@ int mocra_fetch_push(mocra_loop *loop, uint64_t token, const uint8_t *data, size
     fetch *item = fetch_of(loop, token);
     if (item->state == FETCH_FINISHED) return MOCRA_OK;
     MOCRA_ASSERT(item->content_open);
-    // Whoever does not wait for room comes to an end here, and no length exceeds its type.
+    // Fails a caller that ignores backpressure, and keeps the lengths within 32 bits.
     int result = length > CONTENT_PUSHED_MAX - item->content.length
                      ? MOCRA_ERR_MEMORY
                      : mocra_bytes_append(&item->content, data, length);

@@ -1,8 +1,8 @@
-// Content decoding, as in mocra_decode.h: the row of stages, their bounds, and what is kept between bodies.
-// The libraries are behind decode_stage.h. Knows nothing of connections.
+// Content decoding; see mocra_decode.h. This file has the pipeline of stages, its limits, and the reuse of
+// decoders. The libraries are behind decode_stage.h.
 //
-// The last coding that was applied is undone first. Between two stages bytes go through one scratch buffer a
-// pair, which is empty again before a feed returns.
+// The last coding that was applied is decoded first. Adjacent stages share a scratch buffer, which is drained
+// before a feed returns.
 #include "mocra_decode.h"
 
 #include <stdlib.h>
@@ -12,9 +12,9 @@
 #include "mocra_http1.h"
 
 enum {
-    // Below this much decoded the ratio says nothing.
+    // The ratio limit applies only above this decoded size.
     RATIO_BYTES_MIN = 1024 * 1024,
-    // Decoded between two looks at the ratio, hence how far memory may go beyond it.
+    // The output between two ratio checks, which bounds the overshoot.
     STEP_BYTES_MAX = 64 * 1024,
     GROW_BYTES_MIN = 4096,
     SCRATCH_BYTES = 16 * 1024,
@@ -25,7 +25,7 @@ enum {
 
 typedef enum decoder_mode {
     MODE_STREAM,
-    MODE_GATHER,  // holds the body encoded
+    MODE_GATHER,  // buffers the encoded body
     MODE_DONE,    // decoded in one go; whatever follows is ignored
 } decoder_mode;
 
@@ -56,7 +56,7 @@ struct mocra_decoder {
     decode_stage *stages[MOCRA_CODINGS_MAX];  // in the order that bytes pass them
 };
 
-// MARK: what is kept
+// MARK: reuse
 
 int mocra_decoders_create(mocra_decoders **out) {
     mocra_decoders *decoders = calloc(1, sizeof(*decoders));
@@ -146,7 +146,7 @@ static decode_stage *stage_take(mocra_decoders *decoders, uint8_t coding) {
     return stage;
 }
 
-// MARK: the row of stages
+// MARK: the pipeline
 
 static uint32_t coding_count(uint32_t coding) {
     uint32_t count = 0;
@@ -154,7 +154,7 @@ static uint32_t coding_count(uint32_t coding) {
     return count;
 }
 
-// Whether the length of the row and each coding in it are known.
+// Whether the list of codings is non-empty, not too long, and fully supported.
 static bool codings_fit(uint32_t coding) {
     if (coding == MOCRA_CODING_IDENTITY || coding_count(coding) > MOCRA_CODINGS_MAX) return false;
     for (; coding != 0; coding >>= MOCRA_CODING_BITS)
@@ -162,7 +162,7 @@ static bool codings_fit(uint32_t coding) {
     return true;
 }
 
-// Takes the stages of the row. MEMORY leaves those that were taken to mocra_decoder_destroy.
+// Creates the pipeline's stages. After MEMORY, mocra_decoder_destroy releases those already taken.
 static int stages_begin(mocra_decoder *decoder) {
     decoder->mode = MODE_STREAM;
     for (uint32_t at = coding_count(decoder->options.coding); at-- > 0;) {
@@ -192,8 +192,8 @@ static bool too_much_between(const mocra_decoder *decoder, uint64_t decoded) {
     return decoded > RATIO_BYTES_MIN && (decoded - RATIO_BYTES_MIN) / 2 > decoder->options.decoded_max;
 }
 
-// Room for the next step of the last stage, at most up to decoded_max. MORE at the limit, where one byte of
-// room tells whether there is more.
+// Reserves output space for the last stage, up to decoded_max. Returns MORE at the limit, where the caller
+// probes with one byte for further output.
 static int last_room(mocra_decoder *decoder, const decode_stage *stage, decode_io *io, mocra_bytes *out) {
     size_t left = decoder->options.decoded_max - (size_t)stage->decoded;
     if (left == 0) return MOCRA_MORE;
@@ -213,7 +213,7 @@ static int last_room(mocra_decoder *decoder, const decode_stage *stage, decode_i
 static int stage_run(mocra_decoder *decoder, uint32_t at, const uint8_t *data, size_t length,
                      mocra_bytes *out);
 
-// One step of the stage at `at`, and what it makes all the way down. *full: all the room was used.
+// Runs one step of stage `at`, and passes its output downstream. *full: the output space was used up.
 static int stage_step(mocra_decoder *decoder, uint32_t at, decode_io *io, bool *full, mocra_bytes *out) {
     decode_stage *stage = decoder->stages[at];
     bool last = at + 1 == decoder->stage_count;
@@ -246,7 +246,7 @@ static int stage_step(mocra_decoder *decoder, uint32_t at, decode_io *io, bool *
     return further != MOCRA_OK ? further : result;
 }
 
-// Gives `data` to the stage at `at` and those behind it.
+// Feeds `data` through stage `at` and the later stages.
 static int stage_run(mocra_decoder *decoder, uint32_t at, const uint8_t *data, size_t length,
                      mocra_bytes *out) {
     decode_stage *stage = decoder->stages[at];
@@ -264,7 +264,7 @@ static int stage_run(mocra_decoder *decoder, uint32_t at, const uint8_t *data, s
 // Decodes the whole body at once where that is possible, else through the stages.
 static int whole_decode(mocra_decoder *decoder, const uint8_t *data, size_t length, mocra_bytes *out) {
     const mocra_decoder_options *options = &decoder->options;
-    // What stays within this cannot be a bomb.
+    // The largest output that cannot count as a bomb.
     size_t limit = 0;
     if (__builtin_mul_overflow(length, (size_t)options->ratio_max, &limit)) limit = SIZE_MAX;
     if (limit < RATIO_BYTES_MIN) limit = RATIO_BYTES_MIN - 1;
@@ -287,7 +287,7 @@ static size_t gather_limit(const mocra_decoder_options *options) {
     return limit < MOCRA_DECODE_GATHER_BYTES_MAX ? limit : MOCRA_DECODE_GATHER_BYTES_MAX;
 }
 
-// Holds `data`, or begins to decode when the body is whole or turns out too large to be held.
+// Buffers `data`, and starts decoding once the body is complete or too large to buffer.
 static int gather(mocra_decoder *decoder, const uint8_t *data, size_t length, mocra_bytes *out) {
     mocra_bytes *gathered = &decoder->gathered;
     uint64_t expected = decoder->options.expected;

@@ -1,7 +1,7 @@
-// br (RFC 7932) by Brotli's decoder, as a stage of decode.c. Its window is at most 16 MiB (§9.1): the larger
-// ones of no RFC stay off. What follows the end of the stream is ignored.
+// The br stage (RFC 7932). The window is at most 16 MiB (§9.1); Brotli's large-window extension is off. Bytes
+// after the end of the stream are ignored.
 //
-// A Brotli decoder serves one stream, so its memory comes from blocks that outlive it.
+// A Brotli decoder cannot be reset, so its memory comes from blocks that are reused.
 #include <brotli/decode.h>
 #include <stdlib.h>
 
@@ -11,11 +11,11 @@ enum {
     STAGES_KEPT_MAX = 16,
     BLOCKS_MAX = 8,
     BLOCK_KEPT_BYTES_MAX = 128 * 1024,
-    // Input is given in slices: on an error Brotli keeps what it had decoded since it was last asked.
+    // Input is fed in slices, because on an error Brotli withholds that call's output.
     SLICE_BYTES = 4096,
 };
 
-// In front of what Brotli gets, and as aligned.
+// The header of each allocation given to Brotli, padded to keep its alignment.
 typedef union block {
     struct {
         size_t size;

@@ -1,16 +1,16 @@
-// Whole gzip and zlib bodies by libdeflate, which is nearly twice as fast as a stream. What it makes counts
-// only when it is sound, complete and within the bounds: everything else is done again by zlib, so that each
-// kind of failure is decided in one place.
+// One-shot decoding of gzip and zlib bodies with libdeflate, nearly twice as fast as streaming. Its output is
+// used only if it is valid, complete and within the limits. Otherwise zlib decodes the body again, so that
+// errors are classified in one place.
 //
-// Left to zlib: raw deflate, since without a checksum the two might differ on codes that RFC 1951 forbids;
-// header checksums (RFC 1952 §2.3.1), which libdeflate skips.
+// zlib always handles raw deflate, where without a checksum the two might differ on codes that RFC 1951
+// forbids, and header checksums (RFC 1952 §2.3.1), which libdeflate skips.
 #include <libdeflate.h>
 
 #include "decode_stage.h"
 #include "mocra_http1.h"
 
 enum {
-    // 10 bytes of header, 8 behind, and at least an empty block.
+    // A 10-byte header and an 8-byte trailer.
     GZIP_BYTES_MIN = 18,
     GZIP_FLAGS_AT = 3,
     GZIP_HEADER_CHECKSUM = 0x02,
@@ -18,7 +18,7 @@ enum {
     GUESS_RATIO = 4,
     GROWTH = 4,
     TRIES_MAX = 3,
-    // libdeflate copies in words as long as there is room behind.
+    // libdeflate's fast word copies need spare space after the output.
     SLACK_BYTES = 320,
 };
 
@@ -26,7 +26,7 @@ typedef struct whole_body {
     struct libdeflate_decompressor *decompressor;
     const uint8_t *data;
     size_t length;
-    size_t decoded_max;  // left
+    size_t decoded_max;  // remaining
     bool gzip;
 } whole_body;
 
@@ -34,19 +34,19 @@ static uint32_t little_endian(const uint8_t *data) {
     return (uint32_t)data[0] | (uint32_t)data[1] << 8 | (uint32_t)data[2] << 16 | (uint32_t)data[3] << 24;
 }
 
-// How large one stream may be when decoded: a gzip member tells at its end (RFC 1952 §2.3.1), modulo 2^32.
-// Where more members or garbage follow, this reads something else, which costs another try.
+// Estimates a stream's decoded size. A gzip trailer gives it modulo 2^32 (RFC 1952 §2.3.1). If more members
+// or garbage follow, the estimate is wrong, which costs another attempt.
 static size_t guess(const whole_body *body) {
     size_t size = body->length * GUESS_RATIO;
     if (body->gzip) size = little_endian(body->data + body->length - sizeof(uint32_t));
     return size < GUESS_BYTES_MIN ? GUESS_BYTES_MIN : size;
 }
 
-// Decodes one stream to `out` and takes it off the body.
+// Decodes one stream into `out` and consumes it from the body.
 static int stream_decode(whole_body *body, mocra_bytes *out) {
     size_t size = guess(body);
     for (int tries = 0; tries < TRIES_MAX; tries++) {
-        // Larger than what may be: a lie, a bomb or a body to be cut.
+        // Over the limit: the size is wrong, or the body is a bomb or must be truncated.
         if (size > body->decoded_max && (tries > 0 || body->gzip)) return MOCRA_MORE;
         size_t room = size < body->decoded_max ? size : body->decoded_max;
         int status = mocra_bytes_reserve(out, room + SLACK_BYTES);

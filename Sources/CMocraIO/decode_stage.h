@@ -1,5 +1,5 @@
-// One coding being undone: what decode.c asks of each library. A stage knows neither limits nor its
-// neighbours.
+// The interface between decode.c and each decompression library. A stage decodes one coding, and knows
+// neither the limits nor the other stages.
 #ifndef MOCRA_DECODE_STAGE_H
 #define MOCRA_DECODE_STAGE_H
 
@@ -11,7 +11,7 @@
 
 typedef struct decode_stage decode_stage;
 
-// What a step may read and write; it moves both on.
+// A step's input and output. The step advances both.
 typedef struct decode_io {
     const uint8_t *input;
     size_t input_length;
@@ -21,14 +21,14 @@ typedef struct decode_io {
 
 typedef struct decode_method {
     decode_stage *(*create)(void);
-    // Makes the stage ready for a new body. MEMORY.
+    // Resets the stage for a new body. May fail with MEMORY.
     int (*begin)(decode_stage *stage);
-    // Goes on until the input or the room is used up or the coding has ended. With all room used, more output
-    // may follow without input. MOCRA_OK, DECODE or MEMORY.
+    // Decodes until the input or output space is used up, or the stream ends. If the output filled, more may
+    // follow without new input. Returns MOCRA_OK, DECODE or MEMORY.
     int (*step)(decode_stage *stage, decode_io *io);
-    // Whether the coding may end where it stands.
+    // Whether the stream would be complete if the input ended here.
     bool (*whole)(const decode_stage *stage);
-    // The body is over: lets go of what is too large to keep. Whether the stage is worth keeping.
+    // Frees oversized memory after a body. Returns whether the stage is worth reusing.
     bool (*end)(decode_stage *stage);
     void (*destroy)(decode_stage *stage);
     uint32_t kept_max;
@@ -49,10 +49,10 @@ extern const decode_method decode_zlib;
 extern const decode_method decode_brotli;
 extern const decode_method decode_zstd;
 
-// decode_deflate.c: whole bodies by libdeflate. `shared` is NULL at first and ends with decode_deflate_free.
-// MOCRA_OK when `out` has got the whole body, of at most `decoded_max` bytes. MOCRA_MORE when only a stage
-// can tell what comes of it: corrupt, larger, or of a kind that is left to zlib; nothing was appended then.
-// MEMORY.
+// decode_deflate.c: decodes a whole body with libdeflate. `shared` starts as NULL and is freed with
+// decode_deflate_free. Returns MOCRA_OK if `out` got the whole body, of at most `decoded_max` bytes, or
+// MEMORY. MOCRA_MORE means that nothing was appended and a streaming stage must decide: the body is corrupt,
+// too large, or of a kind that is left to zlib.
 int decode_deflate_whole(void **shared, uint8_t coding, const uint8_t *data, size_t length,
                          size_t decoded_max, mocra_bytes *out);
 void decode_deflate_free(void *shared);

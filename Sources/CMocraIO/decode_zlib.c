@@ -1,11 +1,11 @@
 // gzip and deflate by zlib, as a stage of decode.c.
 //
 // Where the RFCs leave a choice:
-// - `deflate` means zlib-wrapped (RFC 9110 §8.4.1.2), but some servers send raw deflate. Two bytes tell: a
-//   zlib header as a raw stream would be a stored block with padding bits that no encoder sets (RFC 1950
-//   §2.2).
-// - Behind a gzip member, 1f 8b begins another one (RFC 1952 §2.2), which must be sound. Anything else is
-//   ignored with all that follows.
+// - `deflate` means zlib-wrapped (RFC 9110 §8.4.1.2), but some servers send raw deflate. The first two bytes
+//   distinguish them: read as raw deflate, a zlib header would be a stored block with padding bits that no
+//   encoder sets (RFC 1950 §2.2).
+// - After a gzip member, 1f 8b starts another (RFC 1952 §2.2), which must be valid. Any other trailing data
+//   is ignored.
 #include <limits.h>
 #include <stdlib.h>
 #include <zlib.h>
@@ -28,7 +28,7 @@ typedef struct zlib_stage {
     zlib_phase phase;
     uint8_t header[HEADER_BYTES];
     uint8_t header_bytes;
-    uint8_t header_given;  // of header_bytes, what zlib has taken
+    uint8_t header_given;  // header bytes already passed to zlib
 } zlib_stage;
 
 static decode_stage *create(void) {
@@ -106,7 +106,7 @@ static int stream_step(zlib_stage *self, const uint8_t **input, size_t *length, 
     case Z_OK:
         return MOCRA_OK;
     case Z_BUF_ERROR:
-        // No progress was possible, as should only be for want of input or room.
+        // No progress is normal only if input or output space ran out.
         return starved ? MOCRA_OK : MOCRA_ERR_DECODE;
     case Z_STREAM_END:
         self->phase = PHASE_HEADER;
@@ -146,14 +146,13 @@ static int step(decode_stage *stage, decode_io *io) {
 }
 
 static bool whole(const decode_stage *stage) {
-    // One byte that could begin another gzip member is a byte behind the last one; of a deflate header it is
-    // not.
+    // A single trailing 1f after a gzip member is ignored, but half a deflate header is a truncation.
     const zlib_stage *self = (const zlib_stage *)stage;
     return stage->ended || (stage->coding == MOCRA_CODING_GZIP && self->phase == PHASE_HEADER);
 }
 
 static bool end(decode_stage *stage) {
-    (void)stage;  // zlib takes some 40 KiB, always.
+    (void)stage;  // zlib's state has a fixed size of about 40 KiB.
     return true;
 }
 

@@ -1,9 +1,8 @@
-// zstd (RFC 8878) by libzstd, as a stage of decode.c. Windows beyond 8 MiB are refused, as RFC 9659 says for
-// this coding. Frames in a row are one body (RFC 8878 §3); behind a frame anything but the magic number of
-// another one is ignored with all that follows.
+// The zstd stage (RFC 8878). Windows above 8 MiB are rejected, as RFC 9659 specifies. Consecutive frames form
+// one body (RFC 8878 §3), and trailing data that is not another frame is ignored.
 //
-// A frame's header is given byte by byte: libzstd decodes a frame that it sees whole in one pass, without a
-// look at its window, and then what comes of a body would depend on how it was split.
+// A frame's header is fed byte by byte. libzstd skips the window check for a frame that it sees whole, so the
+// result would otherwise depend on how the body was split.
 #include <stdlib.h>
 #include <zstd.h>
 #include <zstd_errors.h>
@@ -21,10 +20,10 @@ enum {
 typedef struct zstd_stage {
     decode_stage stage;
     ZSTD_DStream *stream;
-    bool between;  // behind a frame
+    bool between;  // between two frames
     uint8_t magic[MAGIC_BYTES];
     uint8_t magic_bytes;
-    uint8_t magic_given;  // of magic_bytes, what libzstd has taken
+    uint8_t magic_given;  // magic bytes already passed to libzstd
     uint8_t header_left;  // bytes that may belong to a header
 } zstd_stage;
 
@@ -52,8 +51,7 @@ static int begin(decode_stage *stage) {
     return ZSTD_isError(ZSTD_DCtx_reset(self->stream, ZSTD_reset_session_only)) ? MOCRA_ERR_MEMORY : MOCRA_OK;
 }
 
-// Whether `byte` may be the one at `at` of a frame's magic number (RFC 8878 §3.1.1, §3.1.2), behind those
-// that were taken.
+// Whether `byte` can continue a frame's magic number at index `at` (RFC 8878 §3.1.1, §3.1.2).
 static bool magic_fits(const zstd_stage *self, uint8_t at, uint8_t byte) {
     static const uint8_t frame[MAGIC_BYTES] = {0x28, 0xb5, 0x2f, 0xfd};
     static const uint8_t skippable[MAGIC_BYTES] = {0x50, 0x2a, 0x4d, 0x18};

@@ -1,5 +1,5 @@
-// Descriptors belong to the process, connections to their loops: a loop that finds no descriptor asks the
-// others to give up connections that rest.
+// File descriptors are process-wide, but connections belong to loops. A loop that runs out of descriptors
+// asks the others to close idle connections.
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/resource.h>
@@ -8,12 +8,12 @@
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static mocra_loop *first;
-// How often a loop has asked.
+// The number of times that any loop has asked for descriptors.
 static _Atomic uint32_t asked;
 
-// What connections leave to the rest of the process, at most. A store opens files while it works; and
-// libdispatch, on which Swift's tasks run, ends the process when it cannot open a file of /proc, which it
-// does each second while its threads are busy.
+// The most descriptors to reserve for the rest of the process. A store opens files as it works. libdispatch,
+// which runs Swift's tasks, opens a /proc file every second while its threads are busy, and aborts if that
+// fails.
 #define MOCRA_DESCRIPTORS_LEFT 64
 
 bool descriptors_are_few(int newest) {
@@ -21,7 +21,7 @@ bool descriptors_are_few(int newest) {
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return false;
     rlim_t left = limit.rlim_cur / 8;
     if (left > MOCRA_DESCRIPTORS_LEFT) left = MOCRA_DESCRIPTORS_LEFT;
-    // The lowest free number is given out, so not more are free above it.
+    // The kernel assigns the lowest free number, so only higher ones can be free.
     return (rlim_t)newest >= limit.rlim_cur - left;
 }
 
@@ -44,7 +44,7 @@ void descriptors_part(mocra_loop *loop) {
 }
 
 void descriptors_ask(mocra_loop *loop) {
-    // What this loop itself has at rest was given up before it asks.
+    // This loop has already closed its own idle connections, so it ignores its own request.
     loop->descriptors_seen = atomic_fetch_add_explicit(&asked, 1, memory_order_relaxed) + 1;
     pthread_mutex_lock(&lock);
     for (mocra_loop *other = first; other != NULL; other = other->next_loop)
@@ -56,7 +56,7 @@ void descriptors_give(mocra_loop *loop) {
     uint32_t now = atomic_load_explicit(&asked, memory_order_relaxed);
     if (now == loop->descriptors_seen) return;
     loop->descriptors_seen = now;
-    // Half of them: enough for those that wait, and the rest may be of use here.
+    // Close half. That is enough for the waiters, and this loop may still use the rest.
     for (uint32_t count = (mocra_pool_idle(loop->pool) + 1) / 2; count > 0; count--) {
         uint32_t index = mocra_pool_oldest_idle(loop->pool, loop->now);
         if (index == MOCRA_NONE) return;

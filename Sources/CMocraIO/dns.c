@@ -18,7 +18,7 @@
 #define TIMEOUT_MS 2000u
 #define TRIES 2u
 
-// Life
+// Life cycle
 
 static int set_up(mocra_resolver *resolver, mocra_driver *driver, const mocra_resolver_options *options,
                   char *reason, size_t reason_size) {
@@ -100,8 +100,8 @@ static uint64_t hash_name(const mocra_resolver *resolver, const char *name, size
     return hash ^ hash >> 32;
 }
 
-// By the last two labels of the name; created if it is missing, NULL without memory. Names that share those
-// by their hash alone share a limit, which harms nobody.
+// Finds or creates the zone for the name's last two labels. NULL if allocation fails. Zones with the same
+// hash share a limit, which is harmless.
 static zone *zone_of(mocra_resolver *resolver, const char *name, size_t length) {
     size_t start = length;
     unsigned dots = 0;
@@ -118,7 +118,7 @@ static zone *zone_of(mocra_resolver *resolver, const char *name, size_t length) 
     return added;
 }
 
-// Gives a zone a turn if it has something to ask and may.
+// Adds a zone to the ready list if it has queued look-ups and is below its limit.
 static void make_ready(mocra_resolver *resolver, zone *item) {
     if (item->ready || item->queue.first == NULL || item->under_way >= ZONE_LOOKUPS_MAX) return;
     item->ready = true;
@@ -220,7 +220,7 @@ void lookup_start_queued(mocra_resolver *resolver, uint64_t now) {
         from->ready = false;
         lookup *item = from->queue.first;
         if (item == NULL) {
-            // Whoever asked gave up.
+            // The zone's queued look-ups were cancelled.
             release_zone(resolver, from);
             continue;
         }
@@ -272,7 +272,7 @@ void lookup_unlink_waiter(mocra_resolver *resolver, uint32_t waiter) {
     links->owner = NULL;
 }
 
-// A look-up that nobody waits for is dropped if it has not begun, else not tried again.
+// A look-up without waiters is dropped if it is still queued. Otherwise it is not retried.
 static void leave(mocra_resolver *resolver, lookup *item) {
     if (item->waiting_first != MOCRA_NONE || item->is_over) return;
     if (item->place != MOCRA_NONE) {
@@ -300,7 +300,7 @@ void mocra_resolver_cancel(mocra_resolver *resolver, uint32_t waiter) {
     leave(resolver, item);
 }
 
-// "localhost" and names below it are this machine whatever files and servers say (RFC 6761 §6.3).
+// "localhost" and its subdomains are always loopback (RFC 6761 §6.3).
 static void fill_local(mocra_addresses *out) {
     mocra_address_set set = {.v4_count = 1, .v6_count = 1, .v4 = {{127, 0, 0, 1}}};
     set.v6[0][15] = 1;

@@ -1,5 +1,5 @@
-// Host names to addresses without blocking: given addresses, literals, the hosts file, a cache by TTL, then
-// DNS through c-ares whose sockets the driver polls. One look-up serves all who wait for the same name.
+// Non-blocking name resolution: overrides, literals, the hosts file, a TTL cache, then DNS through c-ares,
+// whose sockets the driver polls. Concurrent requests for a name share one look-up.
 #ifndef MOCRA_DNS_H
 #define MOCRA_DNS_H
 
@@ -23,13 +23,13 @@ typedef struct mocra_resolver_options {
 // family remains a waiter, and is called again with all addresses unless it cancels.
 typedef void (*mocra_resolved)(void *context, uint32_t waiter, int error, const mocra_addresses *addresses);
 
-// DNS_SETTINGS, MEMORY; `reason` (`reason_size` bytes) then says why, for a person.
+// May fail with DNS_SETTINGS or MEMORY, and then writes a message to `reason` (`reason_size` bytes).
 int mocra_resolver_create(mocra_driver *driver, const mocra_resolver_options *options, mocra_resolver **out,
                           char *reason, size_t reason_size);
 void mocra_resolver_destroy(mocra_resolver *resolver);
-// MOCRA_OK with *out filled when the answer is known, in the order in which addresses should be tried;
-// MOCRA_MORE when `waiter` will be told by mocra_resolver_dispatch; or DNS_NAME, DNS_FAILED, DNS_TIMEOUT,
-// MEMORY. `port` only chooses among given addresses: those that come out have none.
+// Returns MOCRA_OK if the result is known, with *out in connection order; MOCRA_MORE if
+// mocra_resolver_dispatch will notify `waiter`; or DNS_NAME, DNS_FAILED, DNS_TIMEOUT or MEMORY. `port` only
+// selects among the overrides. The returned addresses have no port.
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
 // Tests the DNS servers, past the window, with a random name that no cache can hold. The name is a sibling of
@@ -48,11 +48,11 @@ const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const ui
 void mocra_resolver_counts(const mocra_resolver *resolver, uint64_t *hits, uint64_t *misses);
 // `waiter` is not called any more. No effect if it does not wait.
 void mocra_resolver_cancel(mocra_resolver *resolver, uint32_t waiter);
-// A completion of MOCRA_OPERATION_POLL.
+// Handles a completion of MOCRA_OPERATION_POLL.
 void mocra_resolver_event(mocra_resolver *resolver, const mocra_driver_event *event);
-// Lets time-outs happen and tells everyone whose answer is there.
+// Processes timeouts, and notifies the waiters whose results are ready.
 void mocra_resolver_dispatch(mocra_resolver *resolver, uint64_t now, mocra_resolved resolved, void *context);
-// When dispatch wants to be called again; MOCRA_NEVER when nothing is looked up.
+// When to call dispatch next; MOCRA_NEVER if no look-up is pending.
 uint64_t mocra_resolver_next(mocra_resolver *resolver, uint64_t now);
 
 #endif

@@ -1,5 +1,5 @@
-// The cache of names; see mocra_dns_cache.h. A hash table of entries that also lie in a list by last use. An
-// entry holds its name and its addresses without slack: some 100 bytes for a usual name.
+// The DNS cache; see mocra_dns_cache.h. It is a hash table with an LRU list. Each entry is sized exactly for
+// its name and addresses, typically about 100 bytes.
 #include "mocra_dns_cache.h"
 
 #include <stdbool.h>
@@ -32,8 +32,8 @@ struct mocra_dns_cache {
     uint32_t count;
 };
 
-// Names come from pages, so the order of the buckets must not be theirs to choose: FNV-1a over 64 bits from a
-// start that they do not know, stirred after each byte.
+// 64-bit FNV-1a with a secret seed and extra mixing, because names come from untrusted pages and must not be
+// able to force collisions.
 static uint64_t hash_name(const mocra_dns_cache *cache, const char *name, size_t length) {
     uint64_t hash = cache->seed ^ 0xcbf29ce484222325u;
     for (size_t i = 0; i < length; i++) {
@@ -105,7 +105,7 @@ static void drop_oldest(mocra_dns_cache *cache) {
     drop(cache, slot);
 }
 
-// More buckets for more names; without the memory for it they only get longer.
+// Doubles the table. If allocation fails, the chains just get longer.
 static void widen(mocra_dns_cache *cache) {
     if (cache->count < cache->buckets_count || cache->buckets_count >= BUCKETS_MAX) return;
     uint32_t count = cache->buckets_count * 2;

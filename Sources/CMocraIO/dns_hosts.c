@@ -1,5 +1,4 @@
-// Given names; see mocra_dns_hosts.h. Entries lie in one array in the order of the text; a bucket links those
-// whose names share a hash, so that a long list costs no more to ask than a short one.
+// Static host entries; see mocra_dns_hosts.h. They are stored in file order, with a hash index.
 #include "mocra_dns_hosts.h"
 
 #include <stdio.h>
@@ -69,7 +68,7 @@ static int add(mocra_hosts *hosts, const char *name, size_t length, uint16_t por
     return MOCRA_OK;
 }
 
-// Links the entries, the first of the text first.
+// Builds the hash chains, in file order.
 static int finish(mocra_hosts *hosts) {
     hosts->buckets_count = 16;
     while (hosts->buckets_count < hosts->count) hosts->buckets_count *= 2;
@@ -138,7 +137,7 @@ int mocra_hosts_parse(const uint8_t *text, size_t size, mocra_hosts **out) {
     return MOCRA_OK;
 }
 
-// A host as it is asked for: a name as mocra_dns_name writes it, or the usual text of an address.
+// Normalizes a host for look-up: a name as mocra_dns_name writes it, or an address in its standard form.
 static size_t given_host(const uint8_t *text, size_t length, char out[MOCRA_DNS_NAME_MAX + 1]) {
     mocra_address address;
     if (!mocra_address_parse(text, length, &address)) return mocra_dns_name(text, length, out);
@@ -159,7 +158,7 @@ static bool given_port(const uint8_t *text, size_t length, uint16_t *out) {
     return port >= 1 && port <= 65535;
 }
 
-// One entry without blanks around it. On an error *fault says what is wrong with it.
+// Parses one trimmed entry. On an error, *fault describes it.
 static int parse_given(mocra_hosts *hosts, const uint8_t *line, size_t size, const char **fault) {
     const uint8_t *end = line + size;
     const uint8_t *from = line[0] == '[' ? memchr(line, ']', size) : line;

@@ -1,5 +1,5 @@
-// Host names and DNS answers; see mocra_dns_message.h. Names in a message may point backwards (RFC 1035
-// §4.1.4): each pointer must point before the one that was followed, so that no circle can be walked.
+// Host names and DNS responses; see mocra_dns_message.h. Each compression pointer (RFC 1035 §4.1.4) must
+// point before the previous one, which rules out loops.
 #include "mocra_dns_message.h"
 
 #include <string.h>
@@ -84,8 +84,8 @@ static bool read32(reader *from, uint32_t *out) {
     return true;
 }
 
-// Reads a name in lower case. One that no host can have (other bytes, the root) comes with length 0: it is
-// skipped and equals nothing.
+// Reads a name in lower case. One that is not a valid host name, including the root, is skipped and has
+// length 0, so it matches nothing.
 static bool read_name(reader *from, char out[MOCRA_DNS_NAME_MAX + 1], size_t *length) {
     size_t at = from->at;
     size_t limit = from->at;  // a pointer must point before this
@@ -155,8 +155,8 @@ typedef struct walk {
     unsigned records;
 } walk;
 
-// One pass over the answer section for the name: its addresses, or its alias, which becomes the name.
-// MOCRA_OK with addresses, MOCRA_MORE with an alias, DNS_NAME with neither.
+// Scans the answer section for the current name. Returns MOCRA_OK with its addresses, MOCRA_MORE after
+// following a CNAME, or DNS_NAME if it has neither.
 static int walk_once(reader from, walk *state, mocra_dns_answer *out) {
     bool aliased = false;
     char alias[MOCRA_DNS_NAME_MAX + 1];
@@ -193,7 +193,7 @@ static int walk_once(reader from, walk *state, mocra_dns_answer *out) {
     return MOCRA_MORE;
 }
 
-// The header and the question, which must be ours.
+// Reads the header, and checks that the question matches ours.
 static bool read_question(reader *from, const char *name, size_t length, uint16_t type, uint16_t *flags,
                           uint16_t counts[3]) {
     uint16_t id;
@@ -229,10 +229,10 @@ int mocra_dns_answer_parse(const uint8_t *message, size_t size, const char *name
     int result = MOCRA_MORE;
     for (unsigned step = 0; step <= MOCRA_DNS_ALIASES_MAX && result == MOCRA_MORE; step++)
         result = walk_once(from, &state, &answer);
-    // Aliases without end, or addresses of a name that is said not to exist.
+    // The CNAME chain is too long, or an NXDOMAIN response has addresses.
     if (result == MOCRA_MORE || (result == MOCRA_OK && code == RCODE_NAME)) return MOCRA_ERR_DNS_FAILED;
     if (result == MOCRA_ERR_DNS_NAME) {
-        // The section behind the answers; when it is not reached, there is no SOA to go by.
+        // Skip to the authority section for its SOA. With too many answers to skip, use the default TTL.
         record skipped;
         for (unsigned i = 0; i < state.records; i++)
             if (!read_record(&from, &skipped)) return MOCRA_ERR_DNS_FAILED;

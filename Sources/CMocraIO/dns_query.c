@@ -1,8 +1,8 @@
-// Questions to DNS servers; see dns_query.h. The only file that calls c-ares, which sends, matches answers to
-// questions by number, question and address, and turns to TCP when an answer was cut. It has a channel for
-// each server and one try, so that which server is asked next is decided here: one that is dead costs its
-// time-out to a few questions, not to all. What answers say is read by dns_message.c.
-// Its callbacks may come inside any call, so they only note; dns_client_process acts.
+// DNS queries; see dns_query.h. This is the only file that calls c-ares, which sends queries, matches
+// responses by ID, question and address, and falls back to TCP on truncation. Each server has its own channel
+// with one try, so that this file picks the next server and a dead one delays only a few queries.
+// dns_message.c parses the responses. c-ares may run callbacks inside any call, so they only record results,
+// and dns_client_process acts on them.
 #include "dns_query.h"
 
 #include <ares.h>
@@ -32,7 +32,7 @@ typedef struct query {
     uint8_t timeouts;
     uint8_t length;
     bool abandoned;
-    bool spoke;      // the server sent something in the last attempt
+    bool spoke;      // the server responded to the last attempt
     uint32_t tried;  // mask of servers in this round
     int error;
     char name[MOCRA_DNS_NAME_MAX + 1];
@@ -42,7 +42,7 @@ typedef struct query {
 typedef struct channel {
     dns_client *client;
     ares_channel handle;
-    uint32_t waiting;  // questions under way
+    uint32_t waiting;  // queries in flight
 } channel;
 
 typedef struct polled {
@@ -78,7 +78,7 @@ struct dns_client {
 
 static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 
-// For the whole process: c-ares counts users without a lock.
+// Runs once per process, because c-ares's reference count is not thread-safe.
 static void library_init(void) {
     (void)ares_library_init(ARES_LIB_INIT_ALL);
 }
@@ -112,7 +112,7 @@ static void socket_changed(void *context, ares_socket_t fd, int readable, int wr
         }
         if (client->sockets[i].fd < 0 && slot == MOCRA_NONE) slot = i;
     }
-    if (slot == MOCRA_NONE) return;  // more sockets than c-ares opens; its own time-out deals with the query
+    if (slot == MOCRA_NONE) return;  // more sockets than c-ares should open; the query will time out
     polled *socket = &client->sockets[slot];
     mocra_driver_owner token = {.slot = slot, .generation = socket->generation};
     if (socket->armed && socket->events != events) {
@@ -129,7 +129,7 @@ static void socket_changed(void *context, ares_socket_t fd, int readable, int wr
     }
 }
 
-// The channel of one server; with `server` NULL, one that knows the system's servers.
+// Opens one server's channel. With a NULL `server`, the channel uses the system's servers.
 static int open_channel(channel *item, const mocra_dns_server *server, uint32_t timeout_ms) {
     char lookups[] = "b";
     struct ares_options options = {.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_NOCHECKRESP,
@@ -308,7 +308,7 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *da
                                                                     item->length, item->type, &item->answer)
                                            : translate(status);
     if (item->error == MOCRA_ERR_DNS_TIMEOUT) item->timeouts++;
-    // A server that reports a failure is alive: another one may know more, but this one is not down.
+    // A server that reports a failure is still up, although another may give a better result.
     item->spoke = data != NULL && status != ARES_EREFUSED;
     push(client, &client->returned, (uint32_t)(item - client->queries));
 }
@@ -327,7 +327,7 @@ static void on_record(void *context, ares_status_t status, size_t timeouts, cons
 static void attempt(dns_client *client, query *item, uint64_t now) {
     uint32_t server = mocra_dns_servers_pick(&client->servers, item->tried, now);
     if (server == MOCRA_DNS_SERVERS_MAX) {
-        // All were asked: the next round.
+        // All servers were tried, so start another round.
         item->tried = 0;
         server = mocra_dns_servers_pick(&client->servers, 0, now);
     }
@@ -412,7 +412,7 @@ void dns_client_process(dns_client *client, uint64_t now) {
         if (client->channels[i].waiting > 0)
             ares_process_fd(client->channels[i].handle, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
     uint32_t index;
-    // An attempt that fails at once comes back to this list; their number is bounded.
+    // An attempt that fails immediately returns to this list, but attempts_max bounds the loop.
     while ((index = pop(client, &client->returned)) != MOCRA_NONE) {
         query *item = &client->queries[index];
         if (item->server < client->servers.count)

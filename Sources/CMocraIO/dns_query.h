@@ -1,5 +1,5 @@
-// Single questions to DNS servers through c-ares: which server, how often, at most how many at once. Knows no
-// cache and nobody who waits.
+// Individual DNS queries through c-ares: server selection, retries and the concurrency limit. Caching and
+// waiters are in dns.c.
 #ifndef MOCRA_DNS_QUERY_H
 #define MOCRA_DNS_QUERY_H
 
@@ -8,9 +8,9 @@
 #include "mocra_dns_servers.h"
 #include "mocra_driver.h"
 
-// Questions under way at once; each server costs at most one UDP and one TCP socket, whatever their number.
+// The maximum queries in flight. Each server needs at most one UDP and one TCP socket for all of them.
 #define DNS_QUERIES_MAX 512u
-// Times that one question is sent, over all servers.
+// The maximum attempts per query, across all servers.
 #define DNS_ATTEMPTS_MAX 8u
 
 typedef struct dns_client dns_client;
@@ -21,8 +21,8 @@ typedef struct dns_result {
     mocra_dns_answer answer;
 } dns_result;
 
-// `servers` NULL or without any: those of /etc/resolv.conf. `timeout_ms`: for each attempt; `tries`: attempts
-// at each server. MEMORY.
+// If `servers` is NULL or empty, uses /etc/resolv.conf. `timeout_ms` is per attempt, and `tries` per server.
+// May fail with MEMORY.
 int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, uint32_t timeout_ms,
                       uint32_t tries, dns_client **out);
 void dns_client_destroy(dns_client *client);
@@ -38,16 +38,15 @@ const dns_shared *dns_client_shared(const dns_client *client);
 // tag. Returns a number for dns_client_abandon, valid until then.
 uint32_t dns_client_ask(dns_client *client, uint32_t tag, const char *name, size_t length, uint16_t type,
                         uint64_t now);
-// Nobody waits for the result any more: it is not asked again when an attempt fails. Or, `abandoned` false,
-// someone does after all.
+// Marks a query as having no waiters, so that it is not retried. `abandoned` false undoes that.
 void dns_client_abandon(dns_client *client, uint32_t query, bool abandoned);
-// A completion of MOCRA_OPERATION_POLL.
+// Handles a completion of MOCRA_OPERATION_POLL.
 void dns_client_event(dns_client *client, const mocra_driver_event *event);
-// Lets time-outs happen and asks again what failed.
+// Processes timeouts, and retries failed attempts.
 void dns_client_process(dns_client *client, uint64_t now);
 // The next result; false when there is none.
 bool dns_client_take(dns_client *client, uint64_t now, dns_result *out);
-// When dns_client_process wants to be called again; MOCRA_NEVER when nothing is under way.
+// When to call dns_client_process next; MOCRA_NEVER if no query is in flight.
 uint64_t dns_client_next(const dns_client *client, uint64_t now);
 
 #endif

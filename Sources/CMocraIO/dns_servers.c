@@ -95,7 +95,7 @@ void mocra_dns_servers_note(mocra_dns_servers *servers, uint32_t index, bool ans
         server->probing = false;
         return;
     }
-    // Questions that were under way when it went down fail after it: they say nothing new.
+    // Ignore failures of queries that were already in flight when the server was marked down.
     if (server->down_until > now) return;
     server->probing = false;
     server->failures++;

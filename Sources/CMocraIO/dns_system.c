@@ -1,5 +1,4 @@
-// The machine's own knowledge; see dns_system.h. The file and the routes are looked at again after some time,
-// at most once in that time.
+// The system's hosts file and routes; see dns_system.h. Both are rechecked at most once per interval.
 #include "dns_system.h"
 
 #include <errno.h>
@@ -151,7 +150,7 @@ int dns_system_create(const char *hosts_file, mocra_families families, dns_syste
         if (system->path == NULL) result = MOCRA_ERR_MEMORY;
     }
     if (result == MOCRA_OK) result = load_hosts(system, reason, reason_size);
-    // A machine without the usual file has no names in it; one that was asked for must be there.
+    // A missing /etc/hosts counts as empty, but a configured file must exist.
     if (result == MOCRA_ERR_DNS_SETTINGS && hosts_file == NULL)
         result = mocra_hosts_parse((const uint8_t *)"", 0, &system->hosts);
     if (result != MOCRA_OK) {
@@ -180,8 +179,8 @@ bool dns_system_find(dns_system *system, const char *name, size_t length, uint64
     return true;
 }
 
-// The source address that the kernel would take for a host on the Internet; connect on a datagram socket
-// sends nothing. False when there is none.
+// Finds the source address that the kernel would use for `destination`, or returns false. Connecting a UDP
+// socket sends nothing.
 static bool find_source(const char *destination, mocra_address *out) {
     mocra_address address;
     if (!mocra_address_parse((const uint8_t *)destination, strlen(destination), &address)) return false;
@@ -195,17 +194,17 @@ static bool find_source(const char *destination, mocra_address *out) {
     return found;
 }
 
-// RFC 6724 in short: a family without a source address is not asked for; IPv6 comes first where its source is
-// a global address (rules 1, 5 and 6: a unique local source does not match a global destination).
+// A simplified RFC 6724. A family without a source address is not queried. IPv6 is preferred if its source is
+// global (rules 1, 5 and 6: a unique local source does not match a global destination).
 static void look_at_families(dns_system *system, uint64_t now) {
     if (system->families_looked != 0 && now < system->families_looked + FAMILIES_LOOK_NS) return;
     system->families_looked = now;
     mocra_address source;
-    // Two root servers of DNS: any address of the Internet would do.
+    // These are DNS root servers, but any public addresses would do.
     bool has_v6 = find_source("2001:7fe::53", &source);
     system->v6_first = has_v6 && (source.v6.sin6_addr.s6_addr[0] & 0xe0) == 0x20;
     bool has_v4 = find_source("198.41.0.4", &source);
-    system->has_v4 = has_v4 || !has_v6;  // without any route nothing is known: both
+    system->has_v4 = has_v4 || !has_v6;  // with no route at all, try both
     system->has_v6 = has_v6 || !has_v4;
     if (system->families == MOCRA_FAMILIES_PROBED) return;
     system->has_v4 = system->families != MOCRA_FAMILIES_V6;

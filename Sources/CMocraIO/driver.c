@@ -1,5 +1,5 @@
-// Chooses the driver and hands calls on to it; buffers, wake-ups and waiting completions are the same for
-// both. See mocra_driver.h.
+// Selects a driver and forwards calls to it; see mocra_driver.h. Buffers, wake-ups and the completion queue
+// are common to both drivers.
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,7 +50,7 @@ void driver_base_close(mocra_driver *driver) {
 
 void driver_queue_push(mocra_driver *driver, mocra_driver_event event) {
     if (driver->queue_tail == DRIVER_QUEUE_MAX) {
-        // Under load the queue may never be empty, which is when it starts anew by itself.
+        // Compact the queue. Under load it may never be empty, which is when it would reset.
         driver->queue_tail -= driver->queue_head;
         memmove(driver->queue, driver->queue + driver->queue_head, driver->queue_tail * sizeof(event));
         driver->queue_head = 0;
@@ -64,7 +64,7 @@ unsigned driver_queue_take(mocra_driver *driver, mocra_driver_event *events, uns
     if (count > max) count = max;
     if (count > 0) memcpy(events, driver->queue + driver->queue_head, count * sizeof(*events));
     driver->queue_head += count;
-    // From the start again, where memory is warm.
+    // Restart at the front, which is still in cache.
     if (driver->queue_head == driver->queue_tail) driver->queue_head = driver->queue_tail = 0;
     return count;
 }
@@ -99,7 +99,7 @@ int mocra_driver_create_without(const char *disabled, uint32_t buffers, mocra_dr
     return MOCRA_OK;
 }
 
-// A misspelt name would leave on what was to be off.
+// Rejects unknown feature names, since a typo would silently leave a feature enabled.
 static bool is_known(const char *list) {
     static const char *const known[] = {"all", "buffer_ring", "multishot", "defer_taskrun"};
     while (list != NULL && *list != '\0') {

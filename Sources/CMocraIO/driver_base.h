@@ -1,5 +1,5 @@
-// What the two drivers share: the table of functions through which a call reaches one of them, receive
-// buffers, the wake-up descriptor, and completions that wait to be handed out.
+// What both drivers share: the function table, receive buffers, the wake-up descriptor and the queue of
+// completions.
 #ifndef MOCRA_DRIVER_BASE_H
 #define MOCRA_DRIVER_BASE_H
 
@@ -7,9 +7,9 @@
 
 #define DRIVER_REASON_BYTES 256
 #define DRIVER_GENERATION_MASK 0xffffffu
-// Slots that a driver has room for: as many as Linux lets a process have descriptors (fs.nr_open).
+// The maximum number of slots, equal to Linux's default limit on descriptors (fs.nr_open).
 #define DRIVER_SLOTS_MAX (1u << 20)
-// Completions that wait to be handed out, and room before it is made anew.
+// The capacity of the completion queue.
 #define DRIVER_QUEUE_MAX (1u << 20)
 
 typedef struct driver_functions {
@@ -28,10 +28,10 @@ typedef struct driver_functions {
 struct mocra_driver {
     const driver_functions *functions;
     uint8_t *memory;      // the receive buffers
-    uint16_t *free_list;  // numbers; the last one given back is the first one taken, while caches know it
+    uint16_t *free_list;  // a stack of buffer numbers, so that a cache-warm one is reused first
     uint32_t buffers;
     uint32_t listed;   // on the free list
-    uint32_t offered;  // left to the kernel to choose from (io_uring)
+    uint32_t offered;  // provided to the kernel (io_uring)
     int wake_fd;
     uint32_t queue_head;
     uint32_t queue_tail;
@@ -40,10 +40,10 @@ struct mocra_driver {
     char reason[DRIVER_REASON_BYTES];
 };
 
-// 0, or a negative errno; driver_base_close is right after either.
+// Returns 0 or a negative errno. driver_base_close may be called in either case.
 int driver_base_open(mocra_driver *driver, const driver_functions *functions, uint32_t buffers);
 void driver_base_close(mocra_driver *driver);
-// Address space that becomes memory where it is touched; NULL when there is none.
+// Reserves address space that is committed on first use. NULL on failure.
 void *driver_reserve(size_t bytes);
 bool driver_is_disabled(const char *list, const char *feature);
 void driver_queue_push(mocra_driver *driver, mocra_driver_event event);

@@ -1,6 +1,6 @@
-// The readiness driver: epoll, for where io_uring is refused. Operations are tried at once; what would block
-// waits for its descriptor's edge. A socket is registered once, edge-triggered, so that a request costs a
-// send, a recv and its share of a wait. The only file that calls epoll.
+// The epoll driver, used where io_uring is unavailable. Operations are attempted immediately, and wait for an
+// edge if they would block. Each socket is registered once, edge-triggered, so a request costs a send, a recv
+// and a share of a wait. No other file calls epoll.
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -17,11 +17,10 @@
 #define WATCHES (2 * DRIVER_SLOTS_MAX)  // sockets by slot, then polled descriptors by slot
 #define WAKE_INDEX WATCHES
 #define EDGES_PER_WAIT 512
-// epoll cannot wait for several descriptors. Where a batch is wanted a nap lets it gather, which costs less
-// than a wake-up for each: with 64 connections on loopback 10 % of a request's CPU time. Linux adds up to 50
-// µs.
+// epoll cannot wait for a minimum number of events, so a short sleep lets a batch gather. With 64 loopback
+// connections that saves 10% of a request's CPU time. Linux adds up to 50 µs of timer slack.
 #define GATHERING_NS 50000u
-// One connection's reads in a turn, so that a fast sender does not hold up the others.
+// The maximum reads per connection per turn, so that a fast sender cannot starve the others.
 #define READS_PER_TURN 4
 
 // A slot's descriptor, and which operations on it have not completed.
@@ -31,13 +30,13 @@ typedef struct watch {
     int fd;
     uint32_t generation;
     uint32_t next;  // in the list of those to be read
-    uint32_t turn;  // the last one in which it was read
+    uint32_t turn;  // the last turn in which it was read
     uint8_t armed;  // 1 << mocra_operation
     uint8_t reads;  // in that turn
     bool registered;
     bool listed;
     bool readable;  // may have more to read
-    bool ending;  // the end or urgent data is near: only a read that finds nothing says that nothing is there
+    bool ending;    // EOF or urgent data is pending, so a short read does not mean that it is drained
 } watch;
 
 typedef struct index_list {
@@ -99,8 +98,8 @@ static void list_to_read(epoll_driver *driver, uint32_t index) {
     append(driver, &driver->ready, index);
 }
 
-// A descriptor leaves epoll when it is closed. Until then another owner's registration of the same number
-// may still be there, or one for a poll that has been used up: both are taken over.
+// A descriptor stays in epoll until it is closed. An existing registration, from another owner or a finished
+// poll, is therefore modified instead.
 static int put_in_epoll(epoll_driver *driver, uint32_t index, int fd, uint32_t events) {
     const watch *item = &driver->watches[index];
     struct epoll_event event = {.events = events, .data.u64 = (uint64_t)item->generation << 32 | index};
@@ -113,14 +112,14 @@ static int register_socket(epoll_driver *driver, uint32_t index, int fd) {
     watch *item = &driver->watches[index];
     item->fd = fd;
     item->readable = item->ending = false;
-    // The registration reports what is there already as an edge.
+    // Registering reports any current readiness as an edge.
     int result = put_in_epoll(driver, index, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLPRI | EPOLLET);
     item->registered = result == 0;
     return result;
 }
 
-// Marks the operation as begun. A socket that this owner has not used before is registered; a refusal
-// completes the operation.
+// Marks the operation as pending, and registers a socket that is new to this owner. If registration fails, it
+// completes the operation with the error.
 static watch *begin(epoll_driver *driver, mocra_driver_owner owner, mocra_operation operation, int fd) {
     uint32_t index = index_of(owner, operation);
     watch *item = &driver->watches[index];
@@ -141,7 +140,7 @@ static void epoll_connect(mocra_driver *base, mocra_driver_owner owner, int fd,
     epoll_driver *driver = of(base);
     begin(driver, owner, MOCRA_OPERATION_CONNECT, fd);
     int result = connect(fd, address, length) == 0 ? 0 : -errno;
-    // Registered afterwards: a socket that is not connecting yet counts as hung up.
+    // Register after connect, because an unconnected socket reports EPOLLHUP.
     int registered = register_socket(driver, owner.slot, fd);
     if (result == -EINPROGRESS || result == -EINTR) {
         if (registered == 0) return;
@@ -150,7 +149,7 @@ static void epoll_connect(mocra_driver *base, mocra_driver_owner owner, int fd,
     complete(driver, owner.slot, MOCRA_OPERATION_CONNECT, result);
 }
 
-// A turn has few reads of one socket in any case, each into the buffer that came back last.
+// Ignores `kind`: each turn already limits a socket's reads and uses the most recently freed buffer.
 static void epoll_receive(mocra_driver *base, mocra_driver_owner owner, int fd, mocra_receive_kind kind) {
     (void)kind;
     epoll_driver *driver = of(base);
@@ -200,7 +199,7 @@ static void on_edge(epoll_driver *driver, struct epoll_event edge) {
         return;
     }
     watch *item = &driver->watches[index];
-    // Of a descriptor that is closed here, but still open in a child that has not called exec yet.
+    // A stale event for a descriptor that is closed here, but still open in a child before its exec.
     if (item->generation != edge.data.u64 >> 32) return;
     if (index >= DRIVER_SLOTS_MAX) {
         if (is_armed(item, MOCRA_OPERATION_POLL))
@@ -256,8 +255,8 @@ static void epoll_wait_for(mocra_driver *base, unsigned least, uint64_t timeout_
     for (int i = 0; i < count; i++) on_edge(driver, edges[i]);
 }
 
-// One read. Whether there may be more is known from its length: an edge follows once a socket was read dry
-// (epoll(7)), except for the end of the stream and for urgent data, at which a read stops.
+// Reads once. A short read means that the socket is drained and another edge will follow (epoll(7)), unless
+// it stopped at EOF or at urgent data.
 static mocra_driver_event receive_one(epoll_driver *driver, uint32_t index) {
     mocra_driver *base = &driver->base;
     watch *item = &driver->watches[index];

@@ -6,7 +6,7 @@
 
 #include "window.h"
 
-// Memory that a slot keeps for its next fetch, so that steady traffic allocates nothing.
+// The buffer size that a slot keeps for its next fetch, so that steady traffic does not allocate.
 #define KEPT_BYTES_MAX (64u << 10)
 
 static uint64_t token_of(const fetch *item) {
@@ -134,7 +134,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->response.started_ns = loop->now;
     loop->fetches_active++;
     if (options->total_ns == 0) {
-        // There is no time left: what could still be quick enough is not tried.
+        // A zero timeout always fails, even if the fetch could have been instant.
         fetch_finish(loop, item, MOCRA_ERR_TOTAL_TIMEOUT);
         return;
     }
@@ -260,7 +260,7 @@ void fetch_acquire(mocra_loop *loop, fetch *item) {
         fetch_finish(loop, item, result);
         return;
     }
-    // While it waits for a place only the total time counts.
+    // Only the total timeout applies while waiting for the pool.
     item->state = FETCH_WAITING;
     item->phase_deadline = MOCRA_NEVER;
     mocra_timers_set(&loop->timers, item->index, item->total_deadline);
@@ -291,7 +291,7 @@ void fetch_try_again(mocra_loop *loop, fetch *item) {
         fetch_finish(loop, item, MOCRA_ERR_MEMORY);
         return;
     }
-    // One that came over a pooled connection never had an address.
+    // A fetch that used a pooled connection was never resolved.
     if (item->addresses.count > 0)
         fetch_acquire(loop, item);
     else
@@ -336,7 +336,7 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
     if (error == MOCRA_ERR_HEADER_TOO_LARGE)
         snprintf(item->response.reason, sizeof(item->response.reason), "%u bytes (max_header_size raises it)",
                  loop->options.header_bytes_max);
-    // What came over a connection of another protocol stands for itself, whatever its end.
+    // An upgraded connection's data stays valid even if the connection fails.
     bool is_kept = item->upgrades && item->response.head != NULL;
     if (error != MOCRA_OK && !is_kept) fetch_reset_response(loop, item);
     item->state = FETCH_FINISHED;

@@ -1,8 +1,8 @@
-// How many TLS handshakes a loop has under way at once. Each holds 16 KiB until it is done, which the heap
-// keeps when thousands begin together, and each takes the loop some 0.4 ms: more of them at once end no
-// sooner. Those that wait also get to resume the session of one that was done before.
+// Limits a loop's concurrent TLS handshakes. Each holds 16 KiB, which the heap retains after a burst of
+// thousands, and costs about 0.4 ms of the loop's time, so more concurrency is no faster. Waiting connections
+// can also resume a session from an earlier one.
 //
-// A server that does not answer must not hold up others, so that a handshake counts for a short time only.
+// A handshake counts against the limit only briefly, so that a silent server cannot block others.
 #include "loop.h"
 
 #define HANDSHAKES_MAX 256u

@@ -20,7 +20,7 @@
 enum { STATUS_CODE_OFFSET = sizeof("HTTP/1.1 ") - 1, STATUS_CODE_BYTES = 3 };
 _Static_assert(MOCRA_HTTP1_HEADERS_MAX <= UINT16_MAX, "header_count holds the number of headers");
 
-// Content-Length beyond this cannot be met, and callers count bytes in signed integers.
+// The largest Content-Length, because callers count bytes in signed integers.
 static const uint64_t length_max = INT64_MAX;
 
 // The input of one call. `length` bytes may be read; the head ends at `end`, behind an LF.
@@ -31,7 +31,7 @@ typedef struct input {
     mocra_scan_path path;
 } input;
 
-// What the headers say, gathered until the last one is read.
+// The framing, connection and coding headers seen so far.
 typedef struct facts {
     uint64_t length;
     uint32_t lengths;  // values of Content-Length
@@ -115,7 +115,7 @@ static bool status_is_usual(const uint8_t *data, size_t length) {
 
 // MARK: header fields
 
-// From `at` to the end of the line. False when a control character is in the way.
+// Scans from `at` to the end of the line. Returns false at a control character.
 static bool line_take(const input *in, size_t at, size_t *text_end, size_t *next) {
     at += mocra_scan_text(in->path, in->data + at, in->length - at);
     if (at >= in->end) {
@@ -132,8 +132,8 @@ static bool line_take(const input *in, size_t at, size_t *text_end, size_t *next
     return true;
 }
 
-// Reads the field line at *at with the lines folded into it. False on malformed syntax. *doubtful when not
-// every reader would see this field with this value.
+// Reads the header at *at, including folded lines. Returns false if it is malformed. Sets *doubtful if
+// another parser might read it differently.
 static bool field_take(const input *in, size_t *at, mocra_header *field, bool *folded, bool *doubtful) {
     size_t start = *at;
     size_t name_end = start + mocra_scan_token(in->path, in->data + start, in->length - start);
@@ -147,7 +147,7 @@ static bool field_take(const input *in, size_t *at, mocra_header *field, bool *f
     size_t from = colon + 1;
     size_t to = 0;
     size_t next = 0;
-    // From the start of the line, not from the colon: so the processor need not wait for the first scan.
+    // Scan from the start of the line, not the colon, so that the CPU can overlap the two scans.
     if (!line_take(in, start, &to, &next)) {
         return false;
     }
@@ -346,8 +346,8 @@ static int framing_decide(const facts *facts, bool head_request, mocra_http1_hea
     head->content_length = 0;
     if (head_request || never_body || head->status == 304) {
         head->framing = MOCRA_FRAMING_NONE;
-        // A server that announces a body where none may be (RFC 9110 §8.6, RFC 9112 §6.1) may well send it,
-        // and it would be taken for the next answer. After 101 the connection is no longer HTTP.
+        // A server that announces a forbidden body (RFC 9110 §8.6, RFC 9112 §6.1) may send it, and it would
+        // be read as the next response. After 101 the connection is no longer HTTP.
         bool announced = never_body && (chunked || facts->length > 0);
         head->keep_alive = persistent && !announced && head->status != 101;
     } else if (chunked) {
@@ -367,7 +367,7 @@ static int framing_decide(const facts *facts, bool head_request, mocra_http1_hea
 
 // MARK: head
 
-// Copies what is filled; the unused headers of *out are left alone.
+// Copies a head, except for its unused header slots.
 static void head_copy(const mocra_http1_head *from, mocra_http1_head *out) {
     memcpy(out, from, offsetof(mocra_http1_head, headers));
     memcpy(out->headers, from->headers, from->header_count * sizeof(from->headers[0]));

@@ -1,10 +1,10 @@
-// Response bodies, as in mocra_http1.h: a state machine that hands out spans of the caller's bytes. No
-// allocation and no I/O. Knows nothing of sockets, buffers or time.
+// Response body framing; see mocra_http1.h. A state machine that returns spans of the caller's bytes, without
+// allocation or I/O.
 //
-// Chunk lines and trailers may end in LF alone, as browsers accept. Readers that disagree on where such a
-// line ends enable response smuggling, so `bare_lf` tells the caller to close the connection. Extensions and
-// trailers are skipped; their bytes are counted and may not be control characters. Small chunks with long
-// extensions carry next to nothing at a thousand times the traffic, so their sum is bounded, too (§7.1.1).
+// Chunk lines and trailers may end in a bare LF, as browsers accept. Parsers that disagree on such a line
+// enable response smuggling, so `bare_lf` tells the caller to close the connection. Extensions and trailers
+// are skipped, but are counted and may not contain control characters. Tiny chunks with long extensions could
+// multiply the traffic a thousandfold, so total extension bytes are limited too (§7.1.1).
 #include "mocra_http1.h"
 #include "mocra_http1_scan.h"
 
@@ -54,8 +54,7 @@ static int hex_digit(uint8_t byte) {
     return letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
 }
 
-// The states of a chunk line behind its size share what may come next: white space, an extension, the line's
-// end.
+// The state after a chunk's size, which white space, an extension or the line's end may follow.
 static body_state after_size(uint8_t byte) {
     return byte == ' ' || byte == '\t' ? BODY_CHUNK_PADDING
            : byte == ';'               ? BODY_CHUNK_EXTENSION
@@ -65,7 +64,7 @@ static body_state after_size(uint8_t byte) {
 
 static body_state size_step(mocra_http1_body *body, uint8_t byte) {
     int digit = hex_digit(byte);
-    // Nothing but digits was before, and line_bytes counts this byte too.
+    // All earlier bytes were digits, and line_bytes includes this one.
     if (digit < 0) {
         return body->line_bytes > 1 ? after_size(byte) : BODY_FAILED_CHUNK;
     }
@@ -144,8 +143,8 @@ __attribute__((cold)) static body_state bare_lf_step(mocra_http1_body *body) {
     }
 }
 
-// Takes bytes outside of chunk data: text that is of no interest as a whole, else one byte. Returns how
-// many; the state tells of failure.
+// Consumes framing bytes: a whole run of ignorable text, or else one byte. Returns the count, and reports
+// failure through the state.
 static size_t framing_take(mocra_http1_body *body, const uint8_t *data, size_t length) {
     bool trailers = body->state >= BODY_TRAILER_START && body->state <= BODY_TRAILER_END_LF;
     bool skip = body->state == BODY_CHUNK_EXTENSION || body->state == BODY_TRAILER_START ||

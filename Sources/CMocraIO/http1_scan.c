@@ -51,8 +51,8 @@ static size_t token_scalar(const uint8_t *data, size_t at, size_t length) {
 
 #if defined(__x86_64__)
 
-// A block that would reach past the end is moved back so that it ends there: the bytes that are looked at
-// twice were found harmless before. Inputs shorter than a block go to the next narrower twin.
+// The last block is moved back to end with the input. The bytes that it rescans have already passed. Inputs
+// shorter than a block use the next narrower implementation.
 
 // Bits of the bytes at `at`… that are the LF of an empty line: LF after LF, or LF after CR after LF. Needs
 // at ≥ 2.

@@ -44,7 +44,7 @@ static int fault_of(long error) {
                                           : MOCRA_ERR_HTTP2_PROTOCOL;
 }
 
-// Something is to be sent: with the next wait, in one piece with what else comes up until then.
+// Marks the connection as having frames to send. They are flushed together before the next wait.
 static void mark_dirty(mocra_loop *loop, connection *item) {
     if (item->is_dirty) return;
     item->is_dirty = true;
@@ -71,7 +71,7 @@ static int open_session(mocra_loop *loop, http2_session *session) {
     nghttp2_option *options;
     nghttp2_session_callbacks *callbacks = http2_callbacks();
     if (callbacks == NULL || nghttp2_option_new(&options) != 0) return MOCRA_ERR_MEMORY;
-    // Windows open again when we say so: once content was taken.
+    // Windows are reopened manually, once the content has been consumed.
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
 #if NGHTTP2_VERSION_NUM >= 0x013200
@@ -136,7 +136,7 @@ static void join(http2_session *session, fetch *owner) {
     session->streams++;
 }
 
-// Takes the fetch off the session; nghttp2 forgets it.
+// Detaches the fetch from the session and from its nghttp2 stream.
 static void part(http2_session *session, fetch *owner) {
     mocra_loop *loop = session->loop;
     if (owner->stream > 0) nghttp2_session_set_stream_user_data(session->nghttp2, owner->stream, NULL);
@@ -173,7 +173,7 @@ static byte_count read_content(nghttp2_session *nghttp2, int32_t stream, uint8_t
     fetch *owner = nghttp2_session_get_stream_user_data(nghttp2, stream);
     if (owner == NULL) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     if (owner->content_sent == owner->request.length && owner->content.length > 0) {
-        // What was pushed takes the place of what is out.
+        // The request buffer is fully sent, so swap in the pushed content.
         mocra_bytes empty = owner->request;
         owner->request = owner->content;
         empty.length = 0;
@@ -190,8 +190,8 @@ static byte_count read_content(nghttp2_session *nghttp2, int32_t stream, uint8_t
     return (byte_count)count;
 }
 
-// The fetch cannot become a stream: said by its deadline, which is now. The place that it leaves goes to one
-// that waits, and if each failed at once, each would be begun inside the one before it.
+// Fails the fetch through an immediate deadline. Failing it directly would start the next waiter, and a
+// series of such failures would recurse without bound.
 static void fail_later(mocra_loop *loop, fetch *owner, int error) {
     owner->stream_error = error;
     owner->phase_deadline = loop->now;
@@ -202,7 +202,7 @@ void http2_submit(mocra_loop *loop, connection *item, fetch *owner) {
     http2_session *session = item->http2;
     join(session, owner);
     owner->refused = false;
-    // Until the request is out only the time-out for a connection counts.
+    // Until the request is sent, the connect timeout applies.
     fetch_set_phase(loop, owner, PHASE_CONNECT);
     nghttp2_nv fields[HTTP2_FIELDS_MAX];
     size_t count = 0;
@@ -224,7 +224,7 @@ void http2_submit(mocra_loop *loop, connection *item, fetch *owner) {
         mark_dirty(loop, item);
         return;
     }
-    // Out of stream numbers: the connection has served its time.
+    // Stream IDs are exhausted, so retire the connection.
     if (stream == NGHTTP2_ERR_STREAM_ID_NOT_AVAILABLE) {
         http2_retire(session);
         owner->refused = true;
@@ -248,7 +248,7 @@ int http2_pull(mocra_loop *loop, connection *item) {
         gathered += (size_t)length;
     }
     int result = session->fault;
-    // After the frame that says why it gives up, a session wants nothing more to read.
+    // A session that has sent a fatal GOAWAY no longer wants to read.
     if (result == MOCRA_OK && !nghttp2_session_want_read(session->nghttp2)) result = MOCRA_ERR_HTTP2_PROTOCOL;
     if (gathered > 0 && result == MOCRA_OK) result = mocra_tls_write(item->tls, loop->scratch, gathered);
     item->entered--;
@@ -273,7 +273,7 @@ void http2_receive(mocra_loop *loop, connection *item, const uint8_t *data, size
         return;
     }
     if (session->is_retired && session->streams == 0) {
-        // It takes no more, and keeps the place of one that does.
+        // A retired, empty session only occupies a pool slot.
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
         return;
     }
@@ -308,11 +308,11 @@ void http2_retire(http2_session *session) {
     if (session->item->pooled) mocra_pool_share(session->loop->pool, session->item->index, 0);
 }
 
-// Whether the fetch may go over another connection: the server did not look at it (RFC 9113 §8.7), or it had
-// served others before and this one may be repeated.
+// Whether to retry on another connection: the server did not process the request (RFC 9113 §8.7), or a
+// previously used connection was lost and the request is repeatable.
 static bool may_try_again(const http2_session *session, const fetch *owner, int error) {
     if (owner->response.first_byte_ns != 0 || owner->streams_content) return false;
-    // Nothing of it has left.
+    // Nothing was sent yet.
     if (owner->response.requested_ns == 0) return owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->refused) return owner->resends && owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->retried) return false;
@@ -339,7 +339,7 @@ static void fall_back(mocra_loop *loop, fetch *owner) {
     }
 }
 
-// What a fetch that is off the session does next.
+// Retries or fails a fetch that has left the session.
 static void fail_or_retry(http2_session *session, fetch *owner, int error) {
     mocra_loop *loop = session->loop;
     bool is_broken =
@@ -370,7 +370,7 @@ void http2_stream_failed(http2_session *session, fetch *owner, int error) {
 }
 
 void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error) {
-    // Out of memory: the session fails with the next frame that it wants to send.
+    // If allocation fails, the session fails at its next send.
     if (owner->stream > 0 &&
         nghttp2_submit_rst_stream(session->nghttp2, NGHTTP2_FLAG_NONE, owner->stream, code) != 0)
         session->fault = MOCRA_ERR_MEMORY;
@@ -384,7 +384,7 @@ void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error)
 }
 
 void http2_resume(mocra_loop *loop, connection *item, fetch *owner) {
-    // Refused when the stream does not wait for content: then it will ask for it.
+    // This fails harmlessly if the stream is not deferred, since it will then read the content anyway.
     if (owner->stream > 0) nghttp2_session_resume_data(item->http2->nghttp2, owner->stream);
     mark_dirty(loop, item);
 }

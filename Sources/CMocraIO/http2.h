@@ -1,5 +1,4 @@
-// What the files of HTTP/2 share (RFC 9113). nghttp2 keeps the state of the protocol; what a stream means for
-// its fetch is decided here.
+// HTTP/2 (RFC 9113). nghttp2 keeps the protocol state, and these files map streams to fetches:
 //   http2.c          sessions and streams: begin, end, send
 //   http2_frames.c   what frames say: heads, bodies, resets, limits
 //   http2_request.c  a request's bytes as header fields
@@ -10,13 +9,13 @@
 
 #include "loop.h"
 
-// Bytes of frames that bring no head and no content before the connection is given up: endless settings,
-// pings, resets, continuations or empty frames.
+// The connection fails after this many bytes without a head or content. This stops floods of settings, pings,
+// resets, continuations and empty frames.
 #define HTTP2_IDLE_FRAMES_BYTES_MAX (256u << 10)
 #define HTTP2_STREAM_WINDOW_BYTES (256u << 10)
 #define HTTP2_CONNECTION_WINDOW_BYTES (16u << 20)
 #define HTTP2_FIELDS_MAX 128u
-// How often a request may be turned away unread before that is taken for an answer.
+// How often a request may be refused unprocessed before it fails.
 #define HTTP2_REFUSALS_MAX 16u
 
 struct http2_session {
@@ -36,17 +35,17 @@ struct http2_session {
 };
 
 // http2_frames.c
-// The callbacks of all sessions, made once a process; NULL when out of memory.
+// The callbacks that all sessions share, created once per process. NULL if allocation fails.
 nghttp2_session_callbacks *http2_callbacks(void);
 
 // http2.c
-// Takes the fetch off the session and gives its place in the pool back.
+// Detaches the fetch from the session and releases its pool slot.
 void http2_leave(http2_session *session, fetch *owner);
-// The fetch's stream is over and it failed, or goes to another connection if it may.
+// Handles a failed stream: retries the fetch on another connection if possible, or else fails it.
 void http2_stream_failed(http2_session *session, fetch *owner, int error);
 // Resets the stream and fails the fetch.
 void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error);
-// A stream was reset whose content may be on its way already: up to its window it is nobody's fault.
+// Tolerates up to one window of in-flight content for a stream that was just reset.
 void http2_expect_late(http2_session *session);
 // Sends a PING, unless one is still unanswered.
 void http2_ping(http2_session *session);
@@ -56,10 +55,10 @@ void http2_retire(http2_session *session);
 fetch *http2_stream(http2_session *session, int32_t stream);
 
 // http2_request.c
-// The fields of an HTTP/1.1 request as HTTP/2 has them (RFC 9113 §8.2, §8.3): names go to lower case in
-// place, the pseudo header fields come first, what belongs to one connection only is left out. `fields` has
-// room for HTTP2_FIELDS_MAX; they point into the request. Sets *content to where the content begins.
-// HEADER_TOO_MANY, ARGUMENT.
+// Converts an HTTP/1.1 request's head to HTTP/2 fields (RFC 9113 §8.2, §8.3). It lowercases names in place,
+// puts pseudo-headers first, and drops connection-specific headers. `fields` must hold HTTP2_FIELDS_MAX
+// entries, which will point into the request. Sets *content to the body's offset. May fail with
+// HEADER_TOO_MANY or ARGUMENT.
 int http2_request_fields(mocra_bytes *request, bool secure, nghttp2_nv *fields, size_t *count,
                          size_t *content);
 

@@ -1,5 +1,5 @@
-// What received frames mean for the fetches; see http2.h. The callbacks run inside nghttp2_session_mem_recv
-// and nghttp2_session_mem_send, and never end the session: what must end it is noted.
+// nghttp2's callbacks; see http2.h. They run inside nghttp2_session_mem_recv and nghttp2_session_mem_send, so
+// they never end the session themselves. They only record a fatal error.
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +23,7 @@ static int on_begin_headers(nghttp2_session *nghttp2, const nghttp2_frame *frame
     return session->fault == MOCRA_OK ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
-// A field goes into a head of HTTP/1.1, so that one parser and one set of limits serve both.
+// Appends a field to an HTTP/1.1-style head, so that both protocols share one parser and its limits.
 static int append_field(fetch *owner, const uint8_t *name, size_t name_length, const uint8_t *value,
                         size_t value_length) {
     mocra_bytes *head = &owner->head_copy;
@@ -48,7 +48,7 @@ static int on_header(nghttp2_session *nghttp2, const nghttp2_frame *frame, const
     (void)flags;
     http2_session *session = context;
     fetch *owner = owner_of(nghttp2, frame->hd.stream_id);
-    // Trailers are passed over; that they do not go on for ever is seen by the bytes that bring nothing.
+    // Trailers are ignored. HTTP2_IDLE_FRAMES_BYTES_MAX bounds them.
     if (owner == NULL || owner->response.head != NULL) return 0;
     size_t limit = session->loop->options.header_bytes_max;
     if (owner->head_copy.length + name_length + value_length + 4 > limit)
@@ -68,7 +68,7 @@ static int on_invalid_header(nghttp2_session *nghttp2, const nghttp2_frame *fram
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
-// The answer is whole, or cut at its limit.
+// Finishes a response that is complete or was truncated at its limit.
 static void complete(http2_session *session, fetch *owner, bool cut) {
     int result = receive_finish_body(owner, cut);
     if (result != MOCRA_OK) {
@@ -87,7 +87,7 @@ static void complete(http2_session *session, fetch *owner, bool cut) {
     fetch_finish(session->loop, owner, MOCRA_OK);
 }
 
-// A head is whole: the final one, or one of those before it.
+// Handles a complete header block: an interim response, the final one, or trailers.
 static void on_head(http2_session *session, fetch *owner, bool ends) {
     mocra_loop *loop = session->loop;
     if (owner->response.head != NULL) {
@@ -112,7 +112,7 @@ static void on_head(http2_session *session, fetch *owner, bool ends) {
         if (owner->response.first_byte_ns == 0) owner->response.first_byte_ns = loop->now;
         session->idle_bytes = 0;
         fetch_set_phase(loop, owner, PHASE_IDLE);
-        // What ends with its head has no content, whatever the fields say of it.
+        // A stream that ends with its head has no body, whatever its headers say.
         if (ends) owner->parsed.framing = MOCRA_FRAMING_NONE;
         result = receive_begin_body(loop, owner);
     }
@@ -176,7 +176,7 @@ static int on_data(nghttp2_session *nghttp2, uint8_t flags, int32_t stream, cons
     (void)flags;
     http2_session *session = context;
     fetch *owner = owner_of(nghttp2, stream);
-    // What the connection may carry does not wait for one of its streams.
+    // Reopen the connection's window now, so that one slow stream cannot block the others.
     if (nghttp2_session_consume_connection(nghttp2, length) != 0) return NGHTTP2_ERR_CALLBACK_FAILURE;
     if (owner == NULL) return 0;
     session->idle_bytes = 0;
@@ -228,7 +228,7 @@ static int on_sent(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *c
     owner->response.requested_ns = session->loop->now;
     fetch_set_phase(session->loop, owner, PHASE_FIRST_BYTE);
     if (owner->content_open) {
-        // An answer is due only once the request is there.
+        // The first-byte timeout starts once the whole request is sent.
         owner->phase_deadline = MOCRA_NEVER;
         mocra_timers_set(&session->loop->timers, owner->index, owner->total_deadline);
     }
@@ -236,7 +236,7 @@ static int on_sent(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *c
     return 0;
 }
 
-// A request that could not be sent: the server said that it takes no more.
+// Handles a request that could not be sent, usually because the server accepts no more streams.
 static int on_not_sent(nghttp2_session *nghttp2, const nghttp2_frame *frame, int error, void *context) {
     (void)nghttp2;
     http2_session *session = context;

@@ -1,4 +1,4 @@
-// A request as it was written for HTTP/1.1, read again for HTTP/2; see http2.h.
+// Converts a serialized HTTP/1.1 request to HTTP/2 fields; see http2.h.
 #include <string.h>
 
 #include "http2.h"
@@ -7,7 +7,7 @@ static bool is_named(const uint8_t *name, size_t length, const char *expected) {
     return strlen(expected) == length && memcmp(name, expected, length) == 0;
 }
 
-// Fields that say something of the connection, which HTTP/2 forbids (RFC 9113 §8.2.2).
+// Whether a header is connection-specific, which HTTP/2 forbids (RFC 9113 §8.2.2).
 static bool is_of_connection(const uint8_t *name, size_t length, const uint8_t *value, size_t value_length) {
     if (is_named(name, length, "te")) return !is_named(value, value_length, "trailers");
     return is_named(name, length, "connection") || is_named(name, length, "keep-alive") ||
@@ -16,7 +16,7 @@ static bool is_of_connection(const uint8_t *name, size_t length, const uint8_t *
 }
 
 static nghttp2_nv field(const uint8_t *name, size_t name_length, const uint8_t *value, size_t value_length) {
-    // nghttp2 copies both: the request's memory may go before the frame does.
+    // Let nghttp2 copy both, because the request may be freed before the frame is sent.
     return (nghttp2_nv){.name = (uint8_t *)name,
                         .value = (uint8_t *)value,
                         .namelen = name_length,

@@ -1,16 +1,16 @@
-// How long a connection is kept: its maximum age, and what the server says in Keep-Alive (RFC 2068 §19.7.1.1,
-// which servers still send: `timeout` in seconds, `max` in requests).
+// Connection lifetime: the maximum age, and the server's Keep-Alive header (RFC 2068 §19.7.1.1, still in use:
+// `timeout` in seconds, `max` in requests).
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "loop.h"
 
-// A connection is given up this long before the server may close it.
+// A connection is dropped this long before the server's own timeout.
 #define MARGIN_NS 500000000u
 #define SECONDS_MAX 86400u
 
-// The number behind `name=` in a list of parameters, at most `max`, or UINT32_MAX when there is none.
+// The value of `name=` in a parameter list, capped at `max`; UINT32_MAX if it is absent.
 static uint32_t parameter(const uint8_t *value, size_t length, const char *name, uint32_t max) {
     size_t size = strlen(name);
     for (size_t at = 0; at < length;) {
@@ -30,7 +30,7 @@ static uint32_t parameter(const uint8_t *value, size_t length, const char *name,
     return UINT32_MAX;
 }
 
-// Servers say the same with every answer, so that the first one tells all.
+// Reads Keep-Alive from the first response only, since servers repeat the same values.
 static void read_hint(mocra_loop *loop, connection *item) {
     item->keep_ns = UINT64_MAX;
     item->uses_left = UINT32_MAX;
@@ -42,7 +42,7 @@ static void read_hint(mocra_loop *loop, connection *item) {
     uint32_t seconds = parameter(value, span.length, "timeout", SECONDS_MAX);
     if (seconds != UINT32_MAX) item->keep_ns = seconds > 0 ? seconds * 1000000000ull - MARGIN_NS : 0;
     uint32_t uses = parameter(value, span.length, "max", UINT32_MAX - 1);
-    // It counts what may come after this answer.
+    // `max` counts the requests after this one.
     if (uses < UINT32_MAX - 1) item->uses_left = uses + 1;
 }
 
@@ -59,10 +59,10 @@ void keep_begin(mocra_loop *loop, connection *item) {
     uint64_t age_max = loop->options.pool_max_age_ns;
     uint64_t age = loop->now - item->opened_ns;
     if (age_max > 0 && (age < age_max ? age_max - age : 0) < left) left = age < age_max ? age_max - age : 0;
-    // The pool watches over its own limit, the same for all.
+    // The pool enforces pool_idle_ns itself, so only a shorter time needs a timer.
     item->keep_until = left < loop->options.pool_idle_ns ? loop->now + left : MOCRA_NEVER;
     if (item->keep_until == MOCRA_NEVER) return;
-    // Out of memory leaves it to the pool's limit.
+    // If allocation fails, only the pool's limit applies.
     if (mocra_timers_reserve(&loop->keeps, loop->connections_capacity) == MOCRA_OK)
         mocra_timers_set(&loop->keeps, item->index, item->keep_until);
 }
@@ -71,7 +71,7 @@ void keep_expire(mocra_loop *loop) {
     for (;;) {
         uint32_t index = mocra_timers_expire(&loop->keeps, loop->now);
         if (index == MOCRA_NONE) return;
-        // One that works again has another time, or none.
+        // The timer is stale if the connection has been reused since.
         connection *item = connection_at(loop, index);
         if (item->machine.state == MOCRA_CONNECTION_IDLE && item->keep_until <= loop->now)
             connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});

@@ -1,5 +1,4 @@
-// The turn of a loop: completions are copied out of the driver, then handled, then deadlines, then what
-// waits.
+// A loop's turn: reap and handle the driver's completions, then expire deadlines, then resume waiting work.
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +7,7 @@
 
 #include "window.h"
 
-// With many connections at work it pays to wait for a batch of completions, for at most this long.
+// With many busy connections, the loop waits up to this long for a batch of completions.
 #define BATCH_WAIT_NS 500000u
 #define BATCH_CONNECTIONS_MIN 8u
 #define BATCH_LEAST_MAX 256u
@@ -89,7 +88,7 @@ int loop_make_tls(mocra_loop *loop, char *reason) {
     if (loop->tls != NULL) return MOCRA_OK;
     mocra_tls_options options = tls_options(loop);
     int result = mocra_tls_context_create(&options, &loop->tls, reason, MOCRA_REASON_BYTES);
-    // What is in there then is of a failure that did not come.
+    // Clear the message that was prepared in case of failure.
     if (result == MOCRA_OK) reason[0] = 0;
     return result;
 }
@@ -126,7 +125,7 @@ int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char 
         loop->scratch = malloc(PLAINTEXT_BYTES);
         if (loop->pool == NULL || loop->scratch == NULL) result = MOCRA_ERR_MEMORY;
     }
-    // Given files are read at once, so that a wrong one is told before the first fetch.
+    // Read configured files now, so that an error is reported before the first fetch.
     mocra_tls_options tls = tls_options(loop);
     if (result == MOCRA_OK && mocra_tls_options_name_files(&tls)) result = loop_make_tls(loop, reason);
     loop->options.ca_file = loop->options.crl_file = NULL;
@@ -215,8 +214,8 @@ static void wait_for_events(mocra_loop *loop, uint64_t timeout_ns) {
     http2_flush(loop);
     uint64_t limit = until(loop, next_deadline(loop));
     if (timeout_ns < limit) limit = timeout_ns;
-    // What was queued up to here is submitted by this wait. Those of an earlier turn are still there only
-    // when the caller's array was too small.
+    // This wait submits all requests queued so far. Entries from an earlier turn remain only if the caller's
+    // array was too small.
     if (loop->requested_first == MOCRA_NONE) {
         loop->requested_first = loop->noted_first;
         loop->noted_first = MOCRA_NONE;
@@ -225,7 +224,7 @@ static void wait_for_events(mocra_loop *loop, uint64_t timeout_ns) {
         loop->notices_first != MOCRA_NONE)
         limit = 0;
     unsigned least = 1;
-    // Fetches that share a connection, or wait for one, complete nothing of their own.
+    // Count connections, because fetches that share or wait for one produce no completions of their own.
     unsigned busy = loop->connections_used - mocra_pool_idle(loop->pool);
     if (busy > loop->fetches_active) busy = loop->fetches_active;
     if (!loop->eager_wait && busy >= BATCH_CONNECTIONS_MIN && limit > 0) {
@@ -276,7 +275,7 @@ static unsigned hand_out(mocra_loop *loop, mocra_completion *completions, unsign
         fetch *item = fetch_at(loop, loop->requested_first);
         loop->requested_first = item->next_noted;
         item->is_noted = false;
-        // One that failed meanwhile has its completion behind this.
+        // If the fetch has failed since, its completion follows this notification.
         completions[count++] = (mocra_completion){.token = (uint64_t)item->generation << 32 | item->index,
                                                   .tag = item->tag,
                                                   .error = MOCRA_REQUESTED};
@@ -293,8 +292,8 @@ static unsigned hand_out(mocra_loop *loop, mocra_completion *completions, unsign
     }
     while (count < max && loop->completed_first != MOCRA_NONE) {
         fetch *item = fetch_at(loop, loop->completed_first);
-        // It ended in the turn that sent its request: a slot must not be released while it is still to be
-        // named.
+        // Hold back a completion until the fetch's notifications are out, since the caller may then release
+        // its slot.
         if (item->is_noted || item->notices != 0) break;
         loop->completed_first = item->next;
         if (loop->completed_first == MOCRA_NONE) loop->completed_last = MOCRA_NONE;
@@ -309,7 +308,7 @@ static unsigned hand_out(mocra_loop *loop, mocra_completion *completions, unsign
 }
 
 static void histogram_add(mocra_histogram *histogram, uint64_t value) {
-    // Two bits a bucket.
+    // Each bucket spans two bits, a factor of four.
     unsigned bucket = value <= 1 ? 0 : (65u - (unsigned)__builtin_clzll(value - 1)) / 2;
     histogram->counts[bucket < MOCRA_HISTOGRAM_BUCKETS ? bucket : MOCRA_HISTOGRAM_BUCKETS - 1]++;
     histogram->sum += value;
@@ -339,7 +338,7 @@ unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion
     loop->woke_ns = loop->now;
     unsigned handled = handle_events(loop);
     histogram_add(&loop->turn_events, handled);
-    // After a wait for a batch that brought nothing the next wait is for a single event.
+    // After a wait that returned nothing, wait for a single event next time.
     loop->eager_wait = handled == 0;
     mocra_resolver_dispatch(loop->resolver, loop->now, fetch_resolved, loop);
     expire_fetches(loop, busy_ns);

@@ -1,4 +1,4 @@
-// What the files of the driver share: the loop, its fetches, connections and buffers.
+// The loop's internal types and functions:
 //   loop.c        the turn: events in, completions out
 //   fetch.c       fetch slots: begin, resolve, acquire, finish, release
 //   deadline.c    timeouts, and whose fault they are
@@ -30,19 +30,20 @@
 
 #define SEGMENTS_MAX 16
 #define FETCHES_PER_CHUNK 64
-// Few, since a reap may read sockets: what it read is used while caches still have it.
+// Kept small, because a reap may read sockets and that data should be processed while it is in cache.
 #define EVENTS_PER_REAP 8
 #define EVENTS_PER_TURN_MAX 1024
 #define HOST_BYTES_MAX 255
 #define INTERIM_RESPONSES_MAX 16
-// For so long after its first byte an answer may be as slow as it likes.
+// The minimum rate is not enforced for this long after a response's first byte.
 #define SLOW_GRACE_NS 1000000000u
-// How much of a streamed body may lie with its reader before the server has to wait.
+// The unreleased bytes of a streamed body at which backpressure starts.
 #define STREAM_WINDOW_BYTES (256u << 10)
-// Ciphertext that reading one answer may make: key updates and alerts take some 30 bytes each.
+// The most ciphertext that reading one response may make us send. Key updates and alerts are about 30 bytes
+// each.
 #define TLS_CHATTER_BYTES_MAX 16384u
 #define PLAINTEXT_BYTES MOCRA_RECEIVE_BUFFER_BYTES
-// A buffer number that means: the bytes are gone when the call returns.
+// A buffer number for bytes that are valid only during the call.
 #define TRANSIENT MOCRA_NONE
 #define MANY_LOOKUPS "too many DNS lookups"
 
@@ -50,7 +51,7 @@ typedef enum fetch_state {
     FETCH_FREE = 0,
     FETCH_BEGUN,       // the caller writes the request
     FETCH_RESOLVING,   // waits for addresses
-    FETCH_WAITING,     // waits for a place in the pool
+    FETCH_WAITING,     // waits for a pool slot
     FETCH_ACTIVE,      // on a connection, or a stream of one
     FETCH_FINISHED,    // completed, held by the caller
     FETCH_CONNECTING,  // has a place in the pool, and attempts under way
@@ -59,18 +60,18 @@ typedef enum fetch_state {
 
 // How long the content waits for 100 Continue.
 #define CONTINUE_NS 1000000000u
-// Content that lies here before whoever pushes it has to wait.
+// The buffered request content at which the pusher must wait.
 #define CONTENT_BYTES_MAX (128u << 10)
 #define CONTENT_PUSHED_MAX (1u << 30)
 
-// What is to be told of a streamed fetch.
+// Pending notifications of a streamed fetch.
 #define NOTICE_HEAD 1u
 #define NOTICE_PIECES 2u
 #define NOTICE_ROOM 4u
 
 typedef enum fetch_phase {
     PHASE_CONNECT = 0,  // looking up, or connecting until the request can be sent
-    PHASE_CONTINUE,     // the head is out, the server may say whether it wants the content
+    PHASE_CONTINUE,     // the head is sent; waiting for 100 Continue
     PHASE_FIRST_BYTE,
     PHASE_IDLE,
 } fetch_phase;
@@ -79,7 +80,7 @@ typedef enum fetch_phase {
 typedef struct fetch_proxy {
     mocra_proxy_target target;
     bool resolves;   // the proxy may resolve the origin's name
-    bool asks_host;  // what is looked up is the proxy's own name, no more the origin's
+    bool asks_host;  // the next look-up is for the proxy's name, not the origin's
     uint8_t host_length;
     uint16_t port;
     uint8_t host[MOCRA_PROXY_FIELD_BYTES_MAX + 1];
@@ -87,7 +88,7 @@ typedef struct fetch_proxy {
     uint8_t password[MOCRA_PROXY_FIELD_BYTES_MAX];
 } fetch_proxy;
 
-// What names an origin in the pool: kind, port and host, then the same of the proxy with its credentials.
+// An origin's pool key: kind, port and host, followed by the proxy's, with its credentials.
 #define POOL_KEY_BYTES_MAX (4u + HOST_BYTES_MAX + 8u + 3u * MOCRA_PROXY_FIELD_BYTES_MAX)
 
 typedef struct fetch {
@@ -98,7 +99,7 @@ typedef struct fetch {
     bool secure;
     bool head;
     bool repeatable;
-    bool retried;  // its connection was stale: the next one is to be fresh, and is the last try
+    bool retried;  // retried after a stale connection; the next one must be new and is the last
     bool notify_requested;
     bool is_noted;    // in the list of fetches whose request is on its way
     bool copying;     // the body goes to memory of its own
@@ -109,8 +110,8 @@ typedef struct fetch {
     bool search_failed;   // a DNS server failed for one of the candidate names
     uint8_t search_next;  // the candidate name to try next
     bool resends;
-    bool refused;      // the server refused the stream unread: it may go again, whatever the method
-    bool wants_fresh;  // a used connection had ended: it goes over a new one, unless it has to wait
+    bool refused;      // the server refused the stream unprocessed, so any method may be resent
+    bool wants_fresh;  // needs a new connection, unless it has to wait
     uint8_t refusals;
     uint8_t interim_responses;
     uint16_t port;
@@ -130,31 +131,31 @@ typedef struct fetch {
     int32_t stream;        // its number on an HTTP/2 connection
     uint32_t stream_next;  // the connection's streams
     uint32_t stream_previous;
-    uint32_t content_sent;  // bytes of the request that went into TLS, or into the stream
-    uint32_t out_limit;     // how many bytes of the request may go
+    uint32_t content_sent;  // request bytes passed to TLS or to the stream
+    uint32_t out_limit;     // request bytes that may be sent so far
     uint32_t expect_bytes;
-    bool streams_content;  // some of it comes by push, so that it cannot be sent twice
+    bool streams_content;  // the body is pushed, so the request cannot be resent
     bool content_open;     // more content will be pushed
     bool content_chunked;
     bool lookup_only;
     uint8_t check;  // a mocra_check
     bool was_held;  // the DNS window has delayed its look-up beyond the connect timeout
     bool upgrades;
-    bool wants_room;       // whoever pushes waits
+    bool wants_room;       // the pusher waits for MOCRA_ROOM
     int32_t stream_error;  // why we reset the stream
     bool streams_body;
-    bool is_paused;   // its reader holds a window's worth
+    bool is_paused;   // its reader holds a full window
     uint8_t notices;  // NOTICE_…
     uint32_t next_notice;
     uint32_t segments_taken;
-    uint32_t window_debt;  // bytes of an HTTP/2 stream whose window is not opened again yet
-    uint64_t held_bytes;   // of a streamed body, arrived and not given back
+    uint32_t window_debt;  // HTTP/2 stream bytes not yet returned to the window
+    uint64_t held_bytes;   // streamed bytes received and not yet released
     uint64_t body_bytes_max;
     uint64_t media_bytes_max;
     uint64_t body_limit;  // for this response: body_bytes_max, or less for media
     uint64_t min_bytes_per_s;
     uint64_t paused_at;
-    uint64_t paused_ns;  // in all: the reader's time does not count against the server
+    uint64_t paused_ns;  // total time paused, which does not count toward the minimum rate
     uint64_t
         slow_deadline;  // when the answer is too slow unless more of it comes; MOCRA_NEVER without a minimum
     // The window.
@@ -177,8 +178,8 @@ typedef struct fetch {
     uint64_t first_byte_ns;
     uint64_t idle_ns;
     mocra_bytes request;
-    mocra_bytes content;    // pushed and not on its way
-    mocra_bytes head_copy;  // the head when it did not lie whole in one buffer
+    mocra_bytes content;    // pushed and not yet being sent
+    mocra_bytes head_copy;  // the head, if it was not kept in one receive buffer
     mocra_bytes body;       // the body when it is decoded or was copied
     mocra_decoder *decoder;
     mocra_http1_body framing;
@@ -196,7 +197,7 @@ typedef struct http2_session http2_session;
 typedef struct http2_failure http2_failure;
 typedef struct connection connection;
 
-// Connections by the order in which they came.
+// A FIFO list of connections.
 typedef struct handshake_list {
     connection *first;
     connection *last;
@@ -211,17 +212,17 @@ struct connection {
     uint32_t origin;
     uint32_t next_free;
     uint8_t operations;  // in flight
-    uint8_t entered;     // calls under way that use the slot
+    uint8_t entered;     // calls on the stack that use the slot
     bool connecting;
     bool receiving;
     bool sending;
     bool starved;    // a receive found no buffer
     bool is_paused;  // nothing is received until the reader of a streamed body caught up
     bool pooled;     // bound in the pool
-    bool asked;      // some of the request is out, so bytes may answer it
-    bool was_reset;  // a send was told; the kernel says it once
-    bool note_due;   // the fetch is to be noted as requested with the next bytes that go
-    bool is_dirty;   // in the list of those whose streams have something to send
+    bool asked;      // part of the request is sent, so a response may arrive
+    bool was_reset;  // a send got the reset, which the kernel reports only once
+    bool note_due;   // report MOCRA_REQUESTED with the next send
+    bool is_dirty;   // listed as having HTTP/2 frames to send
     uint32_t next_dirty;
     http2_session *http2;   // NULL unless multiplexed
     uint32_t tls_chatter;   // ciphertext that reading made, not asked for by a request
@@ -231,14 +232,14 @@ struct connection {
     uint32_t out_of_order;  // packets, when last inspected
     uint64_t received_ns;
     uint64_t opened_ns;
-    uint64_t keep_ns;                // how long it may be idle by what the server said
+    uint64_t keep_ns;                // the idle limit from the server's Keep-Alive
     uint64_t keep_until;             // while idle
-    mocra_negotiation *negotiation;  // while a proxy is asked
+    mocra_negotiation *negotiation;  // while negotiating a proxy tunnel
     uint32_t next_starved;
-    uint32_t sent;  // bytes of `outgoing` that are out
+    uint32_t sent;  // bytes of `outgoing` already sent
     mocra_connection_machine machine;
     mocra_tls *tls;
-    mocra_bytes outgoing;      // what the kernel reads
+    mocra_bytes outgoing;      // the bytes being sent; the kernel may be reading them
     mocra_bytes head_partial;  // a head that is not whole yet
     size_t head_scanned;
     mocra_address address;
@@ -296,15 +297,15 @@ struct mocra_loop {
     mocra_pool *pool;
     window_share window;
     mocra_tls_context *tls;             // made when first needed
-    handshake_list handshakes_young;    // under way, and counting
-    handshake_list handshakes_waiting;  // connected; to begin when others are done
+    handshake_list handshakes_young;    // in progress and counted against the limit
+    handshake_list handshakes_waiting;  // connected, and waiting to start
     buffer_table buffers;
     mocra_decoders *decoders;
     mocra_timers timers;         // by fetch
-    mocra_timers keeps;          // by connection: when an idle one that may not be kept for pool_idle_ns goes
+    mocra_timers keeps;          // by connection: idle limits shorter than pool_idle_ns
     uint32_t descriptors_freed;  // sockets closed while descriptors were short
-    uint64_t descriptors_retry;  // when to try whether there are some again
-    uint32_t descriptors_seen;   // how often a loop of the process had asked for some, when last looked at
+    uint64_t descriptors_retry;  // when to check again for free descriptors
+    uint32_t descriptors_seen;   // the last count of descriptor requests that this loop saw
     mocra_loop *next_loop;       // of the process
     fetch **fetch_chunks;
     uint32_t fetch_chunks_count;
@@ -325,7 +326,7 @@ struct mocra_loop {
     uint32_t completed_last;
     uint32_t noted_first;      // requests that reach the kernel with the next wait
     uint32_t requested_first;  // requests that reached it
-    uint32_t notices_first;    // streamed fetches with something to tell, in their order
+    uint32_t notices_first;    // FIFO of streamed fetches with pending notifications
     uint32_t notices_last;
     uint64_t now;
     bool eager_wait;   // the last wait for a batch brought nothing
@@ -340,14 +341,14 @@ struct mocra_loop {
 // loop.c
 // Reads the clock into loop->now.
 void loop_read_clock(mocra_loop *loop);
-// Makes loop->tls when there is none yet. `reason` (MOCRA_REASON_BYTES) says why not.
+// Creates loop->tls if needed. On failure, `reason` (MOCRA_REASON_BYTES) has a message.
 int loop_make_tls(mocra_loop *loop, char *reason);
 
 // buffers.c
 int buffers_create(buffer_table *table, uint32_t receive_count, uint32_t plaintext_max);
 void buffers_destroy(buffer_table *table);
 void buffer_retain(mocra_loop *loop, uint32_t buffer);
-// Gives the buffer back once nobody holds it.
+// Drops a reference, and frees the buffer after the last one.
 void buffer_release(mocra_loop *loop, uint32_t buffer);
 // A plaintext buffer with one reference, or TRANSIENT and the loop's scratch memory when none is left.
 uint32_t buffer_take_plaintext(mocra_loop *loop, uint8_t **data);
@@ -375,14 +376,14 @@ void fetch_end(mocra_loop *loop, fetch *item, uint8_t event, int error);
 // Ends a fetch that has not finished, for a fault of ours.
 void fetch_fail(mocra_loop *loop, fetch *item, int error);
 void fetch_resolved(void *loop, uint32_t index, int error, const mocra_addresses *addresses);
-// Looks up what the fetch has to connect to.
+// Resolves the host that the fetch must connect to.
 void fetch_resolve(mocra_loop *loop, fetch *item);
-// Goes to the pool for a connection.
+// Requests a connection from the pool.
 void fetch_acquire(mocra_loop *loop, fetch *item);
 void fetch_run_decision(mocra_loop *loop, const mocra_pool_decision *decision);
-// Forgets what has been received, for another try.
+// Discards what was received, before a retry.
 void fetch_reset_response(mocra_loop *loop, fetch *item);
-// The connection failed in a way that another one may not.
+// Retries the fetch on another connection.
 void fetch_try_again(mocra_loop *loop, fetch *item);
 
 // deadline.c
@@ -410,21 +411,21 @@ void connection_destroy_all(mocra_loop *loop);
 // fetch has failed.
 int http2_start(mocra_loop *loop, connection *item, fetch *owner);
 void http2_destroy(connection *item);
-// The fetch becomes a stream. It may end at once.
+// Starts the fetch as a stream. It may finish during the call.
 void http2_submit(mocra_loop *loop, connection *item, fetch *owner);
-// Bytes of the stream of bytes below the streams; the buffer's reference stays the caller's.
+// Feeds the connection's plaintext to the session. The caller keeps its buffer reference.
 void http2_receive(mocra_loop *loop, connection *item, const uint8_t *data, size_t length, uint32_t buffer);
-// Moves frames that wait into the TLS stream.
+// Moves pending frames into the TLS stream.
 int http2_pull(mocra_loop *loop, connection *item);
-// Sends what the streams of all connections have to send; before the loop waits.
+// Sends all connections' pending frames. Call it before the loop waits.
 void http2_flush(mocra_loop *loop);
-// Content was pushed.
+// Resumes a stream after content was pushed.
 void http2_resume(mocra_loop *loop, connection *item, fetch *owner);
-// The stream's window opens again by what was kept shut.
+// Returns the withheld bytes to the stream's window.
 void http2_open_window(mocra_loop *loop, connection *item, fetch *owner);
 // Ends one stream: a deadline or a cancellation.
 void http2_end(mocra_loop *loop, connection *item, fetch *owner, int error);
-// The connection is gone, and its streams with it. Its place in the pool is already given back.
+// Fails or retries all streams of a lost connection, whose pool slot is already released.
 void http2_fail_all(mocra_loop *loop, connection *item, int error);
 
 // http2_fallback.c
@@ -450,49 +451,48 @@ void liveness_stream_ends(mocra_loop *loop, connection *carrier, const fetch *ow
 bool media_is_response(const mocra_http1_head *head, const uint8_t *data);
 
 // stream.c
-// Tells the caller of the head, or of pieces.
+// Queues a notification (NOTICE_…) for the caller.
 void stream_notify(mocra_loop *loop, fetch *item, uint8_t notice);
-// Of a streamed body `length` decoded bytes arrived: tells of them, and lets the server wait when it is
-// enough.
+// Reports `length` new decoded bytes of a streamed body, and pauses receiving if the window is full.
 void stream_arrived(mocra_loop *loop, fetch *item, uint64_t length);
-// What the readers of all streamed bodies hold or have not taken yet.
+// The total unreleased bytes of all streamed bodies.
 uint64_t stream_bytes_held(const mocra_loop *loop);
 // The next notice, or 0 when there is none.
 int stream_next_notice(mocra_loop *loop, uint32_t *index);
 
 // descriptors.c
-// The loop may be asked from now on, and no more.
+// Registers the loop for other loops' descriptor requests, until descriptors_part.
 void descriptors_join(mocra_loop *loop);
-// Whether the process has so few left that connections may not take this one, which was just opened.
+// Whether this newly opened descriptor falls in the reserve that connections may not use.
 bool descriptors_are_few(int newest);
 void descriptors_part(mocra_loop *loop);
 // Asks the other loops of the process for descriptors.
 void descriptors_ask(mocra_loop *loop);
-// Gives up connections that rest when another loop has asked.
+// Closes idle connections if another loop has asked for descriptors.
 void descriptors_give(mocra_loop *loop);
 
 // content.c
 // Prepares the sending of the fetch's request over HTTP/1.1.
 void content_begin(mocra_loop *loop, fetch *item);
-// All that was on its way is out: moves what may go next into the request (plain) or into TLS.
+// Once the previous bytes are sent, moves the next ones into the request buffer or into TLS.
 int content_next(mocra_loop *loop, connection *item, fetch *owner);
-// The server wants the content, or has let it wait long enough.
+// Sends the body after 100 Continue, or after the wait for it has timed out.
 void content_continue(mocra_loop *loop, fetch *item);
-// Whether all of the request is with the kernel.
+// Whether the whole request has been handed to the kernel.
 bool content_is_out(const connection *item, const fetch *owner);
-// More content went: whoever pushes may go on.
+// Tells a waiting pusher that there is space again.
 void content_tell_room(mocra_loop *loop, fetch *item);
 
 // connection.c
-// Whether its fetch is being sent or answered, over HTTP/1.1.
+// Whether an HTTP/1.1 request or response is in progress.
 bool connection_is_exchanging(const connection *item);
-// Receives again, or no more.
+// Pauses or resumes receiving.
 void connection_pause(mocra_loop *loop, connection *item, bool pauses);
 // race.c
-// Begins to connect, in the place that the pool gave. On an error nothing is under way, and the place in the
-// pool is still taken.
+// Starts connecting, using the slot that the pool granted. On an error no attempt is in flight, and the slot
+// is still held.
 int race_start(mocra_loop *loop, uint32_t origin, fetch *item);
-// The time came for another attempt.
+// Starts the next attempt when its timer fires.
 void race_tick(mocra_loop *loop, fetch *item);
 // The lookup that had given the fetch half of its addresses is complete.
 void race_update_addresses(mocra_loop *loop, fetch *item, const mocra_addresses *all);
@@ -501,12 +501,12 @@ void race_failed(mocra_loop *loop, connection *attempt, int error);
 int race_won(mocra_loop *loop, connection *attempt);
 // Ends every attempt and the fetch.
 void race_stop(mocra_loop *loop, fetch *item, int error);
-// A place in the pool could not be used: finishes the fetch, or lets it wait for a descriptor. What is to be
-// done with the place is in *out.
+// Returns an unusable pool slot, and either finishes the fetch or makes it wait for a descriptor. *out is the
+// pool's decision for the slot.
 void race_give_back(mocra_loop *loop, uint32_t origin, fetch *item, int error, mocra_pool_decision *out);
-// Lets those try again who wait for descriptors.
+// Retries the fetches that wait for descriptors.
 void race_retry_descriptors(mocra_loop *loop);
-// When that is to be called; MOCRA_NEVER when nobody waits.
+// When to call race_retry_descriptors; MOCRA_NEVER if no fetch waits.
 uint64_t race_next_retry(const mocra_loop *loop);
 
 // proxy.c
@@ -519,26 +519,26 @@ size_t proxy_pool_key(const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]);
 static inline bool proxy_is_forward(const fetch *item) {
     return item->proxy != NULL && item->proxy->target.type == MOCRA_PROXY_FORWARD;
 }
-// The origin's name is looked up: takes its address. MOCRA_OK when the proxy's name comes next.
+// Records the origin's resolved address. After MOCRA_OK, the proxy's own name is resolved next.
 int proxy_take_target(mocra_loop *loop, fetch *item, const mocra_addresses *addresses);
-// The error that a fetch with a proxy reports for one of looking it up or connecting to it.
+// Maps a failure to resolve or connect to the proxy to the error that the fetch reports.
 int proxy_error(fetch *item, int error);
 // Asks the proxy for a tunnel.
 void proxy_negotiate(mocra_loop *loop, connection *item);
 void proxy_received(mocra_loop *loop, connection *item, const uint8_t *data, size_t length);
-// What was to be sent to the proxy is out.
+// Continues the negotiation after a send to the proxy has completed.
 void proxy_sent(mocra_loop *loop, connection *item);
 
 // keep.c
 // Whether the connection may serve another request after the response that has just ended.
 bool keep_allows(mocra_loop *loop, connection *item);
-// The connection is idle from now on.
+// Starts the connection's idle period.
 void keep_begin(mocra_loop *loop, connection *item);
 // Closes idle connections whose time is over.
 void keep_expire(mocra_loop *loop);
 
 // receive.c
-// The head is parsed: decides how the body will be taken.
+// Prepares to receive the body, after the head is parsed.
 int receive_begin_body(mocra_loop *loop, fetch *owner);
 // After receive_begin_body: whether the response ends here because its body is not wanted.
 static inline bool receive_skips_body(const fetch *owner) {
@@ -547,24 +547,24 @@ static inline bool receive_skips_body(const fetch *owner) {
 // Takes a piece of the body. Sets *cut when the body ends here because it reached its limit.
 int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t length, uint32_t buffer,
                     bool *cut);
-// The body is whole, or `cut`: checks its encoding and lays it out in the response.
+// Finishes decoding a complete or truncated (`cut`) body, and publishes it in the response.
 int receive_finish_body(fetch *owner, bool cut);
-// Bytes as they came from the socket; the buffer's reference stays the caller's.
+// Handles raw bytes from the socket. The caller keeps its buffer reference.
 void receive_bytes(mocra_loop *loop, connection *item, const uint8_t *data, size_t length, uint32_t buffer);
 // The stream ended.
 void receive_end(mocra_loop *loop, connection *item, bool authenticated);
 void receive_handshake(mocra_loop *loop, connection *item);
-// Copies what a response still holds in buffers to memory of its own.
+// Copies a response out of the receive buffers, and releases them.
 int receive_flatten(mocra_loop *loop, fetch *item);
 
 // handshakes.c
 // Begins the handshake of a connected socket, now or when others are done.
 void handshakes_begin(mocra_loop *loop, connection *item);
-// It is over, or the connection is.
+// Removes the connection from the handshake lists, when its handshake ends or it closes.
 void handshakes_leave(connection *item);
-// Begins what may begin.
+// Starts waiting handshakes, up to the limit.
 void handshakes_continue(mocra_loop *loop);
-// When there may be more to begin, MOCRA_NEVER if that is not a matter of time.
+// When to call handshakes_continue next; MOCRA_NEVER if no timer is needed.
 uint64_t handshakes_next(const mocra_loop *loop);
 
 #endif

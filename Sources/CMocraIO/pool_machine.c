@@ -6,12 +6,11 @@
 
 #include "mocra_assert.h"
 
-// How many releases in a row serve their own origin while others wait for a place.
+// The consecutive releases that may favor their own origin while other origins wait for a slot.
 #define KEPT_TURNS_MAX 16u
 
-// Links of one identifier. A connection that can take a fetch is in its origin's open list (newest first),
-// one that serves none is in the idle list of all (oldest first); a fetch is in its origin's waiting list
-// (oldest first).
+// Doubly linked list pointers. A connection that can take a fetch is in its origin's open list, newest first.
+// An idle one is also in the pool's idle list, and a waiting fetch in its origin's list, both oldest first.
 typedef struct link {
     uint32_t previous;
     uint32_t next;
@@ -114,7 +113,7 @@ static int reserve(void **array, uint32_t *capacity, uint32_t index, size_t size
     return MOCRA_OK;
 }
 
-// FNV-1a, 32 bit: the keys are short and the table is ours alone.
+// 32-bit FNV-1a, which suits the short keys of this private table.
 static uint32_t hash_key(const uint8_t *key, size_t length) {
     uint32_t hash = 2166136261u;
     for (size_t i = 0; i < length; i++) hash = (hash ^ key[i]) * 16777619u;
@@ -265,7 +264,7 @@ static void idle_remove(mocra_pool *pool, uint32_t connection) {
     pool->idle_total--;
 }
 
-// The connection serves one fetch more.
+// Adds a fetch to the connection.
 static void stream_begin(mocra_pool *pool, uint32_t connection) {
     pooled *entry = &pool->connections[connection];
     idle_remove(pool, connection);
@@ -291,7 +290,7 @@ static void starved_push(mocra_pool *pool, uint32_t index) {
     if (!pool->origins[index].is_starved) starved_insert(pool, index, pool->starved_last, MOCRA_NONE);
 }
 
-// The origin may have more connections than it has, and the loop may not.
+// Marks the origin as starved if it has waiters that only the loop's limit holds back.
 static void starve_if_waiting(mocra_pool *pool, uint32_t index) {
     const origin *entry = &pool->origins[index];
     if (entry->waiting_first != MOCRA_NONE && entry->connections < entry->connections_max)
@@ -328,7 +327,7 @@ static int wait_push(mocra_pool *pool, uint32_t index, uint32_t fetch) {
     return MOCRA_OK;
 }
 
-// The fetch that was put last is to be served first.
+// Moves the fetch that was just queued to the front of its origin's list.
 static void wait_to_front(mocra_pool *pool, uint32_t fetch) {
     waiter *entry = &pool->fetches[fetch];
     origin *owner = &pool->origins[entry->origin];
@@ -391,7 +390,7 @@ int mocra_pool_acquire(mocra_pool *pool, uint32_t index, uint32_t fetch, bool fr
     origin *owner = &pool->origins[index];
     mocra_pool_decision decision = decide(MOCRA_POOL_WAIT, index, MOCRA_NONE, fetch);
     bool origin_has_place = owner->connections < owner->connections_max;
-    // A fresh connection may take the place of an idle one of its own origin.
+    // At the origin's limit, a fresh connection may replace one of its own idle ones.
     uint32_t replaced = origin_has_place ? pool->idle_oldest : newest_idle(pool, owner);
     if (owner->open_first != MOCRA_NONE && !fresh) {
         decision.action = MOCRA_POOL_USE;
@@ -400,7 +399,7 @@ int mocra_pool_acquire(mocra_pool *pool, uint32_t index, uint32_t fetch, bool fr
     } else if (origin_has_place && pool->connections_total < pool->connections_limit) {
         decide_connect(pool, index, fetch, &decision);
     } else if (replaced != MOCRA_NONE && !mocra_pool_is_short(pool)) {
-        // Counted before the other goes, so that the origin is not empty in between.
+        // Count the new connection before evicting, so that the origin is not freed in between.
         decide_connect(pool, index, fetch, &decision);
         decision.evict = replaced;
         evict(pool, replaced);
@@ -411,7 +410,7 @@ int mocra_pool_acquire(mocra_pool *pool, uint32_t index, uint32_t fetch, bool fr
             return result;
         }
         if (replaced != MOCRA_NONE) {
-            // Its descriptor is free only once it is closed: mocra_pool_grow then serves who waits.
+            // Its descriptor is free only after the close, when mocra_pool_grow serves the waiters.
             decision.evict = replaced;
             evict(pool, replaced);
             pool->connections_limit = pool->connections_total;
@@ -461,8 +460,7 @@ static void connect_first_waiting(mocra_pool *pool, uint32_t index, mocra_pool_d
     starve_if_waiting(pool, index);
 }
 
-// A place in the loop became free: origins that only the loop's limit holds back come
-// first, in the order in which they began to wait for it, then the origin that lost the place.
+// Assigns a freed slot: first to starved origins in FIFO order, then to the origin that lost it.
 static void decide_freed(mocra_pool *pool, uint32_t index, mocra_pool_decision *out) {
     *out = decide(MOCRA_POOL_NOTHING, index, MOCRA_NONE, MOCRA_NONE);
     if (mocra_pool_is_short(pool)) {
@@ -529,7 +527,7 @@ void mocra_pool_release(mocra_pool *pool, uint32_t connection, uint64_t now, moc
     *out = decide(MOCRA_POOL_NOTHING, index, connection, MOCRA_NONE);
     entry->streams--;
     bool is_idle = entry->streams == 0;
-    // A busy origin keeps its connections for some turns, but not for ever, while others have none.
+    // While other origins starve, a busy one keeps its connection for only a limited number of releases.
     bool keeps = !is_idle || pool->starved_first == MOCRA_NONE || ++pool->kept < KEPT_TURNS_MAX;
     if (!keeps) pool->kept = 0;
     if (owner->waiting_first != MOCRA_NONE && keeps && entry->streams < entry->streams_max) {

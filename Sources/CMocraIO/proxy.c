@@ -1,5 +1,5 @@
-// What a fetch through a proxy needs beyond a connection: its own copy of the proxy, which names are looked
-// up where, the key in the pool, and the negotiation on the connection.
+// Fetches through a proxy: the copied proxy settings, which side resolves names, the pool key, and tunnel
+// negotiation.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +21,7 @@ static int choose_target(mocra_loop *loop, fetch *item) {
         proxy->asks_host = true;
         return MOCRA_OK;
     }
-    // The request in absolute form carries the name, and what the proxy finds for it is not checked.
+    // An absolute-form request lets the proxy resolve the name, which bypasses the address policy.
     if (proxy_is_forward(item) && checks && !proxy->resolves) return MOCRA_ERR_ARGUMENT;
     proxy->target.by_name = proxy->resolves || proxy_is_forward(item);
     proxy->asks_host = proxy->target.by_name;
@@ -162,7 +162,7 @@ void proxy_received(mocra_loop *loop, connection *item, const uint8_t *data, siz
         step(loop, item, data, length);
         return;
     }
-    // The kernel still reads what the answer may be appended to; it waits for the end of that.
+    // A step may append to the buffer that the kernel is still sending, so hold the input until then.
     size_t room = MOCRA_PROXY_ANSWER_BYTES_MAX + 1 - item->head_partial.length;
     int result = mocra_bytes_append(&item->head_partial, data, length < room ? length : room);
     if (result != MOCRA_OK) fail(loop, item, result);

@@ -1,4 +1,4 @@
-// CONNECT, and which of the two protocols is spoken; see mocra_proxy_machine.h.
+// HTTP CONNECT, and dispatch between it and SOCKS5; see mocra_proxy_machine.h.
 #include "mocra_proxy_machine.h"
 
 #include <string.h>
@@ -9,7 +9,7 @@
 
 #define INTERIM_ANSWERS_MAX 16
 
-// At most five digits and the end.
+// Writes at most five digits and a NUL.
 static void put_number(char *out, unsigned number) {
     char digits[5];
     size_t count = 0;
@@ -102,14 +102,14 @@ static int connect_step(mocra_negotiation *negotiation, char *reason, size_t siz
             say(reason, size, "it sent an unexpected 1xx response, or too many");
             return MOCRA_ERR_PROXY_PROTOCOL;
         }
-        // Other interim answers are passed over (RFC 9110 §15.2).
+        // Skip other 1xx responses (RFC 9110 §15.2).
         size_t rest = input->length - head.head_bytes;
         memmove(negotiation->input.data, negotiation->input.data + head.head_bytes, rest);
         negotiation->input.length = rest;
         negotiation->scanned = 0;
         if (rest == 0) return MOCRA_MORE;
     }
-    // Only the proxy can have said this, and some say 401 when they mean 407.
+    // Only the proxy can have responded, and some send 401 for 407.
     if (head.status == 407 || head.status == 401) {
         say(reason, size,
             negotiation->target.credentials ? "it rejected the user name and password"
@@ -122,7 +122,7 @@ static int connect_step(mocra_negotiation *negotiation, char *reason, size_t siz
         say(reason, size, text);
         return MOCRA_ERR_PROXY_REFUSED;
     }
-    // Such an answer has no body, whatever its fields say, and the origin was not asked anything yet.
+    // A 2xx response to CONNECT has no body, and the origin has no request yet, so no bytes may follow.
     if (head.head_bytes == negotiation->input.length) return MOCRA_OK;
     say(reason, size, "unexpected bytes follow its response");
     return MOCRA_ERR_PROXY_PROTOCOL;

@@ -1,10 +1,10 @@
-// From a place in the pool to a connected socket: runs what the race machine says (RFC 8305). Each attempt is
-// a connection slot of its own; the first that connects takes the place in the pool and the fetch.
+// Drives the race machine (RFC 8305) from a pool slot to a connected socket. Each attempt has its own
+// connection slot, and the first to connect gets the pool slot and the fetch.
 #include <string.h>
 
 #include "loop.h"
 
-// When to look whether other parts of the process have closed descriptors.
+// How often to check whether the rest of the process has freed descriptors.
 #define DESCRIPTORS_RETRY_NS 50000000u
 
 static void set_timer(mocra_loop *loop, fetch *item, uint64_t when) {
@@ -13,7 +13,7 @@ static void set_timer(mocra_loop *loop, fetch *item, uint64_t when) {
     mocra_timers_set(&loop->timers, item->index, when < deadline ? when : deadline);
 }
 
-// Of several errors the fetch reports one of connecting rather than that an address was passed over.
+// Records an attempt's error. A connect error takes precedence over a blocked address.
 static void note(fetch *item, int error) {
     if (error == MOCRA_ERR_ADDRESS_BLOCKED && item->race_error != MOCRA_ERR_DNS_FAILED) return;
     item->race_error = error;
@@ -22,7 +22,7 @@ static void note(fetch *item, int error) {
 
 static int attempt(mocra_loop *loop, fetch *item, const mocra_race_decision *decision) {
     mocra_address address = item->addresses.list[decision->address];
-    // The proxy is the user's own choice; what it leads to was checked before.
+    // A configured proxy's address is exempt, and the target's was checked earlier.
     if (item->proxy == NULL && loop->options.public_addresses_only && !mocra_address_is_public(&address)) {
         if (item->race_error == MOCRA_ERR_DNS_FAILED)
             mocra_address_print(&address, item->response.reason, sizeof(item->response.reason));
@@ -40,7 +40,7 @@ static void drop(mocra_loop *loop, fetch *item, uint32_t place) {
     connection_event(loop, dropped, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
 }
 
-// MOCRA_OK while attempts are under way.
+// Starts the attempts that are due. Returns MOCRA_OK while any is in flight.
 static int go_on(mocra_loop *loop, fetch *item) {
     for (;;) {
         mocra_race_decision decision = mocra_race_next(&item->race, loop->now);
@@ -59,7 +59,7 @@ static int go_on(mocra_loop *loop, fetch *item) {
         if (result == MOCRA_OK) continue;
         note(item, result);
         mocra_race_failed(&item->race, decision.place);
-        // Without a descriptor, or memory, another address fares no better.
+        // Another address cannot help with a lack of descriptors or memory.
         bool local = result == MOCRA_ERR_DESCRIPTORS || result == MOCRA_ERR_MEMORY;
         if (local && mocra_race_under_way(&item->race) == 0) return result;
     }
@@ -167,7 +167,7 @@ void race_retry_descriptors(mocra_loop *loop) {
     }
     if (!mocra_pool_waits_for_descriptors(loop->pool, MOCRA_NONE) || loop->now < loop->descriptors_retry)
         return;
-    // One that finds no descriptor sets the next try, which ends this one.
+    // An attempt that finds no descriptor sets descriptors_retry, which ends this loop.
     loop->descriptors_retry = 0;
     while (loop->descriptors_retry == 0 && mocra_pool_waits_for_descriptors(loop->pool, MOCRA_NONE)) {
         mocra_pool_grow(loop->pool, &decision);

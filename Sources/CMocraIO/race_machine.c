@@ -26,7 +26,7 @@ mocra_race_decision mocra_race_next(mocra_race *race, uint64_t now) {
     if (race->next == race->count)
         return (mocra_race_decision){.action = under_way > 0 ? MOCRA_RACE_WAIT : MOCRA_RACE_OVER,
                                      .when = MOCRA_NEVER};
-    // A free place counts as the oldest.
+    // Pick a free place, or else the oldest attempt's.
     uint32_t place = 0;
     for (uint32_t i = 0; i < MOCRA_RACE_PLACES; i++) {
         if (race->began[i] == MOCRA_NEVER) {

@@ -1,6 +1,5 @@
-// Received bytes on their way to the fetch: through TLS where there is one, then head, body framing and
-// decoding. Bytes stay where they were received for as long as there are buffers enough; else they are
-// copied.
+// The receive path: TLS if any, then the head, body framing and decoding. Bytes stay in their receive buffers
+// unless those are scarce.
 #include <string.h>
 
 #include "window.h"
@@ -33,7 +32,7 @@ int receive_flatten(mocra_loop *loop, fetch *item) {
     return MOCRA_OK;
 }
 
-// Keeps a piece of an undecoded body: as a segment of its buffer, or copied.
+// Stores a piece of an identity-coded body, as a segment of its buffer or as a copy.
 static int keep(mocra_loop *loop, fetch *item, const uint8_t *data, size_t length, uint32_t buffer) {
     item->response.body_bytes += length;
     uint32_t last = item->segment_count - 1;
@@ -99,7 +98,7 @@ int receive_finish_body(fetch *owner, bool cut) {
     if (cut) owner->response.flags |= MOCRA_RESPONSE_TRUNCATED;
     if (cut && owner->body_limit < owner->body_bytes_max && owner->response.body_bytes == owner->body_limit)
         owner->response.flags |= MOCRA_RESPONSE_SKIPPED;
-    // What is left of a streamed body is taken piece by piece.
+    // The caller takes the rest of a streamed body with mocra_fetch_take_piece.
     if (owner->streams_body) return MOCRA_OK;
     if (owner->body.length > 0) {
         owner->segments[0] = (mocra_slice){.data = owner->body.data, .length = owner->body.length};
@@ -124,7 +123,7 @@ static void complete(mocra_loop *loop, connection *item, fetch *owner, bool keep
 // Takes body bytes until the piece is used up or the response ends.
 static void take_body(mocra_loop *loop, connection *item, fetch *owner, const uint8_t *data, size_t length,
                       uint32_t buffer) {
-    // An answer may come before the request is out: the rest would stand before the next request.
+    // A response may arrive before the request is fully sent. The connection cannot be reused then.
     for (;;) {
         mocra_http1_piece piece = {0};
         bool cut = false;
@@ -141,7 +140,7 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
         data += piece.consumed;
         length -= piece.consumed;
         if (result == MOCRA_OK || cut) {
-            // Bytes behind the response answer nothing that was asked.
+            // Bytes after the response are unsolicited, so they prevent reuse.
             bool is_clean = length == 0 && !cut && !owner->framing.bare_lf;
             complete(loop, item, owner, owner->parsed.keep_alive && is_clean && content_is_out(item, owner),
                      cut);
@@ -151,7 +150,7 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
     }
 }
 
-// Whether the head that was parsed is the answer, and not one on the way to it.
+// Whether the parsed head is the final response rather than an interim one.
 static bool is_final(const fetch *owner) {
     return owner->parsed.status >= 200 || (owner->parsed.status == 101 && owner->upgrades);
 }
@@ -173,7 +172,7 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
     const mocra_http1_head *head = &owner->parsed;
     owner->response.wire_bytes += head->head_bytes;
     mocra_http1_body_init(&owner->framing, head);
-    // Only a proxy asks for this, and it is not what the origin would have answered.
+    // A 407 comes from the proxy, so it is not the origin's response.
     if (head->status == 407 && proxy_is_forward(owner)) return MOCRA_ERR_PROXY_AUTH;
     bool has_body = head->framing == MOCRA_FRAMING_CHUNKED || head->framing == MOCRA_FRAMING_CLOSE ||
                     (head->framing == MOCRA_FRAMING_LENGTH && head->content_length > 0);
@@ -192,7 +191,7 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
         };
         return mocra_decoder_create(loop->decoders, &options, &owner->decoder);
     }
-    // A body that will not fit the segments is copied from the start, into memory of its size.
+    // A body too large for the segments is copied from the start, into one allocation.
     if (head->framing == MOCRA_FRAMING_LENGTH && !owner->streams_body &&
         head->content_length > (uint64_t)SEGMENTS_MAX / 2 * MOCRA_RECEIVE_BUFFER_BYTES) {
         uint64_t size = head->content_length < owner->body_limit ? head->content_length : owner->body_limit;
@@ -205,7 +204,7 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
 
 int receive_begin_body(mocra_loop *loop, fetch *owner) {
     int result = begin_body(loop, owner);
-    // A head that is an error on its own is not told of: the fetch's end follows.
+    // A head that caused an error is not reported. The fetch's failure follows instead.
     if (result == MOCRA_OK && owner->streams_body) stream_notify(loop, owner, NOTICE_HEAD);
     return result;
 }
@@ -223,7 +222,7 @@ static int hold_head(mocra_loop *loop, fetch *owner, const uint8_t *data, uint32
     return result;
 }
 
-// A head that came in pieces: gathers it. MOCRA_OK with *consumed bytes of this piece belonging to it.
+// Accumulates a head that spans several receives. On MOCRA_OK, *consumed bytes of `data` belonged to it.
 static int gather_head(mocra_loop *loop, connection *item, fetch *owner, const uint8_t *data, size_t length,
                        size_t *consumed) {
     mocra_bytes *partial = &item->head_partial;
@@ -279,25 +278,25 @@ static int take_head(mocra_loop *loop, connection *item, fetch *owner, const uin
             owner->response.head = &owner->parsed;
             return MOCRA_OK;
         }
-        // Interim responses are passed over (RFC 9110 §15.2); a switch of protocols was not asked for.
+        // Skip interim responses (RFC 9110 §15.2). A 101 here was not requested.
         if (owner->parsed.status == 101 || ++owner->interim_responses > INTERIM_RESPONSES_MAX)
             return MOCRA_ERR_NOT_HTTP;
         if (owner->parsed.status == 100 && owner->phase == PHASE_CONTINUE) content_continue(loop, owner);
-        // Sending failed, and the fetch with it.
+        // Sending the body failed, which ended the fetch.
         if (item->machine.state == MOCRA_CONNECTION_CLOSING) return MOCRA_MORE;
         owner->response.wire_bytes += owner->parsed.head_bytes;
     }
     return MOCRA_MORE;
 }
 
-// Plaintext for whoever is on the connection.
+// Delivers plaintext to the connection's HTTP/2 session or HTTP/1.1 fetch.
 static void deliver(mocra_loop *loop, connection *item, const uint8_t *data, size_t length, uint32_t buffer) {
     if (item->http2 != NULL) {
         http2_receive(loop, item, data, length, buffer);
         return;
     }
     if (item->machine.state == MOCRA_CONNECTION_REQUESTING && !item->asked) {
-        // Nothing of the request is out, so these bytes answer something else.
+        // No request bytes were sent yet, so these bytes are unsolicited.
         fail(loop, item, MOCRA_ERR_NOT_HTTP);
         return;
     }
@@ -305,7 +304,7 @@ static void deliver(mocra_loop *loop, connection *item, const uint8_t *data, siz
     if (item->machine.state != MOCRA_CONNECTION_RESPONDING) return;
     fetch *owner = fetch_at(loop, item->fetch);
     if (owner->response.first_byte_ns == 0) owner->response.first_byte_ns = loop->now;
-    // Content that waits to be asked for does not time out with the answer's first bytes: they may ask.
+    // Stay in PHASE_CONTINUE while the body is held back, since these bytes may be the 100 Continue.
     if (!owner->is_paused && owner->phase != PHASE_CONTINUE) fetch_set_phase(loop, owner, PHASE_IDLE);
     if (owner->response.head == NULL) {
         size_t consumed;
@@ -322,7 +321,7 @@ static void deliver(mocra_loop *loop, connection *item, const uint8_t *data, siz
         length -= consumed;
     }
     take_body(loop, item, owner, data, length, buffer);
-    // What came counts for the minimum rate.
+    // Update the minimum-rate deadline for the bytes just received.
     if (item->machine.state == MOCRA_CONNECTION_RESPONDING && owner->min_bytes_per_s > 0 && !owner->is_paused)
         fetch_set_phase(loop, owner, PHASE_IDLE);
 }
@@ -342,12 +341,12 @@ static void deliver_decrypted(mocra_loop *loop, connection *item) {
         size_t pending = mocra_tls_output(item->tls)->length;
         result = mocra_tls_read(item->tls, plaintext + used, PLAINTEXT_BYTES - used, &length);
         item->tls_chatter += (uint32_t)(mocra_tls_output(item->tls)->length - pending);
-        // A server that makes us answer TLS messages without end would fill the memory (RFC 8446 §4.6.3).
+        // Endless TLS messages that need a reply would exhaust memory (RFC 8446 §4.6.3).
         if (item->tls_chatter > TLS_CHATTER_BYTES_MAX) result = MOCRA_ERR_TLS_PROTOCOL;
         if (result != MOCRA_OK) break;
         deliver(loop, item, plaintext + used, length, buffer);
         used += length;
-        // Mostly a receive ends with a record. To ask once more would cost as much as a small record does.
+        // A receive usually ends on a record boundary, and an empty read costs as much as a small record.
         if (item->machine.state == MOCRA_CONNECTION_CLOSING || mocra_tls_is_dry(item->tls)) {
             result = MOCRA_MORE;
             break;
@@ -386,7 +385,7 @@ void receive_bytes(mocra_loop *loop, connection *item, const uint8_t *data, size
         return;
     }
     if (item->tls == NULL && item->machine.state == MOCRA_CONNECTION_HANDSHAKING) {
-        // The handshake waits for its turn, so this answers nothing.
+        // Our handshake has not started, so these bytes are unsolicited.
         fail(loop, item, MOCRA_ERR_TLS_PROTOCOL);
         return;
     }
@@ -407,7 +406,7 @@ void receive_end(mocra_loop *loop, connection *item, bool authenticated) {
     if (item->machine.state == MOCRA_CONNECTION_RESPONDING) {
         fetch *owner = fetch_at(loop, item->fetch);
         if (owner->response.head != NULL && mocra_http1_body_eof(&owner->framing) == MOCRA_OK) {
-            // Without close_notify nobody vouches for the end of such a body (RFC 9112 §9.8).
+            // Without close_notify, a close-delimited body may be truncated (RFC 9112 §9.8).
             complete(loop, item, owner, false, !authenticated);
             return;
         }

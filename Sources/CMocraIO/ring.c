@@ -18,20 +18,20 @@
 #define SUBMISSION_ENTRIES 1024u
 #define COMPLETION_ENTRIES 8192u
 #define BUFFER_GROUP 1
-// The kernel uses the buffers it is offered in turn, so it is offered few: those stay in the caches.
+// The kernel cycles through the buffers that it is offered, so a small window keeps them in cache.
 #define WINDOW_MIN 16u
 #define WAITS_PER_WINDOW 1024u
-// How often the kernel may refuse to take submissions before it counts as broken: with the pauses, a second.
+// The failed submissions to tolerate before giving up: about one second, with the pauses.
 #define REFUSALS_MAX 1000u
 #define REFUSAL_PAUSE_NS 1000000
 
-// What a slot reads from when it is readable.
+// A slot's socket, for receives that poll first and then call recv.
 typedef struct {
     int fd;
-    bool waits;    // for that; otherwise the kernel receives into a buffer of its choice
-    bool refused;  // it was readable, but all buffers were with the kernel
+    bool waits;    // a poll is armed; otherwise the kernel receives into a provided buffer
+    bool refused;  // it was readable, but all free buffers were offered to the kernel
     bool sending;  // a send has not completed
-    bool ended;    // its end was read, but not told yet
+    bool ended;    // EOF was read but not yet reported
 } polled_socket;
 
 typedef struct ring_driver {
@@ -41,8 +41,8 @@ typedef struct ring_driver {
     size_t buffer_ring_bytes;
     uint32_t buffers_mask;
     uint32_t window;         // how many buffers are offered
-    uint32_t window_unused;  // the fewest that were left of them
-    uint32_t window_age;     // waits since that was asked
+    uint32_t window_unused;  // the fewest offered buffers that stayed unused
+    uint32_t window_age;     // waits since the window was last adjusted
     bool unreaped;           // completions were copied to the queue
     polled_socket *polled;   // by slot
     uint64_t wake_value;
@@ -92,7 +92,7 @@ static int open_uring(ring_driver *ring, const char *disabled) {
         result = io_uring_queue_init_params(SUBMISSION_ENTRIES, &ring->uring, &parameters);
         if (result == 0) {
             ring->base.features.defer_taskrun = (choices[i] & IORING_SETUP_DEFER_TASKRUN) != 0;
-            // Waits with a limit (5.11), and completions that wait where the ring has no room (5.5).
+            // Required: waits with a timeout (5.11), and no dropped completions on overflow (5.5).
             unsigned needed = IORING_FEAT_EXT_ARG | IORING_FEAT_NODROP;
             if ((parameters.features & needed) == needed) return 0;
             io_uring_queue_exit(&ring->uring);
@@ -103,7 +103,7 @@ static int open_uring(ring_driver *ring, const char *disabled) {
     return result;
 }
 
-// Offers the buffers that were given back last, until `window` are offered.
+// Offers the most recently returned buffers, until `window` are offered.
 static void fill_window(ring_driver *ring) {
     mocra_driver *base = &ring->base;
     unsigned count = 0;
@@ -116,7 +116,7 @@ static void fill_window(ring_driver *ring) {
     if (count > 0) io_uring_buf_ring_advance(ring->buffer_ring, (int)count);
 }
 
-// Half of what was never used for a while leaves the window, unless that is little.
+// Periodically shrinks the window by half of its unused part, if that part exceeds a quarter.
 static void adjust_window(ring_driver *ring) {
     if (ring->base.offered < ring->window_unused) ring->window_unused = ring->base.offered;
     if (++ring->window_age < WAITS_PER_WINDOW) return;
@@ -127,7 +127,7 @@ static void adjust_window(ring_driver *ring) {
 }
 
 static void grow_window(ring_driver *ring) {
-    // Several receives may tell of one shortage; only the first of them finds the window empty.
+    // Several receives may report one shortage, but only the first finds the window empty.
     if (ring->base.offered > 0) return;
     ring->window = ring->window * 2 < ring->base.buffers ? ring->window * 2 : ring->base.buffers;
     ring->window_unused = ring->window;
@@ -157,7 +157,7 @@ static int open_buffers(ring_driver *ring) {
     return 0;
 }
 
-// Without multishot the provided buffers are of no use: none was taken, and all are listed again.
+// Provided buffers are useless without multishot. None has been used yet, so all become free again.
 static void close_buffers(ring_driver *ring) {
     if (ring->buffer_ring == NULL) return;
     io_uring_unregister_buf_ring(&ring->uring, BUFFER_GROUP);
@@ -203,8 +203,8 @@ static unsigned copy_out(ring_driver *ring, mocra_driver_event *events, unsigned
     return count;
 }
 
-// The submission queue is full: hands it to the kernel. Kernels before 5.19 take nothing (-EBUSY) while
-// completions wait for room, and none does (-EAGAIN) while it is out of memory.
+// Submits a full submission queue. Kernels before 5.19 refuse (-EBUSY) while completions have overflowed, and
+// any kernel refuses (-EAGAIN) while it is out of memory.
 static struct io_uring_sqe *make_room(ring_driver *ring) {
     for (unsigned refusals = 0; refusals < REFUSALS_MAX; refusals++) {
         int result = io_uring_submit(&ring->uring);
@@ -233,7 +233,7 @@ static void arm_wake(ring_driver *ring) {
     io_uring_sqe_set_data64(entry, pack(owner, MOCRA_OPERATION_WAKE));
 }
 
-// Into buffers that the kernel picks: again and again, or once.
+// Prepares a receive into provided buffers, multishot or single.
 static void prepare_receive(ring_driver *ring, mocra_driver_owner owner, int fd, bool multishot) {
     struct io_uring_sqe *entry = next_entry(ring);
     if (multishot)
@@ -285,7 +285,7 @@ static void ring_receive(mocra_driver *base, mocra_driver_owner owner, int fd, m
     MOCRA_ASSERT(owner.slot < DRIVER_SLOTS_MAX);
     polled_socket *item = &ring->polled[owner.slot];
     if (item->fd != fd) *item = (polled_socket){.fd = fd};
-    // Every buffer may be with the kernel, which then has to receive.
+    // If all free buffers are offered to the kernel, it must do the receive.
     bool may_wait = kind == MOCRA_RECEIVE_TRANSIENT && base->listed > 0 && !item->refused;
     item->waits = !base->features.multishot_receive || may_wait;
     item->refused = false;
@@ -319,8 +319,8 @@ static void ring_cancel(mocra_driver *base, mocra_driver_owner owner, mocra_oper
     io_uring_sqe_set_data64(entry, pack(owner, MOCRA_OPERATION_CANCEL));
 }
 
-// Completions that found no room in the completion queue are kept by the kernel (IORING_FEAT_NODROP) and come
-// into it with a later wait, since every wait asks for events.
+// The kernel keeps overflowed completions (IORING_FEAT_NODROP), and a later wait delivers them, because every
+// wait asks for events.
 static void ring_wait(mocra_driver *base, unsigned least, uint64_t timeout_ns) {
     ring_driver *ring = of(base);
     if (ring->buffer_ring != NULL) {
@@ -341,10 +341,9 @@ static void ring_wait(mocra_driver *base, unsigned least, uint64_t timeout_ns) {
                  result == -EBUSY);
 }
 
-// The socket is readable; read it into a buffer of ours. This runs after all that the
-// kernel did in the same turn, so a send whose completion is still to come may have been told of a reset
-// already, and the read then sees a plain end (the kernel tells an error once). The end then waits for
-// another turn.
+// Reads a readable socket into one of our buffers. The kernel reports a reset only once, so a send whose
+// completion is still pending may have consumed it, and this read then sees a plain EOF. In that case the EOF
+// is deferred by one turn.
 static void receive_now(ring_driver *ring, mocra_driver_event *event) {
     mocra_driver *base = &ring->base;
     polled_socket *item = &ring->polled[event->owner.slot];
@@ -373,7 +372,7 @@ static void finish_receive(ring_driver *ring, mocra_driver_event *event) {
     if (ring->polled[event->owner.slot].waits) {
         receive_now(ring, event);
     } else if (event->result == -ENOBUFS && ring->base.listed + ring->base.offered > 0) {
-        // Only the window was empty.
+        // Free buffers exist, but the window was too small.
         grow_window(ring);
         event->result = -EAGAIN;
     }

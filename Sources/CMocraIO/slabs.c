@@ -1,4 +1,4 @@
-// Lists of free blocks by power of two; see slabs.h. A block carries its class in front of it.
+// Free lists by power-of-two size class; see slabs.h. Each block has a header with its class.
 #include "slabs.h"
 
 #include <stdint.h>
@@ -14,7 +14,7 @@
 #define SMALLEST_BYTES (1u << SMALLEST_BITS)
 #define LARGEST_BYTES (SMALLEST_BYTES << (CLASSES - 1))
 #define HUGE_CLASS CLASSES
-// What a class keeps at most; the rest goes back to the heap.
+// The most that a class caches. Further blocks are freed.
 #define KEPT_BYTES_MAX (256u << 10)
 
 typedef struct block {
@@ -50,7 +50,7 @@ void mocra_slabs_destroy(mocra_slabs *slabs) {
     free(slabs);
 }
 
-// The class whose blocks have room for `size` bytes: some four are taken for every stream.
+// The size class for `size`. It is computed without a loop, since each stream allocates about four blocks.
 static uint32_t class_of(size_t size) {
     if (size <= SMALLEST_BYTES) return 0;
     if (size > LARGEST_BYTES) return HUGE_CLASS;

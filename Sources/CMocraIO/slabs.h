@@ -1,5 +1,5 @@
-// Memory for many small things of one thread: freed blocks are kept by size and handed out again, so that
-// steady traffic asks the heap for nothing.
+// A single-threaded allocator for small blocks. It caches freed blocks by size, so that steady traffic does
+// not call malloc.
 #ifndef MOCRA_SLABS_H
 #define MOCRA_SLABS_H
 

@@ -121,7 +121,7 @@ static int take_reply(const mocra_negotiation *negotiation, char *reason, size_t
     size_t length = negotiation->input.length;
     if (data[0] != VERSION) return broken("its reply is not SOCKS5", reason, size);
     if (length < 2) return MOCRA_MORE;
-    // Of a refusal the rest is of no interest, and some servers send none.
+    // Do not wait for the rest of a refusal, which some servers omit.
     if (data[1] != 0) {
         snprintf(reason, size, "%s (reply %u)", reply_text(data[1]), data[1]);
         return MOCRA_ERR_PROXY_REFUSED;
@@ -131,7 +131,7 @@ static int take_reply(const mocra_negotiation *negotiation, char *reason, size_t
         return broken("its reply has an unknown type of address", reason, size);
     size_t whole = reply_length(data, length);
     if (whole == 0 || length < whole) return MOCRA_MORE;
-    // The origin was not asked anything yet: whatever comes now is not its answer.
+    // The origin has no request yet, so no bytes may follow the reply.
     return length == whole ? MOCRA_OK : broken("unexpected bytes follow its reply", reason, size);
 }
 

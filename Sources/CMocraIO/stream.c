@@ -1,6 +1,5 @@
-// Bodies that are handed out while they arrive. Pieces stay in the buffers in which they were received; a
-// reader that holds a window's worth of them makes the server wait: over HTTP/1.1 by not receiving, over
-// HTTP/2 by keeping the stream's window shut.
+// Streamed response bodies. Chunks stay in their receive buffers. When the reader holds a full window,
+// HTTP/1.1 stops receiving and HTTP/2 withholds window updates.
 #include <stdlib.h>
 #include <string.h>
 
@@ -38,7 +37,7 @@ void stream_arrived(mocra_loop *loop, fetch *item, uint64_t length) {
     if (item->is_paused || item->held_bytes < STREAM_WINDOW_BYTES) return;
     item->is_paused = true;
     item->paused_at = loop->now;
-    // The server is not to blame for what its reader takes.
+    // The idle timeout does not run while the reader is the one stalling.
     item->phase_deadline = MOCRA_NEVER;
     mocra_timers_set(&loop->timers, item->index, item->total_deadline);
     connection *carrier = connection_at(loop, item->connection);
@@ -78,7 +77,7 @@ bool mocra_fetch_take_piece(mocra_loop *loop, uint64_t token, mocra_piece *out) 
         return true;
     }
     if (item->body.length == 0) return false;
-    // Decoded or copied bytes leave with the piece; what arrives next may lie in buffers again.
+    // The piece takes ownership of the decoded or copied bytes. Later data may use receive buffers again.
     *out = (mocra_piece){
         .data = item->body.data, .length = item->body.length, .token = token, .buffer = MOCRA_NONE};
     item->body = (mocra_bytes){0};

@@ -86,7 +86,7 @@ void mocra_timers_clear(mocra_timers *timers, uint32_t id) {
     timers->deadlines[id] = MOCRA_NEVER;
 }
 
-// Takes the top out, or puts it back at its identifier's present deadline.
+// Removes the top entry, or reinserts it at its current deadline.
 static void settle_top(mocra_timers *timers) {
     mocra_timer_entry top = timers->heap[0];
     uint64_t deadline = timers->deadlines[top.id];

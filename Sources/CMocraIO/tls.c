@@ -12,10 +12,10 @@
 #include "mocra_assert.h"
 #include "tls_private.h"
 
-// Input that brings no plaintext: a handshake with long chains takes some 20 KiB. Tickets, key updates and
-// empty records without end are not worth more (RFC 8446 §4.6, RFC 5246 §6.2.1).
+// The limit on input that yields no plaintext, against floods of tickets, key updates and empty records (RFC
+// 8446 §4.6, RFC 5246 §6.2.1). A handshake with a long chain needs about 20 KiB.
 #define SILENT_BYTES_MAX (256u << 10)
-// Connections of a context that keep OpenSSL's record buffers, 35 KiB each, between two uses.
+// The connections per context that keep OpenSSL's record buffers, 35 KiB each, between uses.
 #define WARM_MAX 128u
 
 static int bio_read(BIO *bio, char *out, size_t capacity, size_t *length) {
@@ -51,7 +51,7 @@ static long bio_control(BIO *bio, int command, long number, void *pointer) {
     return command == BIO_CTRL_FLUSH ? 1 : 0;
 }
 
-// Made once a process: a BIO type is one of 127.
+// Created once per process, because OpenSSL has only 127 custom BIO types.
 static BIO_METHOD *method;
 
 static void make_method(void) {
@@ -62,7 +62,7 @@ static void make_method(void) {
     BIO_meth_set_ctrl(method, bio_control);
 }
 
-// The name that goes into SNI and that the certificate must be for (RFC 6066 §3, RFC 9525).
+// Sets the name for SNI and for certificate verification (RFC 6066 §3, RFC 9525).
 static bool expect_host(mocra_tls_context *context, SSL *openssl, const uint8_t *host, size_t length) {
     char name[256];
     if (length > 0 && host[length - 1] == '.') length--;
@@ -85,8 +85,8 @@ static bool expect_host(mocra_tls_context *context, SSL *openssl, const uint8_t 
 
 // MARK: Warm connections
 //
-// A connection's record buffers are given back when many others were used since, so that idle connections are
-// small and busy ones do not allocate.
+// The least recently used connections free their record buffers, so that idle connections are small and busy
+// ones do not allocate.
 
 static void cool(mocra_tls *tls) {
     mocra_tls_context *context = tls->context;
@@ -108,12 +108,12 @@ static void warm(mocra_tls *tls) {
     if (++context->warm_count <= WARM_MAX) return;
     mocra_tls *coldest = context->coldest;
     cool(coldest);
-    // Between two records only ("read header"); otherwise it stays until the connection is used again.
+    // Free only between records ("read header"), so that no partial record is lost.
     if (strcmp(SSL_rstate_string(coldest->openssl), "RH") == 0) (void)SSL_free_buffers(coldest->openssl);
     if (coldest->output.length == 0) mocra_bytes_free(&coldest->output);
 }
 
-// MARK: Life
+// MARK: Life cycle
 
 int tls_session_came(SSL *openssl, SSL_SESSION *session) {
     const mocra_tls *tls = SSL_get_app_data(openssl);
@@ -175,7 +175,7 @@ int mocra_tls_create(mocra_tls_context *context, const uint8_t *host, size_t len
 void mocra_tls_destroy(mocra_tls *tls) {
     if (tls == NULL) return;
     if (tls->is_warm) cool(tls);
-    // A connection that just ends does not spoil its session (RFC 8446 §6.1 for TLS 1.3, 5246 §7.2.1).
+    // Keep the session resumable after a close without close_notify (RFC 8446 §6.1, RFC 5246 §7.2.1).
     if (tls->openssl != NULL && !tls->broken) SSL_set_shutdown(tls->openssl, SSL_SENT_SHUTDOWN);
     SSL_free(tls->openssl);
     mocra_bytes_free(&tls->output);
@@ -274,7 +274,7 @@ static int verify_error(long result) {
     }
 }
 
-// Takes OpenSSL's error; from here on the connection can only be closed.
+// Consumes OpenSSL's error and marks the connection as broken.
 static int fail(mocra_tls *tls, const char **text) {
     unsigned long error = ERR_peek_error();
     int number = ERR_GET_REASON(error);
@@ -316,7 +316,7 @@ static int fail_handshake(mocra_tls *tls, char *reason, size_t reason_size) {
     const char *text = NULL;
     int result = fail(tls, &text);
     long verified = SSL_get_verify_result(tls->openssl);
-    // Perhaps it was the session that the server did not like.
+    // The offered session may have caused the failure.
     if (tls->offers_session) tls_sessions_forget(tls->context->sessions, tls->key, tls->key_length);
     if (result == MOCRA_ERR_MEMORY) return result;
     if (verified != X509_V_OK && tls->context->verify) {
@@ -387,8 +387,8 @@ mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {
     };
 }
 
-// SSL_get_error(3) wants the thread's queue of errors empty before a call. It nearly always is, and to look
-// takes a tenth of the instructions that emptying it does.
+// SSL_get_error(3) needs an empty error queue before each call. It nearly always is empty, and peeking takes
+// a tenth of the instructions of clearing.
 static void forget_errors(void) {
     if (ERR_peek_error() != 0) ERR_clear_error();
 }
@@ -431,7 +431,7 @@ void mocra_tls_finish(mocra_tls *tls) {
     if (!tls->handshaken || tls->broken || tls->out_of_memory) return;
     if (SSL_get_shutdown(tls->openssl) != 0) return;
     ERR_clear_error();
-    // 0: ours is written, and the server's is not awaited.
+    // A result of 0 means that our close_notify is written. The server's is not awaited.
     if (SSL_shutdown(tls->openssl) < 0) tls->broken = true;
     ERR_clear_error();
 }

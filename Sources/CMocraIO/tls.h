@@ -1,6 +1,5 @@
-// TLS for clients: bytes in, bytes out. Received ciphertext is read where it lies, ciphertext to send is
-// appended to an array; no descriptor. Sessions are resumed by host and port; their age is read from the
-// wall clock.
+// A TLS client without sockets. It reads received ciphertext in place, and appends outgoing ciphertext to an
+// array. Sessions are resumed by host and port, and expire by the wall clock.
 #ifndef MOCRA_TLS_H
 #define MOCRA_TLS_H
 
@@ -33,19 +32,18 @@ typedef struct mocra_tls_statistics {
     uint64_t handshakes_resumed;
 } mocra_tls_statistics;
 
-// What was agreed on; valid after the handshake.
+// The negotiated parameters, valid after the handshake.
 typedef struct mocra_tls_facts {
     uint16_t version;    // 0x0303, 0x0304
     bool resumed;        // with a session of an earlier connection
     const char *cipher;  // its name in IANA's registry; lives as long as the process
 } mocra_tls_facts;
 
-// TLS_CA_FILE, TLS_FILE, TLS_CLIENT_CERT or MEMORY; `reason` then says why. Appends the sessions' secrets to
-// the file that the environment variable SSLKEYLOGFILE names (made with mode 0600), so that captured traffic
-// can be read.
+// Fails with TLS_CA_FILE, TLS_FILE, TLS_CLIENT_CERT or MEMORY, and writes a message to `reason`. If
+// SSLKEYLOGFILE is set, session secrets are appended to that file (mode 0600), for decrypting captures.
 int mocra_tls_context_create(const mocra_tls_options *options, mocra_tls_context **out, char *reason,
                              size_t reason_size);
-// Whether making the context reads files that may be wrong.
+// Whether the options name any files, which creating the context would read.
 bool mocra_tls_options_name_files(const mocra_tls_options *options);
 // Every connection must be gone.
 void mocra_tls_context_destroy(mocra_tls_context *context);
@@ -57,7 +55,7 @@ mocra_tls_statistics mocra_tls_context_statistics(const mocra_tls_context *conte
 int mocra_tls_create(mocra_tls_context *context, const uint8_t *host, size_t length, uint16_t port,
                      bool offer_http2, mocra_tls **out);
 void mocra_tls_destroy(mocra_tls *tls);
-// Ciphertext to read from; stays valid until mocra_tls_handshake or mocra_tls_read returned MOCRA_MORE.
+// Sets the input, which must stay valid until mocra_tls_handshake or mocra_tls_read returns MOCRA_MORE.
 void mocra_tls_input(mocra_tls *tls, const uint8_t *data, size_t length);
 // MOCRA_OK when the handshake is done, MOCRA_MORE when more input is needed, or TLS_…; `reason` then says
 // why, and the output holds the alert for the server.
@@ -67,16 +65,16 @@ bool mocra_tls_is_http2(const mocra_tls *tls);
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls);
 // Decrypts up to `capacity` bytes: MOCRA_OK with *length > 0, MOCRA_MORE, MOCRA_TLS_END or TLS_PROTOCOL.
 int mocra_tls_read(mocra_tls *tls, uint8_t *data, size_t capacity, size_t *length);
-// After a failed read: which alert the server sent, if it was one; else leaves `reason` as it is.
+// After a failed read, describes the server's alert in `reason`, if there was one.
 void mocra_tls_reason(const mocra_tls *tls, char *reason, size_t reason_size);
-// After a read that gave something: whether all input was used, so that another could only say MOCRA_MORE.
+// After a successful read: whether all input is consumed, so that another would return MOCRA_MORE.
 bool mocra_tls_is_dry(const mocra_tls *tls);
 
 // Encrypts all of `data` into the output. TLS_PROTOCOL or MEMORY.
 int mocra_tls_write(mocra_tls *tls, const uint8_t *data, size_t length);
-// Adds close_notify to the output where the stream is sound (RFC 8446 §6.1). Nothing may be written after it.
+// Appends close_notify if the connection is healthy (RFC 8446 §6.1). Nothing may be written after it.
 void mocra_tls_finish(mocra_tls *tls);
-// What is to be sent. The caller takes it away (swaps the array for an empty one).
+// The ciphertext to send. The caller takes it by swapping in an empty array.
 mocra_bytes *mocra_tls_output(mocra_tls *tls);
 
 #endif

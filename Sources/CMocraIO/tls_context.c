@@ -1,5 +1,5 @@
-// What TLS connections have in common; see tls.h and tls_private.h: trust, revocation, our own certificate,
-// the secrets' log.
+// State that TLS connections share: trust, revocation, the client certificate and the key log. See tls.h and
+// tls_private.h.
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/conf.h>
@@ -61,7 +61,7 @@ static void load_system_store(void) {
     }
 }
 
-// What OpenSSL or the system has to say about a file that could not be used.
+// Describes why a file could not be used, from errno or OpenSSL's error.
 static int refuse_file(int error, const char *path, const char *expected, char *reason, size_t reason_size) {
     const char *text = errno != 0 ? strerror(errno) : ERR_reason_error_string(ERR_peek_error());
     snprintf(reason, reason_size, "%s: %s; %s", path, text != NULL ? text : "not readable", expected);
@@ -73,7 +73,7 @@ static int trust_system(SSL_CTX *openssl, bool alone, char *reason, size_t reaso
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, load_system_store);
     bool trusted = system_store != NULL;
-    // A store that gets revocation lists is not shared.
+    // A store that will get revocation lists must not be the shared one.
     if (trusted && alone)
         trusted = add_default_paths(SSL_CTX_get_cert_store(openssl));
     else if (trusted)
@@ -84,8 +84,8 @@ static int trust_system(SSL_CTX *openssl, bool alone, char *reason, size_t reaso
     return MOCRA_ERR_TLS_CA_FILE;
 }
 
-// Only who stands on a list is refused: an issuer without a list in the file is not checked. A list that is
-// out of date refuses all of its issuer's certificates.
+// Accepts a certificate whose issuer has no CRL in the file. An expired CRL still rejects all of its issuer's
+// certificates.
 static int pass_without_list(int verified, X509_STORE_CTX *store) {
     if (verified || X509_STORE_CTX_get_error(store) != X509_V_ERR_UNABLE_TO_GET_CRL) return verified;
     X509_STORE_CTX_set_error(store, X509_V_OK);
@@ -107,7 +107,7 @@ static int load_lists(SSL_CTX *openssl, const char *path, char *reason, size_t r
         X509_CRL_free(list);
         count++;
     }
-    // The end of the file is the one error that is none.
+    // OpenSSL reports the end of the file as an error.
     bool ended = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
     BIO_free(file);
     if (count == 0 || !added || !ended)
@@ -131,7 +131,7 @@ static int trust(SSL_CTX *openssl, const mocra_tls_options *options, char *reaso
     return result;
 }
 
-// A key with a password is refused: nobody is there to ask.
+// Rejects encrypted keys instead of prompting for a password.
 static int no_password(char *buffer, int size, int writing, void *unused) {
     (void)buffer;
     (void)size;
@@ -153,7 +153,7 @@ static int use_certificate(SSL_CTX *openssl, const mocra_tls_options *options, c
                            "a PEM file with a certificate is expected", reason, reason_size);
     errno = 0;
     bool used = SSL_CTX_use_PrivateKey_file(openssl, options->client_key, SSL_FILETYPE_PEM) == 1;
-    // A key of another kind than the certificate's is only noticed by the check.
+    // Only this check detects a key of a different type than the certificate's.
     if (used && SSL_CTX_check_private_key(openssl) == 1) return MOCRA_OK;
     if (used || ERR_GET_REASON(ERR_peek_error()) == X509_R_KEY_VALUES_MISMATCH) {
         snprintf(reason, reason_size, "%s is not the key of %s", options->client_key, options->client_cert);
@@ -169,13 +169,13 @@ static const char *key_log_path(void) {
     return path != NULL && path[0] != '\0' ? path : NULL;
 }
 
-// One write a line to a file opened for appending: loops may share it.
+// Appends each line with one write, so that loops can share the file.
 static void log_secret(const SSL *openssl, const char *line) {
     const mocra_tls_context *context = SSL_CTX_get_app_data(SSL_get_SSL_CTX(openssl));
     char text[1024];
     int length = snprintf(text, sizeof(text), "%s\n", line);
     if (length <= 0 || (size_t)length >= sizeof(text)) return;
-    // A full disk costs the log, not the fetch.
+    // A failed log write must not fail the fetch.
     if (write(context->key_log, text, (size_t)length) < 0) return;
 }
 
@@ -189,8 +189,7 @@ static int open_key_log(mocra_tls_context *context, char *reason, size_t reason_
     return MOCRA_OK;
 }
 
-// As OpenSSL has them, but AES-128 first, as browsers do: it is as safe here and takes less time on each
-// byte.
+// OpenSSL's default suites, but with AES-128 first as in browsers. It is safe enough here and faster.
 static const char suites[] = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
 
 static int configure(mocra_tls_context *context, const mocra_tls_options *options, char *reason,

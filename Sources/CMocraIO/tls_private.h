@@ -36,7 +36,7 @@ struct mocra_tls {
     mocra_bytes output;
     int alert;  // that the server sent, or -1
     bool out_of_memory;
-    bool certificate_wanted;  // the server asked for ours
+    bool certificate_wanted;  // the server requested a client certificate
     bool offers_http2;
     bool offers_session;
     bool handshaken;
@@ -48,9 +48,9 @@ struct mocra_tls {
     uint8_t key[];  // host and port
 };
 
-// tls.c: a session for later came; whether it was kept. OpenSSL's callback.
+// tls.c: OpenSSL's new-session callback. Returns whether the session was cached.
 int tls_session_came(SSL *openssl, SSL_SESSION *session);
-// tls.c: the server asks for a certificate. OpenSSL's callback.
+// tls.c: OpenSSL's callback for a client certificate request.
 int tls_certificate_wanted(SSL *openssl, void *unused);
 
 // tls_library.c: a context that cannot read private keys. NULL, which is OpenSSL's default context, if that
@@ -68,11 +68,11 @@ int tls_chains_verify(X509_STORE_CTX *store, void *chains);
 // NULL when out of memory.
 tls_sessions *tls_sessions_create(void);
 void tls_sessions_destroy(tls_sessions *sessions);
-// Takes the reference over when it returns true.
+// Caches a session. If it returns true, it has taken ownership of the reference.
 bool tls_sessions_keep(tls_sessions *sessions, const uint8_t *key, size_t length, SSL_SESSION *session);
-// A reference to the newest session that is still good, or NULL.
+// A reference to the newest valid session, or NULL.
 SSL_SESSION *tls_sessions_take(tls_sessions *sessions, const uint8_t *key, size_t length);
-// The server did not like one of them.
+// Drops a host's sessions, after a handshake that offered one has failed.
 void tls_sessions_forget(tls_sessions *sessions, const uint8_t *key, size_t length);
 
 #endif

@@ -1,5 +1,4 @@
-// Sessions of earlier connections, by host and port; see tls_private.h. The least recently used hosts give
-// way.
+// The TLS session cache, by host and port, with LRU eviction; see tls_private.h.
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -11,7 +10,7 @@
 #define BUCKETS 1024u
 // TLS 1.3 tickets are used once each (RFC 8446 §C.4), so some are kept for connections opened together.
 #define SESSIONS_PER_HOST 4u
-// Whatever the server says (RFC 5246 §F.1.4; RFC 8446 §4.6.1 permits seven days).
+// The cap on a session's lifetime (RFC 5246 §F.1.4; RFC 8446 §4.6.1 permits seven days).
 #define AGE_S_MAX (24 * 60 * 60)
 #define NONE UINT32_MAX
 
@@ -114,7 +113,7 @@ static bool is_single_use(SSL_SESSION *session) {
     return SSL_SESSION_get_protocol_version(session) >= TLS1_3_VERSION;
 }
 
-// Neither the session nor the certificate that it stands for is over.
+// Whether the session is resumable, and neither it nor its certificate has expired.
 static bool is_good(SSL_SESSION *session) {
     long lifetime = (long)SSL_SESSION_get_ticket_lifetime_hint(session);
     if (lifetime <= 0) lifetime = SSL_SESSION_get_timeout(session);
@@ -135,7 +134,7 @@ bool tls_sessions_keep(tls_sessions *sessions, const uint8_t *key, size_t length
     if (index == NONE) index = add_host(sessions, key, length);
     if (index == NONE) return false;
     host_entry *entry = &sessions->hosts[index];
-    // One session that may be used again is as good as several.
+    // One reusable session is enough.
     uint32_t most = is_single_use(session) ? SESSIONS_PER_HOST : 1;
     while (entry->count >= most) SSL_SESSION_free(entry->sessions[--entry->count]);
     memmove(&entry->sessions[1], &entry->sessions[0], entry->count * sizeof(entry->sessions[0]));
@@ -148,7 +147,7 @@ SSL_SESSION *tls_sessions_take(tls_sessions *sessions, const uint8_t *key, size_
     uint32_t index = find(sessions, key, length);
     if (index == NONE) return NULL;
     host_entry *entry = &sessions->hosts[index];
-    // The newest is not good: neither are the others.
+    // If the newest has expired, so have the others.
     if (entry->count == 0 || !is_good(entry->sessions[0])) {
         drop_host(sessions, index);
         return NULL;

@@ -35,7 +35,7 @@ typedef struct mocra_address_set {
     uint8_t v6[MOCRA_ADDRESSES_MAX][16];
 } mocra_address_set;
 
-// Which families this host can use, and what is asked for.
+// The address families to look up.
 typedef enum mocra_families {
     MOCRA_FAMILIES_PROBED = 0,  // those with a usable source address
     MOCRA_FAMILIES_V4,
@@ -43,24 +43,23 @@ typedef enum mocra_families {
     MOCRA_FAMILIES_BOTH,
 } mocra_families;
 
-// A dotted IPv4 address of four decimal numbers, or an IPv6 address with or without brackets. False when
-// `host` is neither: "127.1", "0x7f.1" and "010.0.0.1" are none here, the URL layer has made them addresses.
+// Parses a dotted-decimal IPv4 address, or an IPv6 address with or without brackets. Returns false for
+// anything else, including "127.1", "0x7f.1" and "010.0.0.1", which the URL parser normalizes first.
 bool mocra_address_parse(const uint8_t *host, size_t length, mocra_address *out);
 // Whether both are the same IP address, whatever their ports.
 bool mocra_address_same_host(const mocra_address *left, const mocra_address *right);
 void mocra_address_set_port(mocra_address *address, uint16_t port);
-// Whether the address may belong to a host on the public Internet: not in a range of the IANA special-purpose
-// registries (RFC 6890 and its updates) that is not globally reachable, not multicast. An IPv4 address in
-// IPv6 clothing (mapped, 6to4, NAT64) is judged as that IPv4 address; outside of that only 2000::/3 is
-// public.
+// Whether the address is globally reachable unicast, according to the IANA special-purpose registries (RFC
+// 6890 and its updates). An embedded IPv4 address (mapped, 6to4, NAT64) is judged as IPv4. Other IPv6
+// addresses must be in 2000::/3.
 bool mocra_address_is_public(const mocra_address *address);
 // "192.0.2.1" or "2001:db8::1"; always terminated.
 void mocra_address_print(const mocra_address *address, char *out, size_t size);
 
-// Adds one address; one that is there already, or for which its family has no place left, is dropped.
+// Adds an address, unless it is a duplicate or its family's list is full.
 void mocra_address_set_add(mocra_address_set *set, const mocra_address *address);
-// The order of RFC 8305 §4: families in turn, IPv6 first when `v6_first`. When there are more than
-// MOCRA_ADDRESSES_MAX, each family keeps half of the places and what the other leaves.
+// Interleaves the families (RFC 8305 §4), starting with IPv6 if `v6_first`. Beyond MOCRA_ADDRESSES_MAX, each
+// family gets half of the entries, plus any that the other does not use.
 void mocra_address_set_order(const mocra_address_set *set, bool v6_first, mocra_addresses *out);
 
 #endif

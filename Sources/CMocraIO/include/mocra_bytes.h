@@ -1,4 +1,4 @@
-// A growing array of bytes on the heap. Knows nothing of what they mean.
+// A growable byte array on the heap.
 #ifndef MOCRA_BYTES_H
 #define MOCRA_BYTES_H
 

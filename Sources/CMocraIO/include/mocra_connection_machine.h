@@ -1,9 +1,8 @@
-// The life of one connection as a pure machine: an event in, a set of actions out. It knows no socket, no
-// clock and no driver; the driver runs the actions in the order of their bits and owns every resource.
+// A connection's life cycle as a pure state machine: an event in, a set of actions out. The driver owns all
+// resources, and runs the actions in bit order.
 //
 //   FREE → CONNECTING → (NEGOTIATING) → (HANDSHAKING) → REQUESTING → RESPONDING → IDLE → REQUESTING …
-//                        HANDSHAKING  → MULTIPLEXED (HTTP/2: its fetches are streams, which end by
-//                        themselves)
+//   HANDSHAKING → MULTIPLEXED (HTTP/2, whose streams end independently)
 //   every state but FREE → CLOSING → FREE
 #ifndef MOCRA_CONNECTION_MACHINE_H
 #define MOCRA_CONNECTION_MACHINE_H
@@ -27,21 +26,21 @@ typedef enum mocra_connection_state {
 } mocra_connection_state;
 
 typedef enum mocra_connection_event_type {
-    MOCRA_EVENT_OPEN = 0,  // a socket and an address are there, for a fetch
+    MOCRA_EVENT_OPEN = 0,  // a fetch has a socket and an address to try
     MOCRA_EVENT_CONNECTED = 1,
     MOCRA_EVENT_HANDSHAKEN = 2,
     MOCRA_EVENT_ASSIGN = 3,    // the pool gives this idle connection to a fetch
     MOCRA_EVENT_BYTES = 4,     // plaintext arrived, before it is parsed
-    MOCRA_EVENT_COMPLETE = 5,  // the response is whole; keep_alive: the connection may go on
+    MOCRA_EVENT_COMPLETE = 5,  // the response is complete; keep_alive: reuse is allowed
     MOCRA_EVENT_END = 6,       // orderly end of the stream; body_whole: that completes the response
     MOCRA_EVENT_FAILED = 7,    // connect, handshake, send, receive, parse or decode failed with `error`
     MOCRA_EVENT_DEADLINE = 8,  // a deadline of the fetch passed, with `error`
-    MOCRA_EVENT_CANCEL = 9,    // the fetch is not wanted any more
-    // The pool wants the place, or the connection was idle too long; while connecting: the attempt is not
-    // wanted any more.
+    MOCRA_EVENT_CANCEL = 9,    // the fetch was cancelled
+    // The pool needs the slot, or the connection was idle too long. While connecting: the attempt is
+    // abandoned.
     MOCRA_EVENT_EVICT = 10,
     MOCRA_EVENT_DRAINED = 11,     // no operation is in flight any more
-    MOCRA_EVENT_NEGOTIATED = 12,  // the proxy's tunnel stands
+    MOCRA_EVENT_NEGOTIATED = 12,  // the proxy tunnel is established
 } mocra_connection_event_type;
 
 typedef struct mocra_connection_event {
@@ -57,7 +56,7 @@ typedef struct mocra_connection_event {
 #define MOCRA_ACTION_RECEIVE 0x002u       // begin to receive
 #define MOCRA_ACTION_HANDSHAKE 0x004u     // start TLS
 #define MOCRA_ACTION_SEND 0x008u          // send the fetch's request
-#define MOCRA_ACTION_FINISH 0x010u        // the fetch is done, its response whole
+#define MOCRA_ACTION_FINISH 0x010u        // the response is complete
 #define MOCRA_ACTION_NEXT_ADDRESS 0x020u  // this attempt failed with `error`; the race goes on without it
 #define MOCRA_ACTION_RETRY 0x040u         // the fetch goes back to the pool for another connection
 #define MOCRA_ACTION_FAIL 0x080u          // the fetch fails with `error`
@@ -71,7 +70,7 @@ typedef struct mocra_connection_machine {
     uint8_t state;
     bool secure;      // set by the driver before OPEN
     bool proxied;     // set by the driver before OPEN: a proxy is to be asked for a tunnel
-    bool reused;      // at least one exchange is behind it
+    bool reused;      // has completed at least one exchange
     bool repeatable;  // set by the driver with OPEN and ASSIGN: the request may be sent twice (RFC 9110
                       // §9.2.2)
 } mocra_connection_machine;

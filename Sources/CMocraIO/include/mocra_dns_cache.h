@@ -1,4 +1,4 @@
-// What is known of names, for as long as it may be believed. Pure but for memory: time is an argument.
+// A cache of DNS results with expiry times. The caller supplies the time.
 #ifndef MOCRA_DNS_CACHE_H
 #define MOCRA_DNS_CACHE_H
 
@@ -9,15 +9,14 @@
 
 typedef struct mocra_dns_cache mocra_dns_cache;
 
-// Holds at most `names_max` names (0: none); the one that was asked for longest ago goes first. `seed` makes
-// it unknown which names share a bucket. NULL when out of memory.
+// Creates an LRU cache of at most `names_max` names; 0 disables it. `seed` randomizes the hash. NULL if
+// allocation fails.
 mocra_dns_cache *mocra_dns_cache_create(uint32_t names_max, uint64_t seed);
 void mocra_dns_cache_destroy(mocra_dns_cache *cache);
-// MOCRA_MORE when nothing is known at `now`; else the error that was kept, or MOCRA_OK with the addresses.
+// Returns MOCRA_OK with the addresses, a cached error, or MOCRA_MORE on a miss.
 int mocra_dns_cache_get(mocra_dns_cache *cache, const char *name, size_t length, uint64_t now,
                         mocra_address_set *out);
-// Keeps an answer until `expires` (ns): MOCRA_OK with addresses, or an error. Takes the place of what was
-// known. Out of memory, it is not kept.
+// Caches addresses or an error until `expires` (ns), replacing any entry. Skipped if allocation fails.
 void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length, int error,
                          const mocra_address_set *addresses, uint64_t expires);
 uint32_t mocra_dns_cache_count(const mocra_dns_cache *cache);

@@ -1,6 +1,5 @@
-// The driver below the machines: submits socket operations, hands back completions in batches, owns the
-// receive buffers. This header is all that the rest knows of it: io_uring stands behind it (ring.c), or epoll
-// where io_uring is refused (epoll.c).
+// The I/O driver: it submits socket operations, returns completions in batches, and owns the receive buffers.
+// It is implemented with io_uring (ring.c), or with epoll where that is unavailable (epoll.c).
 #ifndef MOCRA_DRIVER_H
 #define MOCRA_DRIVER_H
 
@@ -24,7 +23,7 @@ typedef enum mocra_operation {
     MOCRA_OPERATION_CANCEL = 6,
 } mocra_operation;
 
-// Who an operation belongs to: a slot of the caller and the slot's generation (24 bits of it travel).
+// An operation's owner: the caller's slot and its generation, of which 24 bits are preserved.
 typedef struct mocra_driver_owner {
     uint32_t slot;
     uint32_t generation;
@@ -39,14 +38,14 @@ typedef struct mocra_driver_event {
     uint16_t buffer;
 } mocra_driver_event;
 
-// What becomes of the bytes that are received, which is what the buffers are chosen by.
+// How the caller will use received bytes, which determines the choice of buffers.
 typedef enum mocra_receive_kind {
-    // They are used where they lie: one buffer after the other, as the kernel picks them.
+    // The bytes are kept in place. The kernel picks one buffer after another.
     MOCRA_RECEIVE_STEADY,
-    // They may not be wanted: a few buffers at most until it is armed again.
+    // The caller may pause, so only a few buffers are filled before it re-arms.
     MOCRA_RECEIVE_SPARING,
-    // They are read once and the buffer comes back, as with TLS: the one that came back last, which caches
-    // know, and one only until it is armed again.
+    // The bytes are read once and the buffer is returned, as with TLS. It uses one cache-warm buffer per
+    // arming.
     MOCRA_RECEIVE_TRANSIENT,
 } mocra_receive_kind;
 
@@ -61,51 +60,51 @@ typedef struct mocra_driver_features {
     bool defer_taskrun;      // 6.1
 } mocra_driver_features;
 
-// Opens a driver for the calling thread, which alone may use it (mocra_driver_wake excepted). `buffers`:
-// receive buffers, 1…32768. io_uring is taken where the kernel permits it, else epoll. The environment
-// variable MOCRA_RING_DISABLE leaves things unused, so that the fallbacks are tested (comma separated):
-//   buffer_ring    no provided buffers, and so no multishot: a poll, then recv into a buffer of our choice
+// Opens a driver that only the calling thread may use, except for mocra_driver_wake. `buffers` is the number
+// of receive buffers, 1…32768. It uses io_uring if the kernel permits, or else epoll.
+// To test the fallbacks, MOCRA_RING_DISABLE takes a comma-separated list of features to turn off:
+//   buffer_ring    no provided buffers or multishot: poll, then recv into a buffer of our choice
 //   multishot      the same
-//   defer_taskrun  completions are made whenever the kernel likes, not only inside the wait
-//   all            no io_uring: epoll
-// RING_UNAVAILABLE, MEMORY or DESCRIPTORS; `reason` then says why, for a person.
+//   defer_taskrun  the kernel may run completions at any time, not only inside the wait
+//   all            epoll instead of io_uring
+// Fails with RING_UNAVAILABLE, MEMORY or DESCRIPTORS, and writes a message to `reason`.
 int mocra_driver_create(uint32_t buffers, mocra_driver **out, char *reason, size_t reason_size);
-// The same with that list as an argument, NULL for none.
+// Like mocra_driver_create, with the list of disabled features as an argument, or NULL.
 int mocra_driver_create_without(const char *disabled, uint32_t buffers, mocra_driver **out, char *reason,
                                 size_t reason_size);
 void mocra_driver_destroy(mocra_driver *driver);
 mocra_driver_features mocra_driver_used_features(const mocra_driver *driver);
 mocra_driver_kind mocra_driver_used_kind(const mocra_driver *driver);
-// Why it is not io_uring, for a person; empty when it is. Lives as long as the driver.
+// Why io_uring is not used; empty if it is. Valid as long as the driver.
 const char *mocra_driver_reason(const mocra_driver *driver);
 
-// Each begins one operation; it reaches the kernel with the next mocra_driver_wait at the latest. Sockets are
-// non-blocking, have no second descriptor and no second owner, and are closed by the caller once all their
-// operations completed. Addresses and bytes stay valid until the completion. Slots are below 2^20.
+// Each of these starts one operation, which reaches the kernel by the next mocra_driver_wait. Sockets must be
+// non-blocking, with one descriptor and one owner. The caller closes them after all their operations have
+// completed. Addresses and data must stay valid until completion. Slots must be below 2^20.
 void mocra_driver_connect(mocra_driver *driver, mocra_driver_owner owner, int fd,
                           const struct sockaddr *address, socklen_t length);
-// Receives until the stream ends or it is cancelled; every completion without `more` wants it to be armed
-// again. -ENOBUFS: no buffer was free; -EAGAIN: to be armed again, nothing is wrong.
+// Receives until EOF or cancellation. Re-arm after each completion without `more`. -ENOBUFS means that no
+// buffer was free, and -EAGAIN just asks for re-arming.
 void mocra_driver_receive(mocra_driver *driver, mocra_driver_owner owner, int fd, mocra_receive_kind kind);
 void mocra_driver_send(mocra_driver *driver, mocra_driver_owner owner, int fd, const uint8_t *data,
                        size_t length);
-// One completion once `events` (poll(2)) are there; result holds what is.
+// Completes once, when any of `events` (poll(2)) occurs. The result holds the ready events.
 void mocra_driver_poll(mocra_driver *driver, mocra_driver_owner owner, int fd, short events);
-// Asks for an earlier end of an operation; its completion then carries -ECANCELED, or its result if it was
-// faster. The cancelling itself may complete, as MOCRA_OPERATION_CANCEL.
+// Cancels an operation, which then completes with -ECANCELED, or with its result if it finished first. The
+// cancellation may produce its own MOCRA_OPERATION_CANCEL completion.
 void mocra_driver_cancel(mocra_driver *driver, mocra_driver_owner owner, mocra_operation operation);
 
-// Submits what is queued and waits until `least` completions are there or `timeout_ns` passed (0: does not
-// wait, UINT64_MAX: no limit); returns earlier when a signal came. epoll waits for one, after a nap for more.
+// Submits queued operations, and waits for `least` completions, a signal or `timeout_ns` (0: no wait,
+// UINT64_MAX: no limit). epoll approximates `least` by sleeping briefly and then waiting for one event.
 void mocra_driver_wait(mocra_driver *driver, unsigned least, uint64_t timeout_ns);
-// Copies completions out, at most `max`; their places are free again at once.
+// Copies out up to `max` completions, and frees their queue entries.
 unsigned mocra_driver_reap(mocra_driver *driver, mocra_driver_event *events, unsigned max);
 // Makes mocra_driver_wait return. Any thread.
 void mocra_driver_wake(mocra_driver *driver);
 
 const uint8_t *mocra_driver_buffer(const mocra_driver *driver, uint16_t buffer);
 void mocra_driver_return_buffer(mocra_driver *driver, uint16_t buffer);
-// Buffers that are still to be filled.
+// The number of free receive buffers.
 uint32_t mocra_driver_buffers_free(const mocra_driver *driver);
 
 #endif

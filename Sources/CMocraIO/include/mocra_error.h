@@ -1,13 +1,13 @@
-// The one table of what can go wrong below Swift: name, text, kind (the names of the error kinds that
-// metrics, policy, dead letters and logs share), and whether the same request may be tried again.
-// Functions return 0 (or a positive value that they document) or one of these negative codes.
+// CMocraIO's error table. Each row has a name, a message, a kind (shared with metrics, policy, dead letters
+// and logs), and whether the request may be retried. Functions return 0, a documented positive value, or one
+// of these negative codes.
 #ifndef MOCRA_ERROR_H
 #define MOCRA_ERROR_H
 
 #include <stdbool.h>
 
 #define MOCRA_OK 0
-// Not an error: the input ended before the thing was whole; call again with more of it.
+// Not an error: the input is incomplete, so call again with more.
 #define MOCRA_MORE 1
 
 // X(code, name, kind, retryable, text)
@@ -78,7 +78,7 @@ typedef enum mocra_error {
 #undef X
 } mocra_error;
 
-// One line for a person; never NULL.
+// A one-line, human-readable message; never NULL.
 const char *mocra_error_text(int error);
 // The error kind's name, for example "timeout_idle"; never NULL.
 const char *mocra_error_kind(int error);

@@ -14,7 +14,7 @@
 #define MOCRA_HTTP1_FIELDS_MAX 4096
 #define MOCRA_HTTP1_TRAILER_BYTES_MAX 8192
 #define MOCRA_HTTP1_CHUNK_LINE_BYTES_MAX 1024
-// Of all chunk lines of a body, beyond 32 bytes a line and as many as the chunk has data.
+// The limit on a body's total chunk-line overhead, beyond 32 bytes plus the data size for each chunk.
 #define MOCRA_HTTP1_CHUNK_EXCESS_BYTES_MAX 65536
 
 // A piece of the caller's bytes.
@@ -45,7 +45,7 @@ typedef enum mocra_coding {
 } mocra_coding;
 #define MOCRA_CODING_COUNT 6
 
-// Several codings in a row are one number: each takes some bits, the one applied first the lowest.
+// A chain of codings is packed into one number, with the first one applied in the lowest bits.
 #define MOCRA_CODING_BITS 4
 #define MOCRA_CODING_MASK 15u
 #define MOCRA_CODINGS_MAX 4
@@ -92,7 +92,7 @@ bool mocra_http1_next(const mocra_http1_head *head, const uint8_t *data, size_t 
 typedef struct mocra_http1_body {
     uint64_t remaining;     // bytes left of the body (length) or of the chunk (chunked)
     uint32_t line_bytes;    // bytes of the chunk line or trailer section so far
-    uint32_t excess_bytes;  // of chunk lines, beyond what their data makes up for
+    uint32_t excess_bytes;  // chunk-line overhead so far
     uint8_t framing;
     uint8_t state;
     bool bare_lf;  // a chunk line ended in LF without CR: the connection must not be reused
@@ -108,11 +108,10 @@ typedef struct mocra_http1_piece {
 // Prepares the body that follows `head`.
 void mocra_http1_body_init(mocra_http1_body *body, const mocra_http1_head *head);
 
-// Takes the next bytes of the body. Returns MOCRA_OK when the body is whole (piece.consumed tells where it
-// ended; what follows it is not this response's), MOCRA_MORE when more bytes are needed or more steps can be
-// taken (call again with what follows `consumed`, unless nothing is left), or CHUNK_SYNTAX,
-// TRAILER_TOO_LARGE.
-// One call yields at most one piece. With MOCRA_FRAMING_NONE, or a length of 0, it returns MOCRA_OK at once.
+// Consumes body bytes, and yields at most one piece per call. MOCRA_OK means that the body is complete, and
+// bytes after piece.consumed are not part of this response. After MOCRA_MORE, call again with any bytes after
+// `consumed`, or with new input. Fails with CHUNK_SYNTAX or TRAILER_TOO_LARGE. An empty body returns MOCRA_OK
+// immediately.
 int mocra_http1_body_step(mocra_http1_body *body, const uint8_t *data, size_t length,
                           mocra_http1_piece *piece);
 

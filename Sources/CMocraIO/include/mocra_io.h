@@ -1,9 +1,8 @@
-// A fetch loop: one thread's connections, buffers and fetches over io_uring or epoll. The whole public face
-// of CMocraIO beside its pure parts (mocra_http1.h, mocra_*_machine.h, …).
+// CMocraIO's main interface. A fetch loop holds one thread's connections, buffers and fetches, over io_uring
+// or epoll. The pure parts have their own headers (mocra_http1.h, mocra_*_machine.h, …).
 //
-// One thread creates a loop, uses it and destroys it; only mocra_loop_wake may be called from others, and
-// what a mocra_response points to may be read by others until it is released. No callbacks: completions are
-// polled.
+// One thread creates, uses and destroys a loop. Other threads may only call mocra_loop_wake, and read a
+// mocra_response's data until it is released. Completions are polled, not called back.
 #ifndef MOCRA_IO_H
 #define MOCRA_IO_H
 
@@ -29,24 +28,24 @@ typedef struct mocra_loop_options {
     uint32_t fetches_max;                 // begun and not released, at most 2^24
     uint32_t header_bytes_max;
     uint32_t ratio_max;       // decoded ÷ received bytes
-    uint64_t body_bytes_max;  // decoded; what is longer is cut and flagged
+    uint64_t body_bytes_max;  // decoded; a longer body is truncated and flagged
     uint64_t pool_idle_ns;
     bool verify_tls;
     bool public_addresses_only;
     // Paths of PEM files, read once; NULL for none.
     const char *ca_file;      // NULL: the system's store
-    const char *crl_file;     // refuses what its lists revoke; issuers without a list are not checked
-    const char *client_cert;  // shown to every server that asks for one; with client_key
+    const char *crl_file;     // CRLs; issuers without one are not checked
+    const char *client_cert;  // presented to any server that asks; needs client_key
     const char *client_key;
     uint16_t tls_version_min;  // 0x0303 (TLS 1.2) or 0x0304
     // Name resolution; the texts are copied.
     const char *dns_servers;      // "address[:port]", separated by commas; NULL: those of /etc/resolv.conf
-    const char *dns_given;        // "host:port:address[,address]" a line, wins over everything; or NULL
+    const char *dns_given;        // overrides, one "host:port:address[,address]" per line; or NULL
     const char *hosts_file;       // NULL: /etc/hosts
     uint32_t dns_cache_max;       // names; 0: no cache
     uint32_t dns_timeout_ms;      // for each attempt at a server; 0: 2,000
     uint32_t dns_tries;           // attempts at each server; 0: 2
-    mocra_families dns_families;  // which are asked for
+    mocra_families dns_families;  // the families to look up
     uint64_t pool_max_age_ns;     // an older connection is closed instead of pooled; 0: no limit
     const char *bind_address;     // local address that connections come from; NULL: the system chooses
     bool tls_legacy_servers;      // accept servers without secure renegotiation (RFC 5746)
@@ -58,12 +57,12 @@ typedef struct mocra_loop_options {
 // The proxy of one fetch.
 typedef struct mocra_proxy_options {
     uint8_t type;  // mocra_proxy_type
-    // The proxy may resolve the origin's name. Else the name is looked up here, checked like every address
-    // that is connected to, and the proxy is given the address. FORWARD needs it, or any address allowed.
+    // Whether the proxy may resolve the origin's name. If not, the loop resolves and checks it, and gives the
+    // proxy the address. FORWARD requires this, unless any address is allowed.
     bool resolves;
     bool credentials;
     uint16_t port;
-    const uint8_t *text;  // host, user name and password in a row, each at most 255 bytes; copied
+    const uint8_t *text;  // host, user name and password, concatenated; each at most 255 bytes; copied
     uint32_t host_length;
     uint32_t username_length;
     uint32_t password_length;
@@ -88,21 +87,21 @@ typedef struct mocra_fetch_options {
         repeatable;  // idempotent: may be sent again over another connection when a pooled one turns out dead
     uint64_t tag;    // comes back in the completion
     uint64_t total_ns;
-    uint64_t connect_ns;  // for the names, then once more for all of connecting: every address, proxy, TLS
+    uint64_t connect_ns;  // for DNS, then again for connecting: all addresses, proxy and TLS
     uint64_t first_byte_ns;
     uint64_t idle_ns;
-    bool notify_requested;  // say so when the request has left (MOCRA_REQUESTED)
+    bool notify_requested;  // report MOCRA_REQUESTED when the request is sent
     bool http2;             // offer HTTP/2 when a connection is made (https)
-    bool resends;           // may be sent again at once when an HTTP/2 server turned it away unread
+    bool resends;           // may be resent if an HTTP/2 server refused it unprocessed
     bool stream_body;       // the body is handed out in pieces while it arrives (MOCRA_HEAD, MOCRA_PIECES)
     bool stream_content;    // the request's content follows by mocra_fetch_push
-    bool content_chunked;   // and is framed in chunks over HTTP/1.1
+    bool content_chunked;   // that content uses chunked framing over HTTP/1.1
     bool lookup_only;       // find the host's address, and send nothing
-    // The request asks for another protocol (RFC 9110 §7.8): after status 101 the body is whatever comes
-    // until the connection ends, and pushed content goes out as it is. Over HTTP/1.1 alone.
+    // Requests a protocol upgrade (RFC 9110 §7.8), over HTTP/1.1 only. After status 101, the body is all data
+    // until the connection closes, and pushed content is sent unframed.
     bool upgrades;
-    // How many bytes of the request go before the server said 100 Continue, or a second has passed (RFC 9110
-    // §10.1.1); 0: all of them. HTTP/2 does not wait.
+    // The request bytes to send before waiting up to a second for 100 Continue (RFC 9110 §10.1.1). 0 sends
+    // everything. HTTP/2 does not wait.
     uint32_t expect_bytes;
     uint64_t body_bytes_max;           // decoded; 0: the loop's
     uint64_t min_bytes_per_s;          // averaged over the body; 0: no minimum
@@ -124,7 +123,7 @@ typedef struct mocra_slice {
 
 // A finished fetch. Times are points on CLOCK_MONOTONIC in ns, 0 when the phase did not happen.
 typedef struct mocra_response {
-    const uint8_t *head_data;  // what the spans of `head` count from; NULL when the fetch failed
+    const uint8_t *head_data;  // the base of `head`'s spans; NULL if the fetch failed
     const mocra_http1_head *head;
     const mocra_slice *segments;  // the body, decoded, in order
     uint32_t segment_count;
@@ -134,17 +133,17 @@ typedef struct mocra_response {
     uint64_t started_ns;
     uint64_t resolved_ns;
     uint64_t connected_ns;
-    uint64_t proxied_ns;  // the tunnel through a proxy stood
+    uint64_t proxied_ns;  // the proxy tunnel was established
     uint64_t secured_ns;
     uint64_t requested_ns;
     uint64_t first_byte_ns;
     uint64_t finished_ns;
     uint16_t tls_version;    // 0x0303, 0x0304; 0 without TLS
     const char *tls_cipher;  // its name in IANA's registry, or NULL; lives as long as the process
-    // Whom the connection leads to, or, of a look-up, the address that would be tried first. Length 0:
-    // nobody, or a proxy.
+    // The peer's address, or for a look-up the first one to try. Its length is 0 if there is none, or with a
+    // proxy.
     mocra_address address;
-    char reason[MOCRA_REASON_BYTES];  // more on an error, or empty
+    char reason[MOCRA_REASON_BYTES];  // details of an error, or empty
 } mocra_response;
 
 #define MOCRA_RESPONSE_TRUNCATED \
@@ -154,34 +153,34 @@ typedef struct mocra_response {
 #define MOCRA_RESPONSE_SKIPPED 8u       // truncated because of media_bytes_max
 #define MOCRA_RESPONSE_TLS_RESUMED 64u  // its connection resumed the TLS session of an earlier one
 
-// Not errors, and not the fetch's end: with stream_body, the head is there (mocra_fetch_response has it), and
-// there is something for mocra_fetch_take_piece. Both come before the fetch's completion.
+// Notifications for stream_body, which precede the fetch's completion: mocra_fetch_response has the head, or
+// mocra_fetch_take_piece has data.
 #define MOCRA_HEAD 2
 #define MOCRA_PIECES 3
-// The same, with stream_content: there is room for more after MOCRA_MORE.
+// A notification for stream_content: after MOCRA_MORE, there is space to push again.
 #define MOCRA_ROOM 4
 
-// A piece of a streamed body, which whoever took it holds until mocra_piece_release. It outlives the fetch's
-// slot, but not the loop.
+// A chunk of a streamed body, held until mocra_piece_release. It may outlive the fetch's slot, but not the
+// loop.
 typedef struct mocra_piece {
     const uint8_t *data;
     uint64_t length;
     uint64_t token;   // of the fetch
-    uint32_t buffer;  // the loop's own
+    uint32_t buffer;  // internal to the loop
 } mocra_piece;
 
-// Not an error: the request of this fetch was handed to the kernel during this turn. Comes before the fetch's
-// completion, again when the request is sent again, and never for a pending fetch that fails before.
+// A notification that the request was handed to the kernel in this turn. It precedes the completion and
+// repeats if the request is resent. A fetch that fails before sending gets none.
 #define MOCRA_REQUESTED 1
 
 typedef struct mocra_completion {
     uint64_t token;
     uint64_t tag;
-    int32_t error;  // MOCRA_OK or a code of mocra_error.h; no completion: MOCRA_REQUESTED, _HEAD, …
+    int32_t error;  // MOCRA_OK, an error code, or a notification: MOCRA_REQUESTED, _HEAD, …
     uint16_t status;
 } mocra_completion;
 
-// Bucket n counts values up to 4^n that no earlier one has; the last has no bound.
+// Bucket n counts values in (4^(n-1), 4^n]. The first starts at 0, and the last has no upper bound.
 #define MOCRA_HISTOGRAM_BUCKETS 12
 typedef struct mocra_histogram {
     uint64_t counts[MOCRA_HISTOGRAM_BUCKETS];
@@ -192,11 +191,11 @@ typedef struct mocra_loop_statistics {
     uint32_t fetches;      // slots in use: begun and not released
     uint32_t connections;  // open, opening or closing
     uint32_t connections_idle;
-    uint32_t connections_opening;  // to the end of the handshake
+    uint32_t connections_opening;  // until the end of the handshake
     uint32_t buffers_total;
     uint32_t buffers_leased;    // receive and plaintext buffers held by responses
-    uint64_t stream_bytes;      // of streamed bodies under way: arrived, and not given back by their readers
-    uint64_t body_copies;       // bodies that were copied beyond kernel, TLS and decoder
+    uint64_t stream_bytes;      // streamed body bytes received and not yet released
+    uint64_t body_copies;       // body copies other than by the kernel, TLS and decoder
     uint64_t dns_cache_hits;    // names whose addresses were known
     uint64_t dns_cache_misses;  // names that a server had to be asked for
     uint64_t buffer_shortages;  // receives that found no buffer
@@ -240,39 +239,39 @@ uint32_t mocra_loop_window_queued(const mocra_loop *loop);
 // A request whose attempt at `failed_ns` got no response has succeeded since.
 void mocra_loop_window_recovered(mocra_loop *loop, uint64_t failed_ns);
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out);
-// Why it is not io_uring that drives the loop, for a person; empty when it is. Lives as long as the loop.
+// Why the loop does not use io_uring; empty if it does. Valid as long as the loop.
 const char *mocra_loop_driver_reason(const mocra_loop *loop);
 
 // Takes a fetch slot with room for a request of `request_capacity` bytes, which the caller writes at *request
 // (owned by the loop). BUSY when fetches_max are taken, MEMORY.
 int mocra_fetch_begin(mocra_loop *loop, uint32_t request_capacity, uint64_t *token, uint8_t **request);
-// Sends the request that was written. Whatever comes of it comes as one completion.
+// Starts the fetch whose request was written. It ends with exactly one completion, even on failure.
 void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length,
                        const mocra_fetch_options *options);
-// Hands over the next content of a started request with stream_content; `last`: there is no more. Copied.
-// MOCRA_OK; MOCRA_MORE: taken, but wait for MOCRA_ROOM with the next; MEMORY: then the fetch fails. A fetch
-// that has finished takes nothing, and says MOCRA_OK.
+// Copies the next body chunk of a fetch with stream_content; `last` ends the body. Returns MOCRA_OK;
+// MOCRA_MORE if the chunk was taken but the next must wait for MOCRA_ROOM; or MEMORY, which fails the fetch.
+// A finished fetch ignores the chunk and returns MOCRA_OK.
 int mocra_fetch_push(mocra_loop *loop, uint64_t token, const uint8_t *data, size_t length, bool last);
 // Ends a started fetch at once; its completion carries CANCELLED unless it was already finished.
 void mocra_fetch_cancel(mocra_loop *loop, uint64_t token);
 // Cancels every fetch that was started and has not finished.
 void mocra_loop_cancel_all(mocra_loop *loop);
-// The next piece of a streamed body that has arrived; false when there is none. Until it is given back it
-// counts against the window within which the server may send on. Before the fetch is released.
+// Takes the next chunk of a streamed body, or returns false. The chunk counts against the receive window
+// until it is released. Call this only before releasing the fetch.
 bool mocra_fetch_take_piece(mocra_loop *loop, uint64_t token, mocra_piece *out);
 void mocra_piece_release(mocra_loop *loop, const mocra_piece *piece);
 // The response of a completed fetch, or of a streamed one after MOCRA_HEAD; valid until it is released.
 const mocra_response *mocra_fetch_response(mocra_loop *loop, uint64_t token);
-// Gives the slot and all its buffers back. Every begun fetch is released once: when its completion was
-// polled, or before it was started. A token of an earlier generation ends the process.
+// Releases the slot and its buffers. Call it once per fetch, after polling its completion or before starting
+// it. A stale token aborts the process.
 void mocra_fetch_release(mocra_loop *loop, uint64_t token);
 
-// A pointer of the calling thread, NULL at first: how code finds out that it runs on a loop's thread.
+// A thread-local pointer, initially NULL, by which code detects that it runs on a loop's thread.
 void mocra_thread_set_current(const void *current);
 const void *mocra_thread_current(void);
 // Names the calling thread for tools such as top and gdb; Linux keeps 15 bytes.
 void mocra_thread_set_name(const char *name);
-// Tells the processor that the caller looks for something again and again.
+// A spin-wait hint to the processor.
 void mocra_thread_pause(void);
 
 #endif

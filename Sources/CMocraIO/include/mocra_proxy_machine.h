@@ -1,6 +1,5 @@
-// What is said to a proxy before a connection through it stands: CONNECT (RFC 9110 §9.3.6) or SOCKS5 (RFC
-// 1928, with RFC 1929 for name and password). Pure: bytes in, bytes out; no socket, no clock. What it keeps
-// is bounded by MOCRA_PROXY_ANSWER_BYTES_MAX.
+// Proxy tunnel negotiation: CONNECT (RFC 9110 §9.3.6) or SOCKS5 (RFC 1928, with RFC 1929 authentication).
+// Pure: bytes in, bytes out. It buffers at most MOCRA_PROXY_ANSWER_BYTES_MAX.
 #ifndef MOCRA_PROXY_MACHINE_H
 #define MOCRA_PROXY_MACHINE_H
 
@@ -21,7 +20,7 @@ typedef enum mocra_proxy_type {
     MOCRA_PROXY_SOCKS5 = 3,
 } mocra_proxy_type;
 
-// Where a tunnel leads, and as whom it is asked for. The texts are the caller's and outlive the negotiation.
+// A tunnel's destination and credentials. The caller's strings must outlive the negotiation.
 typedef struct mocra_proxy_target {
     uint8_t type;      // CONNECT or SOCKS5
     bool by_name;      // ask for `host`; else for `address`
@@ -39,17 +38,17 @@ typedef struct mocra_proxy_target {
 typedef struct mocra_negotiation {
     mocra_proxy_target target;
     uint8_t state;
-    uint8_t interim;    // interim answers that were passed over
-    size_t scanned;     // bytes of `input` that hold no whole head
-    mocra_bytes input;  // the answer so far
+    uint8_t interim;    // 1xx responses skipped
+    size_t scanned;     // bytes of `input` already searched for the end of the head
+    mocra_bytes input;  // the response so far
 } mocra_negotiation;
 
 // Starts: appends the first message to `output`. MEMORY.
 int mocra_negotiation_begin(mocra_negotiation *negotiation, const mocra_proxy_target *target,
                             mocra_bytes *output);
-// Takes what the proxy said and appends what is to be answered. MOCRA_OK: the tunnel stands, and its first
-// byte is the next that comes. MOCRA_MORE, or PROXY_AUTH, PROXY_REFUSED, PROXY_PROTOCOL, MEMORY with
-// `reason`. Not to be called again after anything but MOCRA_MORE.
+// Consumes the proxy's bytes and appends any reply to `output`. MOCRA_OK means that the tunnel is
+// established, and later bytes belong to it. Otherwise returns MOCRA_MORE, or PROXY_AUTH, PROXY_REFUSED,
+// PROXY_PROTOCOL or MEMORY with `reason`. Call it again only after MOCRA_MORE.
 int mocra_negotiation_step(mocra_negotiation *negotiation, const uint8_t *data, size_t length,
                            mocra_bytes *output, char *reason, size_t reason_size);
 void mocra_negotiation_free(mocra_negotiation *negotiation);

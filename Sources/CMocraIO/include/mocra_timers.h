@@ -1,6 +1,5 @@
-// Deadlines by identifier: a binary heap that moves lazily. Pure: time is an argument.
-// A deadline that moves later (what nearly every deadline of a fetch does) costs one store; the heap learns
-// of it when the old time comes.
+// Deadlines by identifier, in a lazily updated binary heap. The caller supplies the time. Postponing a
+// deadline, the usual case, costs one store, and the heap is corrected when the old time arrives.
 #ifndef MOCRA_TIMERS_H
 #define MOCRA_TIMERS_H
 
