@@ -16,8 +16,8 @@
 #define LOSSY_SHARE 0.15
 
 // The threshold of each signal, and the most by which it can be raised.
-static const double thresholds[MOCRA_SIGNAL_COUNT] = {1, 0.15, 0.4, 0.1};
-static const double tolerances_max[MOCRA_SIGNAL_COUNT] = {12, 3, 4, 8};
+static const double thresholds[MOCRA_SIGNAL_COUNT] = {1, 0.25, 0.4, 0.1};
+static const double tolerances_max[MOCRA_SIGNAL_COUNT] = {12, 2, 4, 8};
 // A NAT keeps a closed connection for several seconds, and a retry comes late, so these signals lag.
 static const uint64_t lags_ns[MOCRA_SIGNAL_COUNT] = {2 * SECOND_NS, 12 * SECOND_NS, 2 * SECOND_NS,
                                                      12 * SECOND_NS};
@@ -29,6 +29,8 @@ static const uint64_t lags_ns[MOCRA_SIGNAL_COUNT] = {2 * SECOND_NS, 12 * SECOND_
 #define CUT 0.7
 #define GROWTH_MAX 0.25  // per step
 #define SCARCE_NS (600 * SECOND_NS)
+#define TRIAL_NS (6 * SECOND_NS)
+#define TRIAL_PAUSE_NS_MAX (200 * SECOND_NS)
 #define EPOCH_NS (300 * SECOND_NS)
 
 typedef struct reading {
@@ -44,6 +46,7 @@ static double seconds(uint64_t ns) {
 
 void mocra_window_init(mocra_window *window, uint64_t now) {
     *window = (mocra_window){.size = MOCRA_WINDOW_START, .stepped_ns = now, .epoch_began_ns = now};
+    window->trial_pause_ns = 2 * TRIAL_NS;
     window->group_ns = window->base_ns[0] = window->base_ns[1] = UINT64_MAX;
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++) window->tolerance[signal] = 1;
 }
@@ -150,8 +153,8 @@ static bool was_useless(const mocra_window *window, int signal, double load, dou
 }
 
 // Lost SYNs or failures on a link without a queue show a limit on the number of connections.
-static void note_scarcity(mocra_window *window, double load, bool is_new, uint64_t now) {
-    if (is_new || now >= window->scarce_ns) window->ceiling = fmax(MOCRA_WINDOW_MIN, 0.6 * load);
+static void note_scarcity(mocra_window *window, double load, bool is_onset, uint64_t now) {
+    if (is_onset || now >= window->scarce_ns) window->ceiling = fmax(MOCRA_WINDOW_MIN, 0.6 * load);
     window->scarce_ns = now + SCARCE_NS;
     note_limit(window, MOCRA_LIMIT_CONNECTIONS, now);
 }
@@ -164,6 +167,7 @@ static void relieve(mocra_window *window, int signal, const reading *read, const
     double load = counts_transfers ? sample->transfers : used;
     double strength = read->strengths[signal];
     bool is_new = episode->began_ns == 0 || now >= episode->high_ns + lags_ns[signal] + SECOND_NS;
+    bool has_returned = now >= episode->high_ns + 2 * SECOND_NS;
     // If the signal has become much worse, the conditions have changed.
     if (is_new || strength > 2 * episode->strength || load > episode->load)
         *episode = (mocra_window_episode){
@@ -185,11 +189,14 @@ static void relieve(mocra_window *window, int signal, const reading *read, const
     if (is_congestion)
         note_limit(window, MOCRA_LIMIT_LINK, now);
     else
-        note_scarcity(window, used, is_new, now);
+        note_scarcity(window, used, has_returned, now);
     if (now < window->cut_ns + SECOND_NS) return;
-    // The queue shows a reduction only once the fetches beyond it have ended.
-    if (signal == MOCRA_SIGNAL_DELAY && !is_new && sample->in_flight > window->size + 1) return;
-    cut_to(window, CUT * (is_new ? used : window->size), now);
+    // The queue shows a reduction only once the fetches beyond it have ended, and then takes time to drain.
+    bool is_draining =
+        sample->in_flight > window->size + 1 || window->queue_ns < window->queue_at_cut_ns / 10 * 9;
+    if (signal == MOCRA_SIGNAL_DELAY && !is_new && is_draining) return;
+    window->queue_at_cut_ns = window->queue_ns;
+    cut_to(window, CUT * (has_returned ? used : window->size), now);
 }
 
 static void keep_to_cap(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
@@ -200,6 +207,31 @@ static void keep_to_cap(mocra_window *window, const mocra_window_sample *sample,
 }
 
 // Growth
+
+// A few slow sites on a lossy path look like a very slow link, and their number cannot be halved. So twice as
+// many are tried now and then, and are kept if they bring more bytes.
+static void try_more_transfers(mocra_window *window, uint64_t now) {
+    double *tolerance = &window->tolerance[MOCRA_SIGNAL_TRANSFERS];
+    if (window->trial_rate > 0) {
+        if (now < window->trial_ns) return;
+        bool has_helped = window->rate > 1.4 * window->trial_rate;
+        if (!has_helped) *tolerance = fmax(1, *tolerance / 2);
+        window->trial_pause_ns = has_helped ? TRIAL_NS / 2 : 4 * window->trial_pause_ns;
+        if (window->trial_pause_ns > TRIAL_PAUSE_NS_MAX) window->trial_pause_ns = TRIAL_PAUSE_NS_MAX;
+        window->trial_rate = 0;
+        window->trial_ns = now;
+        return;
+    }
+    bool is_held = now < window->near_ns + 3 * SECOND_NS &&
+                   window->rate < 2 * TRANSFERS_MIN * TRANSFER_RATE && window->limit == MOCRA_LIMIT_LINK;
+    if (!is_held) window->trial_ns = now;
+    if (now < window->trial_ns + window->trial_pause_ns ||
+        2 * *tolerance > tolerances_max[MOCRA_SIGNAL_TRANSFERS])
+        return;
+    *tolerance *= 2;
+    window->trial_rate = window->rate;
+    window->trial_ns = now + TRIAL_NS;
+}
 
 // Slow after the load was close to a limit, and faster the longer ago that is.
 static void grow(mocra_window *window, const reading *read, const mocra_window_sample *sample, uint64_t now) {
@@ -219,16 +251,19 @@ void mocra_window_step(mocra_window *window, const mocra_window_sample *sample, 
     reading read = read_signals(window, sample);
     if (read.is_link_full) window->busy_ns = now;
     if (read.levels[MOCRA_SIGNAL_TRANSFERS] >= LEVEL_HOLD / 2) note_limit(window, MOCRA_LIMIT_LINK, now);
-    if (read.levels[MOCRA_SIGNAL_TRANSFERS] > 1.5 || read.levels[MOCRA_SIGNAL_CONNECTS] > 1 ||
-        read.levels[MOCRA_SIGNAL_DELAY] > 1)
-        window->troubled_ns = now;
     double level = 0;
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++) level = fmax(level, read.levels[signal]);
     if (level >= LEVEL_HOLD || read.levels[MOCRA_SIGNAL_TRANSFERS] >= LEVEL_HOLD / 2 || sample->debt_ns > 0)
         window->near_ns = now;
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++)
         if (read.levels[signal] > 1) relieve(window, signal, &read, sample, now);
+    // Connection attempts from before a reduction go on competing until they time out.
+    uint64_t lost_ns = window->episodes[MOCRA_SIGNAL_CONNECTS].high_ns;
+    if (read.levels[MOCRA_SIGNAL_TRANSFERS] > 1.5 || read.levels[MOCRA_SIGNAL_DELAY] > 2 ||
+        (lost_ns != 0 && now < lost_ns + 3 * SECOND_NS))
+        window->troubled_ns = now;
     keep_to_cap(window, sample, now);
+    try_more_transfers(window, now);
     if (sample->is_full && level < LEVEL_HOLD && sample->debt_ns < DEBT_NS / 2)
         grow(window, &read, sample, now);
     if (sample->is_full && now < window->scarce_ns && now >= window->limited_ns + SECOND_NS)

@@ -142,6 +142,38 @@ struct FetchDNSTests {
         }
     }
 
+    /// The origin listens on IPv4 only.
+    @Test("A lost reply to the A query is asked for again, though the AAAA query was answered")
+    func lostIPv4() async throws {
+        let origin = try origin()
+        let asked = PlainLock(0)
+        let server = try ScriptedDNS { question in
+            if question.isIPv6 { return .addresses(["::1"]) }
+            let count = asked.withLock { count in
+                count += 1
+                return count
+            }
+            return count == 1 ? .silence : .addresses(["127.0.0.1"])
+        }
+        try await withDNS([server.address]) {
+            $0.dnsTimeoutMs = 2_000
+        } _: { fetcher async throws in
+            for _ in 0..<2 { #expect(try await fetcher.get("http://a.test:\(origin.port)/").text == "ok") }
+        }
+        #expect(asked.withLock { $0 } == 2)
+    }
+
+    @Test("An A record wins over NXDOMAIN for AAAA")
+    func noNameForIPv6() async throws {
+        let origin = try origin()
+        let server = try ScriptedDNS {
+            $0.isIPv6 ? .noName(ttl: 60) : .after(milliseconds: 100, .addresses(["127.0.0.1"]))
+        }
+        try await withDNS([server.address]) { fetcher async throws in
+            #expect(try await fetcher.get("http://a.test:\(origin.port)/").text == "ok")
+        }
+    }
+
     @Test("One family alone is asked for where that is wanted", arguments: [AddressFamilies.ipv4, .ipv6])
     func oneFamily(families: AddressFamilies) async throws {
         let server = try ScriptedDNS { _ in .noName() }

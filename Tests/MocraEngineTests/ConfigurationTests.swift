@@ -45,6 +45,7 @@ struct ConfigurationTests {
             ("frontier.memory_budget_mb", "256", nil),
             ("frontier.max_url_length", "2048", "bytes"), ("crawler.request_max_retries", "3", nil),
             ("crawler.outage_max_secs", "900", "s"), ("download_config.max_file_size", "-", "bytes"),
+            ("download_config.max_bandwidth", "-", "bytes/s"),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
             ("crawler.module_locker_ttl", "60", "s"),
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),

@@ -49,6 +49,33 @@ struct ProxyPoolTests {
         #expect(machine.wellShare(at: at(300_001)) == 1)
     }
 
+    @Test func `a failure counts against a proxy once another has reached the host`() throws {
+        var machine = ProxyPoolMachine(options())
+        let proxies = try Self.proxies("broken", "a", "b")
+        machine.list([proxies])
+        // A dead site convicts no proxy, and its attempts use all of them.
+        let tried = try (0..<9).map { _ in
+            let next = try #require(take(&machine, "dead.test", at(0)))
+            machine.ended(next.number, for: "dead.test", .doubtful, at: at(0))
+            return next.proxy
+        }
+        #expect(Set(tried.prefix(3)).count == 3 && machine.pauses.isEmpty)
+        // Each working proxy stays busy, so the broken one always has the fewest fetches.
+        var busy: [(number: Int, host: Substring)] = []
+        for index in 0..<30 {
+            let host = "h\(index).test"
+            var next = try #require(take(&machine, host, at(60_000)))
+            if next.proxy == proxies[0] {
+                machine.ended(next.number, for: host[...], .doubtful, at: at(60_000))
+                next = try #require(take(&machine, host, at(60_000)))
+            }
+            #expect(next.proxy != proxies[0])
+            busy.append((next.number, host[...]))
+        }
+        for (number, host) in busy { machine.ended(number, for: host, .answered, at: at(61_000)) }
+        #expect(machine.pauses == [proxies[0]: 1])
+    }
+
     @Test func `where all rest one at a time is tried`() throws {
         var machine = ProxyPoolMachine(options { $0.failuresMax = 1 })
         machine.list([try Self.proxies("a", "b")])
@@ -61,7 +88,8 @@ struct ProxyPoolTests {
             let next = try #require(take(&machine, "x.test", at(second * 1_000)))
             #expect(take(&machine, "x.test", at(second * 1_000 + 999)) == nil, "it is being tried")
             order.append(next.proxy.host)
-            machine.ended(next.number, for: "x.test", second == 3 ? .answered : .failed, at: at(second * 1_000))
+            machine.ended(
+                next.number, for: "x.test", second == 3 ? .answered : .failed, at: at(second * 1_000))
             if second < 3 { #expect(take(&machine, "x.test", at(second * 1_000 + 999)) == nil) }
         }
         #expect(Array(order[..<2]) == Array(order[2...]) && Set(order).count == 2)

@@ -100,6 +100,12 @@ typedef struct mocra_window {
     uint64_t epoch_began_ns;
     uint64_t queue_ns;  // the last group's handshake above the base
     uint64_t queue_measured_ns;
+    uint64_t queue_at_cut_ns;
+    // A trial of more transfers: the rate before it and its end. Otherwise 0, and since when one has been
+    // due.
+    double trial_rate;
+    uint64_t trial_ns;
+    uint64_t trial_pause_ns;
     double tolerance[MOCRA_SIGNAL_COUNT];  // multiplies the signal's threshold
     mocra_window_episode episodes[MOCRA_SIGNAL_COUNT];
 } mocra_window;

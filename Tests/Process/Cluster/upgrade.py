@@ -39,7 +39,9 @@ def test_rolling_upgrade(lab: Lab) -> None:
         node.binary = lab.binary
         node.start().cli("cluster", "wait-healthy", "--nodes", 3)
         wait_balanced(cluster)
-    wait_until("the new command version", lambda: cluster.nodes[0].status()["command_version"] > old)
+    newest = min(member["command_version"] for member in cluster.leader().status()["nodes"])
+    assert newest >= old
+    wait_until("the newest command version", lambda: cluster.nodes[0].status()["command_version"] == newest)
     assert len({hit[1:3] for hit in web.log}) < len(web.urls()), "the crawl ended before the upgrade"
     finished = cluster.nodes[0].wait_for_run(run, timeout=300)
     check_exact(finished, web, postgres)

@@ -1,6 +1,9 @@
 """A DNS server and a proxy on loopback that tests can break, and the helpers of the content tests."""
 
+import argparse
 import contextlib
+import os
+import shutil
 import socket
 import struct
 import subprocess
@@ -24,11 +27,11 @@ __all__ = [
 class Resolver:
     """Knows the names in `addresses`. `state` is up, silent, or servfail for all but the root."""
 
-    def __init__(self, lab, addresses, state="up"):
+    def __init__(self, lab, addresses, state="up", address=("127.0.0.1", 0)):
         self.addresses, self.state, self.failing = addresses, state, set()
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
-        self.socket.bind(("127.0.0.1", 0))
-        self.server = f"127.0.0.1:{self.socket.getsockname()[1]}"
+        self.socket.bind(address)
+        self.server = f"{address[0]}:{self.socket.getsockname()[1]}"
         self.flags = ("--set", f"download_config.dns_servers={self.server}")
         threading.Thread(target=self.serve, daemon=True).start()
         lab.callback(self.socket.close)
@@ -132,3 +135,45 @@ def write_list(lab, lines, name="list.txt"):
 
 def rows(lab):
     return read_items(lab.directory / "rows.jsonl")
+
+
+def shell(commands):
+    subprocess.run(["sh", "-ec", commands], check=True)
+
+
+def firewall(rule, sets=""):
+    """Replaces the rules of this test's own network namespace."""
+    if not shutil.which("nft"):
+        raise Skip("nftables is not installed: run scripts/bootstrap --test")
+    chain = f"chain web {{\ntype filter hook input priority 0;\n{rule}\n}}"
+    table = f"flush ruleset\ntable ip test {{\n{sets}\n{chain}\n}}\n"
+    subprocess.run(["nft", "-f", "-"], input=table, text=True, check=True)
+
+
+def isolated(test):
+    """Runs a test in a process with its own network and mounts. Its suite must have the option --full."""
+
+    def outside(lab):
+        if os.environ.get("MOCRA_TEST_ISOLATED"):
+            shell("ip link set lo up")
+            return test(lab)
+        namespaces = ["unshare", "--net", "--mount"]
+        if subprocess.run([*namespaces, "true"]).returncode:
+            raise Skip("it needs a network namespace")
+        command = [*namespaces, sys.executable, sys.argv[0], lab.binary, "--full", "--only", test.__name__ + "$"]
+        environment = os.environ | {"MOCRA_TEST_ISOLATED": "1"}
+        done = subprocess.run(command, env=environment, capture_output=True, text=True)
+        if "1 skipped" in done.stdout:
+            raise Skip(done.stdout.splitlines()[0])
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    outside.__name__ = test.__name__
+    return outside
+
+
+def run_suite(tests, slow):
+    """Runs the tests among a module's globals. Those whose names contain one of `slow` need --full."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--full", action="store_true", help="add the slow tests")
+    names = [name for name in tests if name.startswith("test_")]
+    main([tests[name] for name in names if "--full" in sys.argv or not any(s in name for s in slow)], parser)

@@ -3,12 +3,7 @@
 outages.py PATH_OF_MOCRA [--full] [--only REGEX]
 """
 
-import argparse
 import json
-import os
-import shutil
-import subprocess
-import sys
 import time
 
 from network import (
@@ -18,12 +13,13 @@ from network import (
     Reply,
     Resolver,
     Site,
-    Skip,
-    main,
+    firewall,
+    isolated,
     named_sites,
     redirect,
     rows,
     run,
+    run_suite,
     wait_until,
     write_list,
 )
@@ -212,40 +208,6 @@ def test_endless_and_oversized_downloads_end(lab):
     assert [path.name for path in (lab.directory / "files").rglob("*") if path.is_file()] == ["small.png"]
 
 
-def firewall(rule):
-    """Replaces the rules of this test's own network namespace."""
-    table = (
-        f"flush ruleset\ntable ip test {{\nchain web {{\ntype filter hook input priority 0;\n{rule}\n}}\n}}\n"
-    )
-    subprocess.run(["nft", "-f", "-"], input=table, text=True, check=True)
-
-
-def isolated(test):
-    """Runs a test in a process with a network namespace of its own."""
-
-    def outside(lab):
-        if os.environ.get("MOCRA_TEST_ISOLATED"):
-            subprocess.run("ip link set lo up".split(), check=True)
-            return test(lab)
-        if not shutil.which("nft") or subprocess.run(["unshare", "--net", "true"]).returncode:
-            raise Skip("it needs nftables and a network namespace")
-        command = [
-            "unshare",
-            "--net",
-            sys.executable,
-            __file__,
-            lab.binary,
-            "--full",
-            "--only",
-            test.__name__,
-        ]
-        done = subprocess.run(command, env=os.environ | {"MOCRA_TEST_ISOLATED": "1"}, capture_output=True)
-        assert done.returncode == 0, done.stdout.decode()
-
-    outside.__name__ = test.__name__
-    return outside
-
-
 @isolated
 def test_a_network_outage_charges_no_host(lab):
     pages = {f"/{n}": Reply("page") for n in range(20)}
@@ -275,8 +237,4 @@ def test_a_dead_address_trips_one_breaker_and_is_no_outage(lab):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="add the tests with clusters and firewalls")
-    slow = ("test_a_cluster_", "test_a_network_", "test_a_dead_address_")
-    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
-    main([test for test in tests if "--full" in sys.argv or not test.__name__.startswith(slow)], parser)
+    run_suite(globals(), slow=("test_a_cluster_", "test_a_network_", "test_a_dead_address_"))

@@ -60,7 +60,8 @@ final class BottleneckWatch {
         case nil: break
         }
         let busyMs = Double((loop?.busyUs ?? 0) - busyUs) / 1_000
-        if busyMs > Self.busyShareMax * Double(sampledAt.milliseconds(to: .now())) || lane.saturatedStages > 0 {
+        if busyMs > Self.busyShareMax * Double(sampledAt.milliseconds(to: .now())) || lane.saturatedStages > 0
+        {
             return .cpu
         }
         if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { return .proxy }

@@ -135,11 +135,15 @@ struct ConfirmationMachine: Sendable {
         }
         // In a young run, only the outcomes before the short span show what is usual.
         if usual.count < Self.recent.count {
-            usual.add(Outcomes(responses: long.responses - short.responses, failures: long.failures - short.failures))
+            usual.add(
+                Outcomes(
+                    responses: long.responses - short.responses, failures: long.failures - short.failures))
         }
-        let usualShare = cluster.map(\.usualShare) ?? (usual.count >= Self.recent.count ? usual.failureShare : nil)
+        let usualShare =
+            cluster.map(\.usualShare) ?? (usual.count >= Self.recent.count ? usual.failureShare : nil)
         let limit = max(Self.clusterShareMin, min(0.9, 2.5 * (usualShare ?? 0)))
-        guard [short, long].contains(where: { $0.failures >= Self.clusterSitesMin && $0.failureShare > limit })
+        guard
+            [short, long].contains(where: { $0.failures >= Self.clusterSitesMin && $0.failureShare > limit })
         else {
             cluster = nil
             return

@@ -18,7 +18,8 @@ struct ProvisionalFailure: Sendable {
 
     /// The wait before an attempt that does not count. Nil if this one has to count.
     func freeRetryMs(freeAttemptsUsed: Int) -> Int? {
-        isExcused && freeAttemptsUsed < ConfirmationMachine.freeAttemptsMax ? 1_000 << (2 * freeAttemptsUsed) : nil
+        isExcused && freeAttemptsUsed < ConfirmationMachine.freeAttemptsMax
+            ? 1_000 << (2 * freeAttemptsUsed) : nil
     }
 }
 

@@ -12,7 +12,9 @@ final class Reachability {
         case outage
         case provisional(ProvisionalFailure)
 
-        var provisional: ProvisionalFailure? { if case .provisional(let failure) = self { failure } else { nil } }
+        var provisional: ProvisionalFailure? {
+            if case .provisional(let failure) = self { failure } else { nil }
+        }
     }
 
     /// Responses are reported at most this often, except for the first few, which may be all there are.
@@ -107,7 +109,8 @@ final class Reachability {
     ) {
         guard loop != nil, download.origin == .network else { return }
         lane.frontier.hosts[host].address.place?.responded(url)
-        confirmer.responded(url, isNewConnection: download.timing.connectUs > 0, startedAt: startedAt, at: now)
+        confirmer.responded(
+            url, isNewConnection: download.timing.connectUs > 0, startedAt: startedAt, at: now)
         if !paused.isEmpty {
             // Hosts that need no lookup still work, and so keep the lane going.
             trials += 2

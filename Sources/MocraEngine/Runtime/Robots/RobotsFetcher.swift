@@ -137,7 +137,8 @@ struct RobotsFetcher: Sendable {
         // After a failed refresh, the earlier rules stay in force.
         guard case .failed = step, !ticket.isRefresh, let provisional,
             let afterMs = lane.reachability.confirmer.lastChanceMs(
-                after: provisional, ticket.url, retries: ticket.retries, freeAttemptsUsed: ticket.localRetries,
+                after: provisional, ticket.url, retries: ticket.retries,
+                freeAttemptsUsed: ticket.localRetries,
                 on: lane)
         else { return step }
         return .fetch(free, afterMs: afterMs, blocksHost: false)

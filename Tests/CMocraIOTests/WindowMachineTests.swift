@@ -1,0 +1,149 @@
+import CMocraIO
+import Testing
+
+@Suite struct WindowMachineTests {
+    private static let seeds: [UInt64] = [1, 2, 3]
+    private static let workers = 1_536
+
+    /// A model after its start, and the results of the next 100 s.
+    private func settle(_ seed: UInt64, _ change: (inout LinkModel) -> Void) -> (LinkModel, LinkModel.Result)
+    {
+        var model = LinkModel(seed: seed)
+        change(&model)
+        model.run(seconds: 20)
+        let result = model.run(seconds: 100)
+        return (model, result)
+    }
+
+    @Test(arguments: [1.0, 10, 100, 1_000, 10_000], [0.005, 0.06, 0.3])
+    func fillsTheLinkWithoutCrowdingIt(mbitPerS: Double, roundTripS: Double) {
+        for seed in Self.seeds {
+            let (model, result) = settle(seed) {
+                $0.mbitPerS = mbitPerS
+                $0.roundTripS = roundTripS
+            }
+            #expect(result.mbitPerS > 0.95 * mbitPerS)
+            #expect(result.bytesPerTransferS > (mbitPerS < 10 ? 8_000 : 25_000))
+            #expect(result.wrongTimeouts == 0)
+            #expect(model.limit == MOCRA_LIMIT_LINK)
+        }
+    }
+
+    @Test(arguments: [0.01, 1]) func worksWithShortAndLongQueues(bufferS: Double) {
+        for seed in Self.seeds {
+            let (_, result) = settle(seed) {
+                $0.mbitPerS = 10
+                $0.bufferS = bufferS
+            }
+            #expect(result.mbitPerS > 9 && result.bytesPerTransferS > 25_000)
+        }
+    }
+
+    @Test(arguments: seeds) func followsTheCapacityDownAndUp(seed: UInt64) {
+        var (model, _) = settle(seed) { $0.mbitPerS = 20 }
+        model.mbitPerS = 1
+        #expect(model.run(seconds: 5).troubledSeconds > 2)
+        #expect(model.window.size < 20)
+        model.run(seconds: 55)
+        model.mbitPerS = 200
+        model.run(seconds: 15)
+        #expect(model.run(seconds: 20).mbitPerS > 190)
+    }
+
+    @Test(arguments: seeds) func neitherYieldsToNorCrowdsOutOtherDownloads(seed: UInt64) {
+        let (_, result) = settle(seed) {
+            $0.mbitPerS = 20
+            $0.competitors = 4
+        }
+        #expect((15...19.5).contains(result.mbitPerS))
+        #expect(result.bytesPerTransferS > 25_000)
+    }
+
+    @Test(arguments: [0, 0.01, 0.03, 0.1]) func randomLossDoesNotShrinkIt(loss: Double) {
+        for seed in Self.seeds {
+            let (model, result) = settle(seed) {
+                $0.workers = Self.workers
+                $0.loss = loss
+            }
+            #expect(Int(model.window.size) >= Self.workers && result.troubledSeconds == 0)
+        }
+    }
+
+    @Test(arguments: seeds) func slowSitesDoNotShrinkIt(seed: UInt64) {
+        let changes: [(inout LinkModel) -> Void] = [{ $0.thinkS = 10 }, { $0.siteBytesPerS = 10_000 }]
+        for change in changes {
+            let (model, result) = settle(seed) {
+                $0.workers = Self.workers
+                change(&$0)
+            }
+            #expect(Int(model.window.size) >= Self.workers && result.troubledSeconds == 0)
+            #expect(model.limit == MOCRA_LIMIT_NONE)
+        }
+    }
+
+    /// Every signal says that the link is full, and only the throughput shows otherwise.
+    @Test(arguments: seeds) func slowSitesOnALossyPathDoNotHoldItDown(seed: UInt64) {
+        let (model, _) = settle(seed) {
+            $0.workers = Self.workers
+            $0.siteBytesPerS = 10_000
+            $0.loss = 0.03
+        }
+        #expect(Int(model.window.size) >= Self.workers)
+    }
+
+    @Test(arguments: seeds) func deadSitesDoNotHoldItDown(seed: UInt64) {
+        let (free, _) = settle(seed) {
+            $0.workers = Self.workers
+            $0.deadShare = 0.9
+        }
+        #expect(Int(free.window.size) >= Self.workers)
+        let (_, limited) = settle(seed) {
+            $0.mbitPerS = 10
+            $0.deadShare = 0.9
+        }
+        #expect(limited.mbitPerS > 9.5 && limited.bytesPerTransferS > 25_000)
+    }
+
+    @Test(arguments: [256, 4_096]) func findsTheSizeOfANATTable(entries: Int) {
+        for seed in Self.seeds {
+            let (model, result) = settle(seed) {
+                $0.natEntries = entries
+                $0.pageBytes = 2_000
+            }
+            // An entry is free again after 10.5 s.
+            #expect(Double(result.pages) > 0.85 * Double(entries) / 10.5 * result.seconds)
+            #expect(result.wrongTimeouts <= result.pages / 1_000 && result.troubledSeconds < 40)
+            #expect(model.limit == MOCRA_LIMIT_CONNECTIONS && model.window.scarce_ns > 0)
+        }
+    }
+
+    /// A firewall that resets connections beyond a limit shows only in the requests that succeed later.
+    @Test func recoveriesShrinkItUnlessTheLoadIsNotTheirCause() {
+        for limit in [100.0, nil] {
+            var window = mocra_window()
+            unsafe mocra_window_init(&window, 1)
+            var sizes: [Double] = []
+            for step in 1...UInt64(400) {
+                let load = min(window.size, 1_000)
+                let share = limit.map { max(0, 1 - $0 / load) } ?? 0.2
+                var sample = mocra_window_sample()
+                sample.in_flight = UInt32(load)
+                sample.is_full = load < 1_000
+                sample.responses = UInt32(load * (1 - share))
+                sample.recoveries = UInt32(load * share)
+                sample.bytes = UInt64(sample.responses) * 10_000
+                unsafe mocra_window_step(&window, &sample, step * UInt64(MOCRA_WINDOW_STEP_NS))
+                sizes.append(window.size)
+            }
+            let expected = limit == nil ? 1_000...1_300.0 : 50...150
+            #expect(sizes.suffix(100).allSatisfy(expected.contains), "\(sizes.suffix(100))")
+        }
+    }
+
+    @Test func anUnusedWindowDoesNotGrow() {
+        var model = LinkModel(seed: 1)
+        model.workers = 10
+        model.run(seconds: 60)
+        #expect(model.window.size == Double(MOCRA_WINDOW_START))
+    }
+}

@@ -1,0 +1,99 @@
+"""Connections and proxies that fail while their sites work.
+
+connections.py PATH_OF_MOCRA [--full] [--only REGEX]
+"""
+
+import json
+import os
+import socketserver
+import ssl
+import threading
+
+from authority import Certificate
+from http2_server import Request, ScriptedServer
+from network import FAST, Reply, Resolver, Site, firewall, isolated, rows, run, run_suite, write_list
+
+BARE, WWW = "site.test", "www.site.test"
+# Without retries, one failure that is charged to a site shows in its row.
+STRICT = (*FAST, "--list", "-o", "rows.jsonl", "--robots", "ignore", "--set", "crawler.request_max_retries=0")
+CONFIGURATION = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nMinProtocol = TLSv1.3\n"
+
+
+def succeed(request):
+    request.respond(204)
+
+
+def serve_http2(lab, *script):
+    root = Certificate("root")
+    (lab.directory / "root.pem").write_bytes(root.pem)
+    return ScriptedServer(lab, root.leaf([BARE, WWW]), script)
+
+
+def crawl_http2(lab, server, paths, *flags, **options):
+    resolver = Resolver(lab, {BARE: "127.0.0.1", WWW: "127.0.0.1"})
+    urls = write_list(lab, [f"https://{BARE}:{server.port}/{path}" for path in paths])
+    flags = (*STRICT, "--loops", "1", "--ca-file", "root.pem", *resolver.flags, *flags)
+    run(lab, "crawl", "--from", urls, *flags, **options)
+    return [row.get("error") or row["status"] for row in rows(lab)]
+
+
+def test_the_www_name_gets_its_own_connection(lab):
+    """A front end may choose the site by the name in the handshake."""
+    server = serve_http2(lab, lambda request: request.redirect(WWW), succeed)
+    assert crawl_http2(lab, server, "a") == [204]
+    assert [name for name, _ in server.requests] == [BARE, WWW]
+
+
+def test_a_lost_http2_connection_costs_no_attempt(lab):
+    server = serve_http2(lab, succeed, Request.lose_connection, succeed, succeed)
+    flags = ("--delay", "10", "--set", "download_config.first_byte_timeout_ms=4000")
+    assert crawl_http2(lab, server, "abc", *flags) == [204] * 3
+    assert len({port for _, port in server.requests}) == 2
+
+
+def test_a_slow_page_on_a_working_http2_connection_is_a_timeout(lab):
+    server = serve_http2(lab, succeed, lambda _: None, succeed)
+    flags = ("--set", "download_config.first_byte_timeout_ms=6000")
+    assert crawl_http2(lab, server, "abc", *flags) == [204, "timeout_first_byte", 204]
+    assert len({port for _, port in server.requests}) == 1
+
+
+@isolated
+def test_a_connection_that_a_nat_has_forgotten_costs_no_attempt(lab):
+    class Forgetful(Site):
+        def verify_request(self, request, client):
+            if not self.requests:
+                firewall(f'tcp sport {client[1]} @ih,32,16 0x2f62 drop comment "GET /b"')
+            return True
+
+    site = Forgetful(lab, {"/a": Reply("a"), "/b": Reply("b")})
+    run(lab, "crawl", "--from", write_list(lab, [site.url + "/a", site.url + "/b"]), *STRICT, "--delay", "10")
+    assert [row["status"] for row in rows(lab)] == [200, 200]
+
+
+def test_a_stricter_tls_version_in_openssl_cnf_is_obeyed(lab):
+    server = serve_http2(lab, succeed, succeed)
+    server.context.maximum_version = ssl.TLSVersion.TLSv1_2
+    assert crawl_http2(lab, server, "a") == [204]
+    (lab.directory / "openssl.cnf").write_text(CONFIGURATION)
+    environment = os.environ | {"OPENSSL_CONF": str(lab.directory / "openssl.cnf")}
+    assert crawl_http2(lab, server, "a", "--fresh", env=environment, code=1) == ["tls"]
+
+
+def test_a_proxy_that_fails_fast_is_avoided_and_named(lab):
+    broken = socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+    threading.Thread(target=broken.serve_forever, daemon=True).start()
+    lab.callback(broken.shutdown)
+    urls = [f"http://site{n}.test/" for n in range(60)]
+    working = Site(lab, {url: Reply("page") for url in urls})
+    bad = f"127.0.0.1:{broken.server_address[1]}"
+    flags = ("--proxy", f"http://user:secret@{bad}", "--proxy", working.url, "--json")
+    flags += ("--set", "crawler.request_max_retries=1")
+    done = run(lab, "crawl", "--from", write_list(lab, urls), *STRICT, *flags)
+    assert [row.get("status") for row in rows(lab)] == [200] * 60
+    warnings = json.loads(done.stdout)["warnings"]
+    assert [(warning["code"], warning["subject"]) for warning in warnings] == [("bad_proxy", f"http://{bad}")]
+
+
+if __name__ == "__main__":
+    run_suite(globals(), slow=())

@@ -1,0 +1,157 @@
+"""Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row.
+
+links.py PATH_OF_MOCRA [--full] [--only REGEX]
+"""
+
+import collections
+import json
+import os
+import subprocess
+import time
+from pathlib import Path
+
+from network import (
+    Crawl,
+    Reply,
+    Resolver,
+    Site,
+    Skip,
+    firewall,
+    isolated,
+    rows,
+    run,
+    run_suite,
+    shell,
+    wait_until,
+    write_list,
+)
+
+LIST = ("--list", "--allow-private", "--disk-reserve", "0", "--delay", "0", "-o", "rows.jsonl")
+
+
+def serve_sites(lab, count, home):
+    """`count` sites, each with its own address. Returns their server, and the flags of their crawl."""
+
+    class Busy(Site):
+        request_queue_size = 2048
+
+    server = Busy(lab, {"/": home}, "0.0.0.0")
+    resolver = Resolver(lab, {f"site{n}.test": f"127.1.{n // 250}.{n % 250 + 1}" for n in range(count)})
+    urls = [f"http://{name}:{server.server_port}/" for name in resolver.addresses]
+    return server, ("--from", write_list(lab, urls), *LIST, *resolver.flags)
+
+
+def outcomes(lab):
+    return collections.Counter(row.get("error") or row["status"] for row in rows(lab))
+
+
+def shape_link(port, mbit):
+    """Gives what the server sends a router's queue. On the sending side, the kernel would report each drop."""
+    if subprocess.run("ip link add router up type ifb".split()).returncode:
+        raise Skip("the kernel has no ifb device")
+    shell(f"""ip link set lo mtu 1500 gso_max_segs 1
+        tc qdisc add dev router root tbf rate {mbit}mbit burst 3100 latency 100ms
+        tc qdisc add dev lo ingress
+        tc filter add dev lo ingress protocol ip u32 match ip protocol 6 0xff match ip sport {port} 0xffff \\
+            action mirred egress redirect dev router""")
+
+
+@isolated
+def test_a_full_link_fails_no_site(lab):
+    """The pages need 15 s of the link, which is five times their timeout."""
+    server, flags = serve_sites(lab, 150, Reply("x" * 48_000))
+    shape_link(server.server_port, 4)
+    summary = json.loads(run(lab, "crawl", *flags, "--set", "download_config.timeout=3", "--json").stdout)
+    assert outcomes(lab) == {200: 150}
+    assert summary["limited_by"] == "link" and not summary["warnings"], summary
+
+
+@isolated
+def test_a_bandwidth_cap_holds_over_all_loops(lab):
+    _, flags = serve_sites(lab, 200, Reply("x" * 40_000))
+    done = run(lab, "crawl", *flags, "--max-bandwidth", "8Mbit", "--loops", "2", "--json")
+    summary = json.loads(done.stdout)
+    assert outcomes(lab) == {200: 200}
+    # The bodies that were in flight at the end are not paid for yet.
+    assert summary["duration_ms"] > 5000 and summary["limited_by"] == "bandwidth", summary
+    assert "50Mbit" in run(lab, "crawl", *flags, "--max-bandwidth", "10", code=2).stderr
+
+
+@isolated
+def test_a_full_nat_table_fails_no_site(lab):
+    def slowly():
+        time.sleep(0.5)
+        yield b"page"
+
+    server, flags = serve_sites(lab, 300, Reply(slowly, length=4))
+    sets = "set mappings { type ipv4_addr . inet_service; flags dynamic, timeout; size 30; gc-interval 100ms; }"
+    ours, key = f"tcp dport {server.server_port}", "{ ip daddr . tcp sport }"
+    rules = f"""{ours} tcp flags syn add @mappings {key} accept
+        {ours} tcp flags syn drop
+        {ours} tcp flags & (fin | rst) != 0 delete @mappings {key}"""
+    firewall(rules, sets)
+    summary = json.loads(run(lab, "crawl", *flags, "--json").stdout)
+    assert outcomes(lab) == {200: 300}
+    assert summary["limited_by"] == "connections", summary
+
+
+@isolated
+def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
+    """Half of the sites are refused until each has used up its retries."""
+    server, flags = serve_sites(lab, 200, Reply("page"))
+    firewall("ip daddr 127.1.0.1-127.1.0.100 meta l4proto tcp counter reject with tcp reset")
+
+    def refusals():
+        return int(subprocess.check_output(["nft", "list", "ruleset"], text=True).split("packets ")[1].split()[0])
+
+    crawl = Crawl(lab, *flags, "--state", "state", "--robots", "ignore")
+    wait_until("five attempts each", lambda: refusals() >= 500 or crawl.process.poll() is not None, timeout=120)
+    crawl.process.kill()
+    crawl.process.wait()
+    firewall("")
+    run(lab, "crawl", "--resume", "state")
+    assert outcomes(lab) == {200: 200}
+
+
+@isolated
+def test_a_run_that_cannot_confirm_its_failures_warns(lab):
+    server, flags = serve_sites(lab, 300, Reply("page"))
+    firewall("ip daddr 127.1.0.1-127.1.0.250 tcp flags syn numgen inc mod 3 0 reject with tcp reset")
+    flags += ("--robots", "ignore", "--state", "state", "--json", "--set", "crawler.request_max_retries=1")
+    # These never respond, and get all their attempts while the other sites recover.
+    with (lab.directory / "list.txt").open("a") as file:
+        file.write("http://site0.test:1/\n")
+    summary = json.loads(run(lab, "crawl", *flags).stdout)
+    warning = next(warning for warning in summary["warnings"] if warning["code"] == "unconfirmed_failures")
+    assert "--retry-failed" in warning["remedy"] and warning["count"] == outcomes(lab)["connect"], summary
+    assert outcomes(lab)[200] >= 295
+
+
+@isolated
+def test_bodies_in_flight_fit_a_memory_limit(lab):
+    page = b"<script>" + b"x" * 2_000_000
+
+    def slowly():
+        yield page
+        time.sleep(5)
+        yield b"</script>"
+
+    own = [line.strip().split(":", 2)[2] for line in open("/proc/self/cgroup") if ":memory:" in line]
+    if not own or not os.access(f"/sys/fs/cgroup/memory{own[0]}", os.W_OK):
+        raise Skip("it needs a writable memory cgroup, version 1")
+    group = Path(f"/sys/fs/cgroup/memory{own[0]}/mocra-test-{os.getpid()}")
+    group.mkdir()
+    lab.callback(group.rmdir)
+    (group / "memory.limit_in_bytes").write_text(str(400 << 20))
+    _, flags = serve_sites(lab, 300, Reply(slowly, length=len(page) + 9))
+
+    def join():
+        (group / "cgroup.procs").write_text(str(os.getpid()))
+
+    summary = json.loads(run(lab, "crawl", *flags, "--json", preexec_fn=join).stdout)
+    assert outcomes(lab) == {200: 300}
+    assert summary["limited_by"] == "memory", summary
+
+
+if __name__ == "__main__":
+    run_suite(globals(), slow=("nat_table", "cannot_confirm", "memory_limit"))
