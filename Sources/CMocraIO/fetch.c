@@ -114,6 +114,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->may_send = options->may_send;
     item->may_send_context = options->may_send_context;
     item->media_bytes_max = options->media_bytes_max;
+    item->keeps_encoded = options->keeps_encoded && !options->stream_body;
     item->port = options->port;
     item->streams_body = options->stream_body;
     item->content_open = item->streams_content = options->stream_content;
@@ -315,6 +316,8 @@ void fetch_reset_response(mocra_loop *loop, fetch *item) {
     item->copying = false;
     keep_small(&item->head_copy);
     keep_small(&item->body);
+    keep_small(&item->encoded);
+    item->response.encoded_body = (mocra_slice){0};
     mocra_decoder_destroy(item->decoder);
     item->decoder = NULL;
     item->response.head = NULL;

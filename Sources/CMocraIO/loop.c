@@ -163,6 +163,7 @@ void mocra_loop_destroy(mocra_loop *loop) {
             mocra_bytes_free(&loop->fetch_chunks[i][k].content);
             mocra_bytes_free(&loop->fetch_chunks[i][k].head_copy);
             mocra_bytes_free(&loop->fetch_chunks[i][k].body);
+            mocra_bytes_free(&loop->fetch_chunks[i][k].encoded);
         }
         free(loop->fetch_chunks[i]);
     }

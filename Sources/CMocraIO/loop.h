@@ -181,6 +181,8 @@ typedef struct fetch {
     mocra_bytes content;    // pushed and not yet being sent
     mocra_bytes head_copy;  // the head, if it was not kept in one receive buffer
     mocra_bytes body;       // the body when it is decoded or was copied
+    mocra_bytes encoded;    // the decoder's input, while keeps_encoded is set
+    bool keeps_encoded;
     mocra_decoder *decoder;
     mocra_http1_body framing;
     uint32_t head_buffer;  // MOCRA_NONE when head_copy holds it

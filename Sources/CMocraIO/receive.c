@@ -58,6 +58,9 @@ static int take_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size
                         bool *cut) {
     uint64_t before = item->response.body_bytes;
     if (item->decoder != NULL) {
+        if (item->keeps_encoded)
+            item->keeps_encoded = item->encoded.length + length <= item->body_limit &&
+                                  mocra_bytes_append(&item->encoded, data, length) == MOCRA_OK;
         size_t waiting = item->body.length;
         int result = mocra_decoder_feed(item->decoder, data, length, &item->body);
         item->response.body_bytes += item->body.length - waiting;
@@ -94,6 +97,9 @@ int receive_finish_body(fetch *owner, bool cut) {
         owner->response.body_bytes += owner->body.length - waiting;
         mocra_decoder_destroy(owner->decoder);
         owner->decoder = NULL;
+        if (owner->keeps_encoded && owner->encoded.length > 0)
+            owner->response.encoded_body =
+                (mocra_slice){.data = owner->encoded.data, .length = owner->encoded.length};
     }
     if (cut) owner->response.flags |= MOCRA_RESPONSE_TRUNCATED;
     if (cut && owner->body_limit < owner->body_bytes_max && owner->response.body_bytes == owner->body_limit)

@@ -5,19 +5,33 @@
 
 #include <zstd.h>
 
+#include "mocra_parquet.h"
 #include "table.h"
 #include "thrift.h"
 
 enum { PAGE_DATA = 0, PAGE_DICTIONARY = 2 };
 enum { ENCODING_PLAIN = 0, ENCODING_RLE = 3, ENCODING_RLE_DICTIONARY = 8 };
 
+// A page that has not been written yet.
+typedef struct pending_page {
+    buffer body, compressed;
+    size_t count;
+    int type, encoding;
+} pending_page;
+
+enum { PENDING_PAGES_MAX = 32 };
+
 // Encodes the chunks of one row group.
 typedef struct chunk_encoder {
     size_t page_bytes;
+    // NULL compresses on the calling thread, with `zstd`.
+    mocra_parquet_runner runner;
     ZSTD_CCtx *zstd;
+    pending_page pending[PENDING_PAGES_MAX];
+    size_t pending_count;
     // The pages' size before compression, with their headers.
     uint64_t plain_bytes;
-    buffer page, compressed, dictionary;
+    buffer page, dictionary;
     // Arrays of uint32_t.
     buffer levels, indexes, slots, offsets;
 } chunk_encoder;
@@ -33,7 +47,7 @@ static inline uint32_t *scratch_numbers(buffer *scratch, size_t count) {
     return (uint32_t *)(void *)buffer_reserve(scratch, count * sizeof(uint32_t));
 }
 
-chunk_encoder mocra_parquet_new_encoder(size_t page_bytes);
+chunk_encoder mocra_parquet_new_encoder(size_t page_bytes, mocra_parquet_runner runner);
 void mocra_parquet_free_encoder(chunk_encoder *encoder);
 
 // Appends a column's pages to `out`, and its ColumnChunk struct to `metadata`. `offset` is the position of

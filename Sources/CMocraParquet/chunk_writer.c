@@ -16,16 +16,24 @@ typedef struct page_range {
     size_t first_byte, byte_count;
 } page_range;
 
-chunk_encoder mocra_parquet_new_encoder(size_t page_bytes) {
-    chunk_encoder encoder = {.page_bytes = page_bytes, .zstd = allocated(ZSTD_createCCtx())};
-    ZSTD_CCtx_setParameter(encoder.zstd, ZSTD_c_compressionLevel, ZSTD_LEVEL);
-    ZSTD_CCtx_setParameter(encoder.zstd, ZSTD_c_checksumFlag, 1);
-    return encoder;
+static ZSTD_CCtx *new_compressor(void) {
+    ZSTD_CCtx *zstd = allocated(ZSTD_createCCtx());
+    ZSTD_CCtx_setParameter(zstd, ZSTD_c_compressionLevel, ZSTD_LEVEL);
+    ZSTD_CCtx_setParameter(zstd, ZSTD_c_checksumFlag, 1);
+    return zstd;
+}
+
+chunk_encoder mocra_parquet_new_encoder(size_t page_bytes, mocra_parquet_runner runner) {
+    return (chunk_encoder){.page_bytes = page_bytes, .runner = runner, .zstd = new_compressor()};
 }
 
 void mocra_parquet_free_encoder(chunk_encoder *encoder) {
     ZSTD_freeCCtx(encoder->zstd);
-    buffer *buffers[] = {&encoder->page,    &encoder->compressed, &encoder->dictionary, &encoder->levels,
+    for (size_t index = 0; index < PENDING_PAGES_MAX; index++) {
+        buffer_free(&encoder->pending[index].body);
+        buffer_free(&encoder->pending[index].compressed);
+    }
+    buffer *buffers[] = {&encoder->page,    &encoder->dictionary, &encoder->levels,
                          &encoder->indexes, &encoder->slots,      &encoder->offsets};
     for (size_t index = 0; index < sizeof(buffers) / sizeof(*buffers); index++) buffer_free(buffers[index]);
 }
@@ -64,27 +72,61 @@ static size_t build_dictionary(chunk_encoder *encoder, const column *column, siz
     return entries;
 }
 
-static void put_page(chunk_encoder *encoder, slice body, int type, size_t count, int encoding, buffer *out) {
-    size_t bound = ZSTD_compressBound(body.length), start = out->length;
-    uint8_t *compressed = buffer_reserve(&encoder->compressed, bound);
-    size_t length = ZSTD_compress2(encoder->zstd, compressed, bound, body.data, body.length);
+static void compress_page(ZSTD_CCtx *zstd, pending_page *page) {
+    size_t bound = ZSTD_compressBound(page->body.length);
+    page->compressed.length = 0;
+    uint8_t *target = buffer_reserve(&page->compressed, bound);
+    page->compressed.length = ZSTD_compress2(zstd, target, bound, page->body.data, page->body.length);
     // The output has enough space, so zstd can only have run out of memory.
-    if (ZSTD_isError(length)) abort();
+    if (ZSTD_isError(page->compressed.length)) abort();
+}
+
+static void compress_job(void *pages, size_t index) {
+    ZSTD_CCtx *zstd = new_compressor();
+    compress_page(zstd, (pending_page *)pages + index);
+    ZSTD_freeCCtx(zstd);
+}
+
+static void write_page(chunk_encoder *encoder, const pending_page *page, buffer *out) {
+    size_t start = out->length;
     thrift_struct header = {out, 0};
-    thrift_i32(&header, 1, (uint64_t)type);
-    thrift_i32(&header, 2, body.length);
-    thrift_i32(&header, 3, length);
-    thrift_struct details = thrift_begin(&header, type == PAGE_DATA ? 5 : 7);
-    thrift_i32(&details, 1, count);
-    thrift_i32(&details, 2, (uint64_t)encoding);
-    if (type == PAGE_DATA) {
+    thrift_i32(&header, 1, (uint64_t)page->type);
+    thrift_i32(&header, 2, page->body.length);
+    thrift_i32(&header, 3, page->compressed.length);
+    thrift_struct details = thrift_begin(&header, page->type == PAGE_DATA ? 5 : 7);
+    thrift_i32(&details, 1, page->count);
+    thrift_i32(&details, 2, (uint64_t)page->encoding);
+    if (page->type == PAGE_DATA) {
         thrift_i32(&details, 3, ENCODING_RLE);
         thrift_i32(&details, 4, ENCODING_RLE);
     }
     thrift_end(&details);
     thrift_end(&header);
-    encoder->plain_bytes += out->length - start + body.length;
-    buffer_put(out, compressed, length);
+    encoder->plain_bytes += out->length - start + page->body.length;
+    buffer_put(out, page->compressed.data, page->compressed.length);
+}
+
+static void write_pending_pages(chunk_encoder *encoder, buffer *out) {
+    size_t count = encoder->pending_count;
+    if (encoder->runner != NULL && count > 1)
+        encoder->runner(count, compress_job, encoder->pending);
+    else
+        for (size_t index = 0; index < count; index++) compress_page(encoder->zstd, &encoder->pending[index]);
+    for (size_t index = 0; index < count; index++) write_page(encoder, &encoder->pending[index], out);
+    encoder->pending_count = 0;
+}
+
+// Queues `encoder->page`, which gets the buffer of an earlier page in exchange.
+static void put_page(chunk_encoder *encoder, int type, size_t count, int encoding, buffer *out) {
+    pending_page *page = &encoder->pending[encoder->pending_count++];
+    buffer used = page->body;
+    page->body = encoder->page;
+    page->count = count;
+    page->type = type;
+    page->encoding = encoding;
+    encoder->page = used;
+    encoder->page.length = 0;
+    if (encoder->pending_count == PENDING_PAGES_MAX) write_pending_pages(encoder, out);
 }
 
 // Returns the range after `previous`. With a dictionary, a value counts as the 4 bytes of its index.
@@ -127,7 +169,6 @@ static unsigned index_width(size_t entries) {
 static void put_data_page(chunk_encoder *encoder, const column *column, page_range range, size_t entries,
                           buffer *out) {
     buffer *page = &encoder->page;
-    page->length = 0;
     slice levels = {column->levels.data + range.first_level, range.level_count};
     if (column->is_list) put_levels(encoder, levels, 2, 1);
     put_levels(encoder, levels, 0, column->is_list ? 2 : 1);
@@ -141,7 +182,7 @@ static void put_data_page(chunk_encoder *encoder, const column *column, page_ran
         buffer_put(page, column->values.data + range.first_byte, range.byte_count);
     }
     int encoding = entries > 0 ? ENCODING_RLE_DICTIONARY : ENCODING_PLAIN;
-    put_page(encoder, buffer_slice(page), PAGE_DATA, range.level_count, encoding, out);
+    put_page(encoder, PAGE_DATA, range.level_count, encoding, out);
 }
 
 // Writes the fields of a ColumnMetaData struct up to the number of values.
@@ -169,12 +210,17 @@ void mocra_parquet_put_chunk(chunk_encoder *encoder, const column *column, uint6
         count += (column->levels.data[at] & LEVEL_DEFINITION) == column_value_level(column);
     size_t entries = build_dictionary(encoder, column, count);
     slice values = buffer_slice(entries > 0 ? &encoder->dictionary : &column->values);
-    if (entries > 0) put_page(encoder, values, PAGE_DICTIONARY, entries, ENCODING_PLAIN, out);
+    if (entries > 0) {
+        buffer_put(&encoder->page, values.data, values.length);
+        put_page(encoder, PAGE_DICTIONARY, entries, ENCODING_PLAIN, out);
+        write_pending_pages(encoder, out);
+    }
     uint64_t data_offset = offset + (out->length - start);
     for (page_range range = {0}; range.first_level + range.level_count < column->levels.length;) {
         range = next_range(column, range, encoder->page_bytes, entries > 0);
         put_data_page(encoder, column, range, entries, out);
     }
+    write_pending_pages(encoder, out);
     thrift_struct chunk = {metadata, 0};
     thrift_i64(&chunk, 2, 0);
     thrift_struct details = thrift_begin(&chunk, 3);

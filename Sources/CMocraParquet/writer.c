@@ -18,6 +18,7 @@ enum { TRAILER_BYTES = 4 + MAGIC_BYTES };
 struct mocra_parquet {
     int descriptor;
     mocra_parquet_limits limits;
+    mocra_parquet_runner runner;
     table table;
     group_list groups;
     // The lines that wait for the schema.
@@ -70,7 +71,7 @@ static void encode_group(mocra_parquet *writer, buffer *pages, buffer *metadata)
     const table *table = &writer->table;
     uint64_t offset = groups_end(&writer->groups).file_bytes;
     size_t start = pages->length;
-    chunk_encoder encoder = mocra_parquet_new_encoder(writer->limits.page_bytes);
+    chunk_encoder encoder = mocra_parquet_new_encoder(writer->limits.page_bytes, writer->runner);
     thrift_struct group = {metadata, 0};
     thrift_list(&group, 1, THRIFT_STRUCT, table->column_count);
     for (size_t index = 0; index < table->column_count; index++)
@@ -172,6 +173,8 @@ mocra_parquet_limits mocra_parquet_default_limits(void) {
     return (mocra_parquet_limits){
         .sample_bytes = 8 << 20, .group_bytes = 32 << 20, .page_bytes = 1 << 20, .line_bytes_max = 256 << 20};
 }
+
+void mocra_parquet_set_runner(mocra_parquet *writer, mocra_parquet_runner runner) { writer->runner = runner; }
 
 mocra_parquet *mocra_parquet_new(int descriptor, mocra_parquet_limits limits) {
     mocra_parquet *writer = allocated(calloc(1, sizeof(*writer)));

@@ -70,6 +70,14 @@ extension EngineConfiguration {
             .optionalNumber(\.download.maxBandwidthBytesPerS, 8_000...(1 << 40), .bytesPerSecond),
             "Maximum download rate of the process, including packet headers."),
         ConfigurationKey(
+            "download_config.warc_bodies",
+            .choice(["decoded", "received"]) {
+                $0.download.archivesReceivedBodies ? "received" : "decoded"
+            } write: {
+                $0.download.archivesReceivedBodies = $1 == "received"
+            },
+            "Whether WARC files store compressed bodies \"decoded\", or as \"received\", which is faster."),
+        ConfigurationKey(
             "download_config.max_header_size",
             .number(\.download.fetch.maxHeaderSizeBytes, 1_024...(16 << 20), .bytes),
             "Maximum size of the response headers. Larger headers fail the fetch."),
@@ -228,7 +236,8 @@ extension EngineConfiguration {
             "Maximum URL length. Longer URLs are skipped."),
         ConfigurationKey(
             "frontier.memory_budget_mb", .number(\.frontier.memoryBudgetMb, 1...1_048_576, .count),
-            "Approximate memory for queued URLs, in MiB. A persistent run stores the rest on disk."),
+            "Approximate memory for queued URLs, in MiB. A persistent run stores the rest on disk."
+                + " The default grows to 64 per I/O loop."),
         ConfigurationKey(
             "frontier.strip_session_ids", .boolean(\.frontier.stripSessionIDs),
             "Remove session ids, such as PHPSESSID, from the links of HTML pages."),

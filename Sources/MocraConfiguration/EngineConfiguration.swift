@@ -58,6 +58,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var maxFileSizeBytes: Int?
     /// The most that the process receives per second; nil for no limit. Units: bytes.
     public var maxBandwidthBytesPerS: Int?
+    /// Whether WARC files keep compressed bodies as they were received, instead of decoded.
+    public var archivesReceivedBodies: Bool = false
     /// A URL or address under which the crawl's operator is reached; part of the default user agent.
     public var contact: String?
     /// Whether modules send cookies back to the servers that set them, unless a module overrides it.

@@ -43,6 +43,9 @@ package struct ContentPlan: Codable, Equatable {
     var dropsDuplicates = false
     var markdownDirectory: String?
 
+    /// Whether a page's result can depend on the pages before it.
+    package var dependsOnOrder: Bool { dropsDuplicates || markdownDirectory != nil }
+
     func merged(over earlier: ContentPlan?) -> ContentPlan {
         guard let earlier else { return self }
         return ContentPlan(

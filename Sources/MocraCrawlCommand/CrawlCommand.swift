@@ -165,7 +165,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
         (plan.module, plan.spider) = (seeds.module ?? spiderOptions.spider, spiderOptions.plan)
         plan.render = network.render
-        plan.maxBandwidth = network.maxBandwidth
+        (plan.maxBandwidth, plan.warcBodies) = (network.maxBandwidth, items.warcBodies)
         (plan.identity, plan.purposes) = (network.identity, Self.joined(politeness.purpose))
         plan.config = settings.config
         return plan

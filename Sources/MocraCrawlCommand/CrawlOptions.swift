@@ -87,6 +87,11 @@ extension CrawlCommand {
                 """, valueName: "file"))
         var output: [String] = []
         @Option(
+            help: ArgumentHelp(
+                "Store compressed bodies in WARC files decoded (default), or as received, which is faster.",
+                valueName: "decoded|received"))
+        var warcBodies: String?
+        @Option(
             parsing: .unconditionalSingleValue,
             help: ArgumentHelp(
                 """

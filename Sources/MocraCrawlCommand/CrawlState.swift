@@ -75,6 +75,7 @@ package struct CrawlPlan: Codable, Equatable {
     var isList: Bool?
     var saveMaxSize: String?
     var maxBandwidth: String?
+    var warcBodies: String?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -121,6 +122,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.isList = isList ?? earlier.isList
         plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
         plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
+        plan.warcBodies = warcBodies ?? earlier.warcBodies
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
         // A new flag or `--set` overrides an earlier `--set` of the same key.
@@ -145,6 +147,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--render", "download_config.render", render),
             ("--save-max-size", "download_config.max_file_size", saveMaxSize),
             ("--max-bandwidth", "download_config.max_bandwidth", maxBandwidth),
+            ("--warc-bodies", "download_config.warc_bodies", warcBodies),
             ("--include", "frontier.include", include),
             ("--exclude", "frontier.exclude", exclude),
             ("--allow-private", "download_config.address_policy", allowPrivate ? "any" : nil),

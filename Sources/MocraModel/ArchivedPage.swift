@@ -9,8 +9,12 @@ package struct ArchivedPage: Sendable {
     package var request: [UInt8]
     /// As received, with its empty line.
     package var responseHead: [UInt8]
-    /// Decoded.
+    /// Without chunk framing.
     package var body: [UInt8]
+    /// The content coding that `body` still has; nil if it is decoded.
+    package var coding: String?
+    /// The media type of the decoded body.
+    package var payloadType: String?
     /// The answer has no body whatever its fields say: it is one to HEAD.
     package var isHead = false
     package var isTruncated = false

@@ -183,7 +183,13 @@ public struct Download: ~Copyable, Sendable {
         switch content {
         case .lease(let response):
             page.responseHead = response.headCopy()
-            page.body = response.bodyCopy()
+            if let encoded = response.encodedBodyCopy(), let coding = header("content-encoding"),
+                (header("transfer-encoding") ?? "chunked").lowercased() == "chunked"
+            {
+                (page.body, page.coding) = (encoded, coding.lowercased())
+            } else {
+                page.body = response.bodyCopy()
+            }
             page.isHTTP2 = response.isHTTP2
         case .owned(let answer):
             page.responseHead = HTTPHead.make(
@@ -192,7 +198,19 @@ public struct Download: ~Copyable, Sendable {
         }
         page.isTruncated = isTruncated
         page.address = remoteAddress
+        page.payloadType = identifiedType()
         return page
+    }
+
+    /// The declared media type, unless it is missing or generic or the body is a PDF file.
+    private borrowing func identifiedType() -> String? {
+        guard bodyBytes > 0 else { return nil }
+        let declared = header("content-type").flatMap(ContentType.parse)?.essence
+        return withBody { body in
+            if unsafe body.withUnsafeBytes({ unsafe $0.starts(with: "%PDF-".utf8) }) { return "application/pdf" }
+            if let declared, declared != "application/octet-stream" { return declared }
+            return ContentType.sniffsAsHTML(body) ? "text/html" : "application/octet-stream"
+        }
     }
 
     /// Lends the decoded body. Complexity: O(1), or one copy when the body spans several buffers.

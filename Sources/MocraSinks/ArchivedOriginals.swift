@@ -6,7 +6,7 @@ import MocraFastPath
 ///
 /// Call `expect` for every record, then `locate`, then `original(of:)`. Memory grows with the number of
 /// revisits, plus at most 64 MiB of cached records.
-package struct ArchivedOriginals {
+package struct ArchivedOriginals: Sendable {
     private struct Candidate {
         var place: ArchivedAnswers.Place
         var date: String

@@ -7,20 +7,45 @@ struct ArchivedOriginal: Sendable {
     var date: WallClockInstant
 }
 
+/// What two responses must share for one to be a revisit of the other.
+struct ArchivedPayload: Sendable, Hashable {
+    let digest: SHA1Digest
+    /// The same bytes mean something else under another content coding.
+    private let coding: String?
+
+    init(_ page: ArchivedPage) { (digest, coding) = (SHA1Digest(of: page.body.span), page.coding) }
+}
+
+/// Recently archived bodies, so that a repeated body is stored once.
+///
+/// It has two generations, and drops the older when the newer is full. Memory: about 40 MB at most.
+struct ArchivedBodies: Sendable {
+    private static let generationMax: Int = 100_000
+
+    private var young: [ArchivedPayload: ArchivedOriginal] = [:]
+    private var old: [ArchivedPayload: ArchivedOriginal] = [:]
+
+    subscript(payload: ArchivedPayload) -> ArchivedOriginal? { young[payload] ?? old[payload] }
+
+    mutating func insert(_ payload: ArchivedPayload, _ original: ArchivedOriginal) {
+        if young.count == Self.generationMax { (old, young) = (young, [:]) }
+        young[payload] = original
+    }
+}
+
 /// The WARC records for one page: its response or revisit, its request and its metadata.
 struct ArchivedRecords: Sendable {
     var answer: WARCRecord
     var others: [WARCRecord]
-    /// The payload digest that later duplicates can refer to. Nil for a revisit or a small body.
-    var original: (digest: SHA1Digest, ArchivedOriginal)?
+    /// What later duplicates can refer to. Nil for a revisit or a small body.
+    var original: ArchivedOriginal?
     /// The body size from which a revisit record is smaller than a second copy.
     static let repeatedBytesMin = 512
 
-    /// - Parameter known: Looks up an archived response by its payload digest.
-    init(_ page: ArchivedPage, ids: UUIDv7Generator, known: (SHA1Digest) -> ArchivedOriginal?) {
-        let payload = SHA1Digest(of: page.body.span)
-        let head = HTTPHead.forDecodedBody(page.responseHead, bodyBytes: page.isHead ? nil : page.body.count)
-        let earlier = page.body.count < Self.repeatedBytesMin ? nil : known(payload)
+    /// - Parameter earlier: An archived response with the same payload.
+    init(_ page: ArchivedPage, payload: SHA1Digest, earlier: ArchivedOriginal?, ids: UUIDv7Generator) {
+        let head = HTTPHead.forStoredBody(
+            page.responseHead, bodyBytes: page.isHead ? nil : page.body.count, isDecoded: page.coding == nil)
         let id = ids.next()
         answer = WARCRecord(
             earlier == nil && !page.isNotModified ? .response : .revisit, id: id, date: page.date,
@@ -33,6 +58,7 @@ struct ArchivedRecords: Sendable {
             ]
         } else {
             answer.fields.append(("WARC-Payload-Digest", WARCRecord.name(payload)))
+            if let type = page.payloadType { answer.fields.append(("WARC-Identified-Payload-Type", type)) }
         }
         answer.fields.append(("Content-Type", "application/http; msgtype=response"))
         if page.isHTTP2 { answer.fields.append(("WARC-Protocol", "h2")) }
@@ -46,7 +72,7 @@ struct ArchivedRecords: Sendable {
         }
         if earlier != nil || page.isTruncated { answer.fields.append(("WARC-Truncated", "length")) }
         if earlier == nil, page.body.count >= Self.repeatedBytesMin {
-            original = (payload, ArchivedOriginal(id: id, url: page.url, date: page.date))
+            original = ArchivedOriginal(id: id, url: page.url, date: page.date)
         }
         others = [("application/http; msgtype=request", WARCRecord.Kind.request, page.request)].map {
             Self.companion($0, $1, $2, of: id, page, ids)

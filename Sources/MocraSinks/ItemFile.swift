@@ -25,11 +25,12 @@ final class ItemFile: Sendable {
         var isArray = false
     }
 
-    private struct State: ~Copyable {
+    private struct State {
         var file: JSONLinesFile
         /// The current file's number; 0 without rotation.
         var number: Int
-        var packer: FramePacker?
+        /// Nil without compression.
+        var frames: FrameQueue?
         /// Uncompressed content for the next frame.
         var content: [UInt8] = []
         var table: CSVTable?
@@ -45,6 +46,8 @@ final class ItemFile: Sendable {
 
     /// The maximum uncompressed size of a frame, unless a single write is larger.
     private static let frameBytes = 1 << 20
+    /// gzip looks back only 32 KiB, so smaller frames cost little, and more cores share one commit.
+    private static let gzipFrameBytes: Int = 256 << 10
     private static let lengthBits: UInt64 = 40
 
     let path: String
@@ -68,14 +71,10 @@ final class ItemFile: Sendable {
         let number = files.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
         let file = try Self.open(files?.path(number) ?? path, appending: appending, options)
         place = files?.place ?? file.place
-        var packer: FramePacker?
-        if let format = options.compression.format {
-            packer = FramePacker(format)
-            if packer == nil { throw .cannotOpen(path: path, reason: "out of memory for compression") }
-        }
+        let frames = FramePackers.forItems(options.compression).map { FrameQueue($0, path: path) }
         state = Mutex(
             State(
-                file: file, number: number, packer: packer, table: options.columns.map(CSVTable.init),
+                file: file, number: number, frames: frames, table: options.columns.map(CSVTable.init),
                 hasOldFiles: files != nil && !appending))
     }
 
@@ -111,7 +110,7 @@ final class ItemFile: Sendable {
         guard !lines.isEmpty else { return }
         try state.withLock { state throws(SinkError) in
             try dropOldFiles(&state)
-            if isFull(state) { try beginNext(&state) }
+            if try isFull(&state) { try beginNext(&state) }
             state.isCommitted = false
             if options.isArray { return try put(Self.elements(lines, opening: isEmpty(state)), &state) }
             guard options.columns != nil else { return try put(lines, &state) }
@@ -122,7 +121,10 @@ final class ItemFile: Sendable {
 
     /// Writes buffered output. An unfinished frame stays buffered, because it would compress poorly.
     func flush() throws(SinkError) {
-        try state.withLock { state throws(SinkError) in try state.file.flush() }
+        try state.withLock { state throws(SinkError) in
+            try writeFrames(&state)
+            try state.file.flush()
+        }
     }
 
     /// Like `JSONLinesFile.commit`. Returns a position for `rewind`.
@@ -131,6 +133,7 @@ final class ItemFile: Sendable {
             try dropOldFiles(&state)
             try putRows(&state) { table throws(CSVTable.Fault) in try table.decide() }
             if !state.content.isEmpty { try pack(&state) }
+            try writeFrames(&state)
             let length = try state.file.commit()
             state.commits = true
             state.isCommitted = true
@@ -171,9 +174,10 @@ final class ItemFile: Sendable {
 
     // MARK: Files
 
-    private func isFull(_ state: borrowing State) -> Bool {
-        guard let limit = options.rotateBytes, state.file.length >= limit else { return false }
-        return !state.commits || state.isCommitted
+    private func isFull(_ state: inout State) throws(SinkError) -> Bool {
+        guard let limit = options.rotateBytes, !state.commits || state.isCommitted else { return false }
+        if state.file.length + (state.frames?.pendingBytes ?? 0) >= limit { try writeFrames(&state) }
+        return state.file.length >= limit
     }
 
     private func beginNext(_ state: inout State) throws(SinkError) {
@@ -187,12 +191,14 @@ final class ItemFile: Sendable {
     private func finish(_ state: inout State) throws(SinkError) {
         do throws(SinkError) {
             try putRows(&state) { table throws(CSVTable.Fault) in try table.decide() }
+            try writeFrames(&state)
             if state.file.length == 0 { try beginTable(&state) }
             if options.isArray { try put(Array((isEmpty(state) ? "[]\n" : "\n]\n").utf8), &state) }
             // An empty file is not valid gzip, so an output without items gets one empty frame.
-            if options.compression != .none, !state.content.isEmpty || state.file.length == 0 {
+            if options.compression != .none, !state.content.isEmpty || isEmpty(state) {
                 try pack(&state)
             }
+            try writeFrames(&state)
         } catch {
             // Close the descriptor anyway, but report the first error.
             try? state.file.close()
@@ -215,7 +221,9 @@ final class ItemFile: Sendable {
 
     // MARK: Content
 
-    private func isEmpty(_ state: borrowing State) -> Bool { state.file.length == 0 && state.content.isEmpty }
+    private func isEmpty(_ state: State) -> Bool {
+        state.file.length == 0 && state.content.isEmpty && state.frames?.isEmpty != false
+    }
 
     /// JSON Lines as elements of an array, one per line.
     private static func elements(_ lines: [UInt8], opening: Bool) -> [UInt8] {
@@ -230,19 +238,19 @@ final class ItemFile: Sendable {
     private func put(_ bytes: [UInt8], _ state: inout State) throws(SinkError) {
         guard options.compression != .none else { return try state.file.write(bytes) }
         state.content += bytes
-        if state.content.count >= Self.frameBytes { try pack(&state) }
+        let frameBytes = options.compression == .gzip ? Self.gzipFrameBytes : Self.frameBytes
+        if state.content.count >= frameBytes { try pack(&state) }
     }
 
     private func pack(_ state: inout State) throws(SinkError) {
-        var content: [UInt8] = []
-        swap(&content, &state.content)
-        var frame: [UInt8] = []
-        guard state.packer?.pack(content.span, into: &frame) == true else {
-            throw .cannotWrite(path: path, reason: "out of memory for compression")
-        }
-        content.removeAll(keepingCapacity: true)
-        swap(&content, &state.content)
-        try state.file.write(frame)
+        let (content, file) = (exchange(&state.content, with: []), state.file)
+        state.content.reserveCapacity(min(content.capacity, 2 * Self.frameBytes))
+        try state.frames?.add(content, write: file.write)
+    }
+
+    private func writeFrames(_ state: inout State) throws(SinkError) {
+        let file = state.file
+        try state.frames?.drain(write: file.write)
     }
 
     /// Writes the rows that `make` returns, after the header if the file has none yet.
@@ -265,7 +273,7 @@ final class ItemFile: Sendable {
     /// Writes the header row, or adopts the file's existing one. Writing waits until the columns are known.
     private func beginTable(_ state: inout State) throws(SinkError) {
         guard !state.hasHeader, let table = state.table else { return }
-        if state.file.length == 0, state.content.isEmpty {
+        if isEmpty(state) {
             guard let header = table.header else { return }
             try put(header, &state)
             // The header gets its own frame, so that it can be read by itself.
@@ -300,16 +308,6 @@ final class ItemFile: Sendable {
                 try? inflater.feed(head.span, into: &text)
             }
             return CSVTable.fields(ofFirstRow: text)
-        }
-    }
-}
-
-extension OutputCompression {
-    fileprivate var format: FramePacker.Format? {
-        switch self {
-        case .none: nil
-        case .gzip: .gzip
-        case .zstd: .zstd
         }
     }
 }

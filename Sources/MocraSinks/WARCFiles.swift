@@ -1,23 +1,6 @@
-// Writes WARC files, compressing each record separately, with an index beside each file.
+// Writes WARC files, with an index beside each file.
 
 import MocraFastPath
-
-/// Recently archived bodies by digest, so that a repeated body is stored once.
-///
-/// It has two generations, and drops the older when the newer is full. Memory: about 40 MB at most.
-struct ArchivedBodies: Sendable {
-    private static let generationMax = 100_000
-
-    private var young: [SHA1Digest: ArchivedOriginal] = [:]
-    private var old: [SHA1Digest: ArchivedOriginal] = [:]
-
-    subscript(digest: SHA1Digest) -> ArchivedOriginal? { young[digest] ?? old[digest] }
-
-    mutating func insert(_ digest: SHA1Digest, _ original: ArchivedOriginal) {
-        if young.count == Self.generationMax { (old, young) = (young, [:]) }
-        young[digest] = original
-    }
-}
 
 /// Writes an archive as one file or as rotated files, each starting with a `warcinfo` record.
 ///
@@ -40,9 +23,6 @@ package struct WARCFiles: ~Copyable {
     private let path: String
     private var options: Options
     private let numbered: NumberedFiles?
-    private let ids = UUIDv7Generator()
-    private var packer: FramePacker?
-    private var bodies = ArchivedBodies()
     private var number: Int
     private var file: JSONLinesFile
     private var index: JSONLinesFile
@@ -62,13 +42,6 @@ package struct WARCFiles: ~Copyable {
         let file = try Self.open(place, appending: appending)
         let index = try JSONLinesFile(path: Self.indexPath(place), appending: appending)
         let offset = appending ? try Self.recover(place, file, index) : 0
-        let isPacked = OutputCompression(path: path) == .gzip
-        var packer: FramePacker?
-        if isPacked {
-            packer = FramePacker(.gzip)
-            if packer == nil { throw .cannotOpen(path: path, reason: "out of memory for compression") }
-        }
-        self.packer = packer
         (self.path, self.options, self.numbered, self.number) = (path, options, numbered, number)
         (self.file, self.index, self.offset) = (file, index, offset)
         hasOldFiles = numbered != nil && !appending
@@ -96,7 +69,7 @@ package struct WARCFiles: ~Copyable {
     // MARK: Writing
 
     /// Appends the records of a page; they reach the file with the next `commit`.
-    package mutating func append(_ page: ArchivedPage) throws(SinkError) {
+    package mutating func append(_ page: EncodedPage, from encoder: ArchiveEncoder) throws(SinkError) {
         if let limit = options.rotateBytes, offset >= limit { try beginNext() }
         if hasOldFiles, let numbered {
             hasOldFiles = false
@@ -107,17 +80,14 @@ package struct WARCFiles: ~Copyable {
                 }
             }
         }
-        if offset == 0 { try write(info()) }
-        let records = ArchivedRecords(page, ids: ids) { bodies[$0] }
+        if offset == 0 { try write(encoder.bytes(of: info(id: encoder.nextID()))) }
+        let page = encoder.confirm(page)
         let start = offset
-        try write(records.answer)
-        if let line = WARCIndex.line(
-            for: records.answer, offset: start, length: offset - start, file: Self.name(file.path))
-        {
-            try index.write(line)
+        try write(page.bytes?.answer)
+        if let entry = page.indexEntry {
+            try index.write(entry.line(offset: start, length: offset - start, file: Self.name(file.path)))
         }
-        for record in records.others { try write(record) }
-        if let (digest, original) = records.original { bodies.insert(digest, original) }
+        try write(page.bytes?.others)
     }
 
     /// Writes the appended records, and syncs them if `isDurable`.
@@ -131,7 +101,7 @@ package struct WARCFiles: ~Copyable {
     package mutating func close() throws(SinkError) {
         try file.close()
         try index.close()
-        try WARCIndex.sort(index.path)
+        try LineSorter().sort(index.path)
     }
 
     private mutating func beginNext() throws(SinkError) {
@@ -145,20 +115,13 @@ package struct WARCFiles: ~Copyable {
         offset = 0
     }
 
-    private mutating func write(_ record: WARCRecord) throws(SinkError) {
-        var bytes = record.bytes
-        if packer != nil {
-            var member: [UInt8] = []
-            guard packer?.pack(bytes.span, into: &member) == true else {
-                throw .cannotWrite(path: path, reason: "out of memory for compression")
-            }
-            bytes = member
-        }
+    private mutating func write(_ bytes: [UInt8]?) throws(SinkError) {
+        guard let bytes else { throw .cannotWrite(path: path, reason: "out of memory for compression") }
         try file.write(bytes)
         offset += bytes.count
     }
 
-    private func info() -> WARCRecord {
+    private func info(id: UUIDv7) -> WARCRecord {
         let block = WARCRecord.block(
             [
                 ("software", "mocra/\(Release.version)"), ("format", "WARC File Format 1.1"),
@@ -167,7 +130,7 @@ package struct WARCFiles: ~Copyable {
                     "http://iipc.github.io/warc-specifications/specifications/warc-format/warc-1.1/"
                 ),
             ] + options.facts)
-        var record = WARCRecord(.warcinfo, id: ids.next(), date: .now(), block: block)
+        var record = WARCRecord(.warcinfo, id: id, date: .now(), block: block)
         record.fields += [
             ("WARC-Filename", Self.name(file.path)), ("Content-Type", "application/warc-fields"),
         ]
@@ -185,7 +148,7 @@ package struct WARCFiles: ~Copyable {
     private static func recover(
         _ path: String, _ file: JSONLinesFile, _ index: JSONLinesFile
     ) throws(SinkError) -> Int {
-        let known = WARCIndex.end(of: JSONLinesFile.head(of: index.path, bytesMax: .max))
+        let known = try WARCIndex.end(ofFile: index.path)
         let length = file.length
         // An index that points past the end belongs to another file, and is rebuilt.
         let isRight = known.offset <= length
@@ -197,8 +160,8 @@ package struct WARCFiles: ~Copyable {
             while let entry = try reader.next() {
                 guard let length = entry.length else { break }
                 end = entry.offset + length
-                let line = WARCIndex.line(
-                    for: entry.record, offset: entry.offset, length: length, file: name(path))
+                let line = WARCIndex.Entry(entry.record)?
+                    .line(offset: entry.offset, length: length, file: name(path))
                 if let line {
                     do throws(SinkError) { try index.write(line) } catch {
                         throw .cannotRead(path: index.path, reason: "\(error)")

@@ -1,4 +1,3 @@
-import Glibc
 import MocraFastPath
 
 /// The CDXJ index beside an archive, which pywb and similar tools use to find a URL's records.
@@ -7,28 +6,45 @@ import MocraFastPath
 /// org,example)/path 20260131070509 {"url": …, "mime": …, "status": …, "digest": …, "length": …, …}
 /// ```
 enum WARCIndex {
-    /// The index line for a response or revisit record; nil for other records.
-    static func line(for record: WARCRecord, offset: Int, length: Int, file: String) -> [UInt8]? {
-        guard record.kind == .response || record.kind == .revisit, let url = record.url,
-            let date = record.field("WARC-Date")
-        else { return nil }
-        let head = HTTPHead.read(record.block)
-        let type = head?.fields.first { $0.name.lowercased() == "content-type" }?.value
-        let mime =
-            record.kind == .revisit
-            ? "warc/revisit" : type.map { String($0.prefix { $0 != ";" && !$0.isWhitespace }) }
-        var writer = JSONWriter(capacity: 256)
-        writer.beginObject()
-        writer.field("url", url)
-        if let mime, !mime.isEmpty { writer.field("mime", mime) }
-        if let head { writer.field("status", String(head.status)) }
-        if let digest = record.field("WARC-Payload-Digest") { writer.field("digest", digest) }
-        writer.field("length", String(length))
-        writer.field("offset", String(offset))
-        writer.field("filename", file)
-        writer.endObject()
-        let digits = date.prefix { $0 != "." }.utf8.filter { 48...57 ~= $0 }
-        return Array(key(of: url).utf8) + [0x20] + digits + [0x20] + writer.bytes + [0x0A]
+    /// An index line without the record's position, which only the writer knows.
+    struct Entry: Sendable {
+        private let start: [UInt8]
+
+        /// Nil unless the record is a response or a revisit.
+        init?(_ record: WARCRecord) {
+            guard record.kind == .response || record.kind == .revisit, let url = record.url,
+                let date = record.field("WARC-Date")
+            else { return nil }
+            let head = HTTPHead.read(record.block)
+            let type = head?.fields.first { $0.name.lowercased() == "content-type" }?.value
+            let mime =
+                record.kind == .revisit
+                ? "warc/revisit" : type.map { String($0.prefix { $0 != ";" && !$0.isWhitespace }) }
+            var writer = JSONWriter(capacity: 256)
+            writer.beginObject()
+            writer.field("url", url)
+            if let mime, !mime.isEmpty { writer.field("mime", mime) }
+            if let head { writer.field("status", String(head.status)) }
+            if let digest = record.field("WARC-Payload-Digest") { writer.field("digest", digest) }
+            writer.endObject()
+            let digits = date.prefix { $0 != "." }.utf8.filter { 48...57 ~= $0 }
+            var start = Array(key(of: url).utf8) + [0x20] + digits + [0x20]
+            start += writer.bytes.dropLast()
+            self.start = start
+        }
+
+        func line(offset: Int, length: Int, file: String) -> [UInt8] {
+            var writer = JSONWriter(capacity: 128)
+            writer.beginObject()
+            writer.field("length", String(length))
+            writer.field("offset", String(offset))
+            writer.field("filename", file)
+            writer.endObject()
+            var line = start + [UInt8(ascii: ",")]
+            line += writer.bytes.dropFirst()
+            line.append(0x0A)
+            return line
+        }
     }
 
     /// The SURT key: reversed host labels, then the path. It normalizes `www.`, parameter order, case,
@@ -106,7 +122,18 @@ enum WARCIndex {
     // MARK: Files
 
     /// The length of the index's complete lines, and the archive offset at which its last record ends.
-    static func end(of index: [UInt8]) -> (bytes: Int, offset: Int) {
+    static func end(ofFile path: String) throws(SinkError) -> (bytes: Int, offset: Int) {
+        var blocks = try LineBlocks(path: path, blockBytes: 1 << 20)
+        var (bytes, offset) = (0, 0)
+        while let block = try blocks.next() {
+            let known = end(of: block)
+            (bytes, offset) = (bytes + known.bytes, max(offset, known.offset))
+            if known.bytes < block.count { break }
+        }
+        return (bytes, offset)
+    }
+
+    private static func end(of index: [UInt8]) -> (bytes: Int, offset: Int) {
         var (bytes, end) = (0, 0)
         var start = 0
         while let feed = index[start...].firstIndex(of: 0x0A) {
@@ -136,20 +163,5 @@ enum WARCIndex {
             index += 1
         }
         return nil
-    }
-
-    /// Sorts the index, as lookups require, and replaces the file atomically.
-    static func sort(_ path: String) throws(SinkError) {
-        let bytes = JSONLinesFile.head(of: path, bytesMax: .max)
-        let lines = bytes.split(separator: 0x0A).sorted { left, right in
-            left.lexicographicallyPrecedes(right)
-        }
-        let file = try JSONLinesFile(path: path + ".new")
-        for line in lines { try file.write(Array(line)) }
-        _ = try file.commit()
-        try file.close()
-        guard unsafe rename(path + ".new", path) == 0 else {
-            throw .cannotWrite(path: path, reason: JSONLinesFile.reason(errno))
-        }
     }
 }

@@ -32,6 +32,7 @@ package struct WARCRecord: Sendable {
         return fields.first { $0.name.lowercased() == name }?.value
     }
 
+    package var blockBytes: Int { block.count }
     var kind: Kind? { field("WARC-Type").flatMap { Kind(rawValue: $0.lowercased()) } }
     package var url: String? { field("WARC-Target-URI").map(Self.withoutBrackets) }
 
@@ -40,7 +41,12 @@ package struct WARCRecord: Sendable {
         var text = "WARC/1.1\r\n"
         for (name, value) in fields { text += "\(name): \(value)\r\n" }
         text += "Content-Length: \(block.count)\r\n\r\n"
-        return Array(text.utf8) + block + Array("\r\n\r\n".utf8)
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(text.utf8.count + block.count + 4)
+        bytes += text.utf8
+        bytes += block
+        bytes += "\r\n\r\n".utf8
+        return bytes
     }
 
     static func name(_ id: UUIDv7) -> String { "<urn:uuid:\(id)>" }

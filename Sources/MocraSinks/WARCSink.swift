@@ -14,8 +14,8 @@ package protocol ArchiveSink: Sink {
 ///
 /// Shape: `pages.warc.gz` compresses each record as its own gzip member, and `pages.warc` is plain. A
 /// repeated body is stored as a `revisit` record. `pages.cdxj` is the index, which is sorted when the crawl
-/// ends. Bodies are stored decoded, and their original coding headers are renamed, as in
-/// `X-Crawler-Content-Encoding`. Request headers are stored as sent, including secrets.
+/// ends. Unless `download_config.warc_bodies` is `received`, bodies are stored decoded, and their original
+/// coding headers are renamed, as in `X-Crawler-Content-Encoding`. Request headers are stored as sent, including secrets.
 ///
 /// A page is done only once its response is archived, so a crash can duplicate a page but never lose one.
 /// Items are ignored.
@@ -24,7 +24,6 @@ public final class WARCSink: Sink, ArchiveSink {
     public let path: String
 
     private struct State {
-        var pages: [(page: ArchivedPage, receipt: ArchiveReceipt)] = []
         var isWriting = false
         var isClosed = false
         var isDurable = false
@@ -33,6 +32,7 @@ public final class WARCSink: Sink, ArchiveSink {
 
     private let state = Mutex(State())
     private let files: Mutex<WARCFiles>
+    private let queue: ArchiveQueue
     private let thread = NamedThread(name: "mocra-archive")
 
     public var name: String { "warc:\(path)" }
@@ -50,6 +50,7 @@ public final class WARCSink: Sink, ArchiveSink {
         path: String, appending: Bool = false, rotateBytes: Int? = nil, facts: [(String, String)] = []
     ) throws(SinkError) {
         self.path = path
+        queue = ArchiveQueue(isCompressed: OutputCompression(path: path) == .gzip)
         files = Mutex(
             try WARCFiles(
                 path: path, appending: appending,
@@ -67,6 +68,7 @@ public final class WARCSink: Sink, ArchiveSink {
         guard isFirst else { return }
         let failure = await Awaiter<SinkError?>.wait { awaiter in
             thread.post { [self] in
+                write(queue.takeEncoded(waiting: true))
                 var failure = state.withLock { $0.failure }
                 do throws(SinkError) {
                     try files.withLock { files throws(SinkError) in try files.close() }
@@ -91,40 +93,52 @@ public final class WARCSink: Sink, ArchiveSink {
     /// Queues a page without waiting. Callers wait for each receipt before adding more, which bounds the
     /// queue.
     package func add(_ page: ArchivedPage) -> ArchiveReceipt {
-        let receipt = ArchiveReceipt()
-        let (failure, wakes) = state.withLock { state -> (SinkError?, Bool) in
-            if let failure = state.failure { return (failure, false) }
-            if state.isClosed { return (.closed(path: path), false) }
-            state.pages.append((page, receipt))
-            defer { state.isWriting = true }
-            return (nil, !state.isWriting)
+        state.withLock { state in
+            guard let failure = state.failure ?? (state.isClosed ? .closed(path: path) : nil) else {
+                return queue.add(page) { [self] in wakeWriter() }
+            }
+            let receipt = ArchiveReceipt()
+            receipt.tell(failure)
+            return receipt
         }
-        if let failure { receipt.tell(failure) }
-        if wakes { thread.post { [self] in writeAll() } }
-        return receipt
     }
 
-    /// Writes queued pages until none are left, with one commit per group.
+    private func wakeWriter() {
+        state.withLock { state in
+            guard !state.isClosed, !state.isWriting, queue.hasEncoded else { return }
+            state.isWriting = true
+            thread.post { [self] in writeAll() }
+        }
+    }
+
+    /// Writes encoded pages until none are left, with one commit per group.
     private func writeAll() {
         while true {
-            let (pages, isDurable) = state.withLock { state in
-                defer { state.pages = [] }
-                if state.pages.isEmpty { state.isWriting = false }
-                return (state.pages, state.isDurable)
+            let isIdle = state.withLock { state in
+                state.isWriting = queue.hasEncoded
+                return !state.isWriting
             }
-            if pages.isEmpty { return }
-            var failure: SinkError?
-            do throws(SinkError) {
-                try files.withLock { files throws(SinkError) in
-                    for (page, _) in pages { try files.append(page) }
-                    try files.commit(isDurable: isDurable)
-                }
-            } catch {
-                failure = error
-                state.withLock { $0.failure = error }
-            }
-            for (_, receipt) in pages { receipt.tell(failure) }
+            if isIdle { return }
+            write(queue.takeEncoded())
         }
+    }
+
+    private func write(_ pages: [ArchiveQueue.Page]) {
+        guard !pages.isEmpty else { return }
+        var failure = state.withLock { $0.failure }
+        let isDurable = state.withLock { $0.isDurable }
+        do throws(SinkError) {
+            // After a failure, a revisit could refer to a record that is not in the file.
+            if let failure { throw failure }
+            try files.withLock { files throws(SinkError) in
+                for (page, _) in pages { try files.append(page, from: queue.encoder) }
+                try files.commit(isDurable: isDurable)
+            }
+        } catch {
+            failure = error
+            state.withLock { $0.failure = error }
+        }
+        for (_, receipt) in pages { receipt.tell(failure) }
     }
 }
 

@@ -69,8 +69,8 @@ import CRocksDB
         // Store threads whose batches share a log append insert their rows in parallel.
         unsafe rocksdb_options_set_allow_concurrent_memtable_write(result, 1)
         unsafe rocksdb_options_set_enable_write_thread_adaptive_yield(result, 0)
-        // One flush and one compaction at a time.
-        unsafe rocksdb_options_set_max_background_jobs(result, 2)
+        // A quarter of the jobs are flushes, and the others compactions.
+        unsafe rocksdb_options_set_max_background_jobs(result, Int32(max(2, ProcessorCount.available / 4)))
         unsafe rocksdb_options_set_max_total_wal_size(result, UInt64(options.walBytesMax))
         unsafe rocksdb_options_set_db_write_buffer_size(result, options.writeBufferBytesMax)
         // Sync table files incrementally, so that a commit's fsync does not wait for their backlog.

@@ -4,8 +4,10 @@ import Synchronization
 package final class BlockingPool: Sendable {
     /// For writing and syncing files.
     package static let disk = BlockingPool(name: "mocra-disk", threadsMax: 4)
+    /// For hashing and compression. Its jobs must not wait for each other.
+    static let encoding: BlockingPool = BlockingPool(name: "mocra-encode", threadsMax: ProcessorCount.available)
 
-    private typealias Job = @Sendable () -> Void
+    typealias Job = @Sendable () -> Void
 
     private struct State {
         var jobs = FirstInFirstOut<Job>()
@@ -31,7 +33,7 @@ package final class BlockingPool: Sendable {
         return try result.get()
     }
 
-    private func submit(_ job: @escaping Job) {
+    func submit(_ job: @escaping Job) {
         let thread = state.withLock { state -> NamedThread? in
             state.jobs.append(job)
             if let idle = state.idle.popLast() { return idle }

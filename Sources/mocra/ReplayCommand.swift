@@ -63,6 +63,7 @@ struct ReplayCommand: AsyncParsableCommand {
         let features = try plan.openFeatures(state: nil)
         do {
             var replay = try replay(plan, features)
+            replay.isConcurrent = plan.content?.dependsOnOrder != true
             replay.usage = try CrawlPlan.usage(in: module)
             let paths = try RemoteArchives.localPaths(warc)
             // Check the archives before an output is truncated.

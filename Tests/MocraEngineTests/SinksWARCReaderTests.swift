@@ -179,7 +179,7 @@ struct SinksWARCReaderTests {
         ] as [(String, String?)])
     func `a head says what is below it`(fields: String, stored: String?) throws {
         let head = Array("HTTP/1.1 200 Fine\r\n\(fields)\r\n".utf8)
-        let found = HTTPHead.forDecodedBody(head, bodyBytes: 5)
+        let found = HTTPHead.forStoredBody(head, bodyBytes: 5)
         #expect(String(decoding: found, as: UTF8.self) == "HTTP/1.1 200 Fine\r\n\(stored ?? fields)\r\n")
         let read = try #require(HTTPHead.read(found + Array("hello".utf8)))
         #expect(read.status == 200 && read.end == found.count)

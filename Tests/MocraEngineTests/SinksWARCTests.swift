@@ -39,9 +39,14 @@ struct SinksWARCTests {
         let path = directory.file(name)
         var files = try WARCFiles(path: path, appending: false, .init())
         let body = String(repeating: "same ", count: 200)
-        for number in 1...3 { try files.append(page(number, body: body)) }
-        try files.append(page(4, body: "short"))
-        try files.append(page(5, body: "short"))
+        let encoder = ArchiveEncoder(isCompressed: name.hasSuffix(".gz"))
+        // The second copy is encoded before the first is appended, and the third afterwards.
+        for encoded in [1, 2].map({ encoder.encode(page($0, body: body)) }) {
+            try files.append(encoded, from: encoder)
+        }
+        for page in [page(3, body: body), page(4, body: "short"), page(5, body: "short")] {
+            try files.append(encoder.encode(page), from: encoder)
+        }
         try files.close()
         let found = try records(path)
         let answers = found.filter { $0.kind == .response || $0.kind == .revisit }
@@ -69,8 +74,9 @@ struct SinksWARCTests {
         for life in 0..<20 {
             var files = try WARCFiles(
                 path: path, appending: life > 0, .init(rotateBytes: rotateBytes))
+            let encoder = ArchiveEncoder(isCompressed: name.hasSuffix(".gz"))
             for _ in 0..<Int.random(in: 0...9, using: &random) {
-                try files.append(page(written))
+                try files.append(encoder.encode(page(written)), from: encoder)
                 written += 1
             }
             try files.commit(isDurable: true)
@@ -109,6 +115,48 @@ struct SinksWARCTests {
             }
         }
         #expect(urls == (0..<written).map { "http://a.test/\($0)" })
+    }
+
+    @Test func `a revisit of a forgotten body is stored in full`() {
+        let encoder = ArchiveEncoder(isCompressed: false)
+        let first = encoder.confirm(encoder.encode(page(1)))
+        let second = encoder.encode(page(1))
+        #expect(second.refersTo != nil && second.refersTo == first.original?.id)
+        encoder.forgetBodies()
+        #expect(encoder.confirm(second).refersTo == nil)
+    }
+
+    @Test func `the same bytes under another coding are no revisit`() {
+        let encoder = ArchiveEncoder(isCompressed: false)
+        _ = encoder.confirm(encoder.encode(page(1)))
+        var encoded = page(1)
+        encoded.coding = "gzip"
+        #expect(encoder.encode(encoded).refersTo == nil)
+    }
+
+    @Test func `pages keep their order, and close writes those that nobody waits for`() async throws {
+        let directory = try TemporaryDirectory()
+        let path = directory.file("a.warc.gz")
+        let sink = try WARCSink(path: path)
+        for number in 0..<200 {
+            let body = String(repeating: "\(number) ", count: number % 7 == 0 ? 50_000 : 10)
+            _ = sink.add(page(number, body: body))
+        }
+        try await sink.close()
+        let urls = try records(path).filter { $0.kind == .response }.compactMap(\.url)
+        #expect(urls == (0..<200).map { "http://a.test/\($0)" })
+    }
+
+    @Test(arguments: [16, 700, 1 << 20]) func `an index is sorted in runs of any size`(runBytes: Int) throws {
+        var random = SeededRandom(seed: 5)
+        let directory = try TemporaryDirectory()
+        let unsorted = (0..<500).map { _ in
+            String(repeating: "\(Int.random(in: 0..<99, using: &random))", count: .random(in: 1...40, using: &random))
+        }
+        let path = try directory.write("a.cdxj", unsorted.joined(separator: "\n"))
+        try LineSorter(runBytes: runBytes).sort(path)
+        #expect(try lines(path) == unsorted.sorted())
+        #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path) == ["a.cdxj"])
     }
 
     @Test func `a file that is no archive is left alone`() throws {
@@ -150,6 +198,12 @@ struct SinksWARCTests {
         let result = try await replay.run([path], to: [again])
         #expect(again.lines.sorted() == items.lines.sorted())
         #expect(items.lines.count > 6 && result.items == summary.items && result.missing == 0)
+        var concurrent = replay
+        concurrent.isConcurrent = true
+        let third = KeepingSink()
+        #expect(try await concurrent.run([path], to: [third]) == result && third.lines == again.lines)
+        let types = try records(path).compactMap { $0.field("WARC-Identified-Payload-Type") }
+        #expect(Set(types) == ["text/html", "text/plain"])
         let kinds = try records(path).map(\.kind)
         #expect(kinds.count { $0 == .revisit } == 1)
         // Each answer is there: robots.txt, and the one that asked to come again.

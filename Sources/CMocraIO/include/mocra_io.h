@@ -109,6 +109,7 @@ typedef struct mocra_fetch_options {
     uint64_t media_bytes_max;          // a larger media body is not downloaded; 0: no such limit
     bool idempotent;                   // may be retried over HTTP/1.1 after an HTTP/2 protocol error
     bool uses_search;                  // the search domains apply to the host, as they always do to a proxy
+    bool keeps_encoded;                // fill the response's encoded_body
     // Called when the request has a connection and is about to be written. False ends the fetch as CANCELLED.
     // It must not call the loop. NULL: no check.
     bool (*may_send)(void *context);
@@ -129,6 +130,9 @@ typedef struct mocra_response {
     uint32_t segment_count;
     uint32_t flags;  // MOCRA_RESPONSE_…
     uint64_t body_bytes;
+    // With keeps_encoded, the body before its content coding was removed. Empty if it has none, or if it is
+    // larger than body_bytes_max.
+    mocra_slice encoded_body;
     uint64_t wire_bytes;  // head and body as they came over HTTP, chunk framing included
     uint64_t started_ns;
     uint64_t resolved_ns;

@@ -47,6 +47,12 @@ mocra_parquet_limits mocra_parquet_default_limits(void);
 // The caller owns the descriptor, a regular file. Next, call one of start, reopen and restore.
 mocra_parquet *mocra_parquet_new(int descriptor, mocra_parquet_limits limits);
 
+// Calls `job(context, index)` for each index below `count`, on any threads, and returns when all have returned.
+typedef void (*mocra_parquet_runner)(size_t count, void (*job)(void *context, size_t index), void *context);
+
+// Lets the writer compress pages concurrently. The file's bytes do not depend on it.
+void mocra_parquet_set_runner(mocra_parquet *writer, mocra_parquet_runner runner);
+
 void mocra_parquet_free(mocra_parquet *writer);
 
 // Starts a file without rows.

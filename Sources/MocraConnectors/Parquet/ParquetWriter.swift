@@ -40,6 +40,15 @@ internal import Synchronization
         self.name = name
         unsafe encoder = mocra_parquet_new(descriptor, mocra_parquet_default_limits())
         state = Mutex(State(descriptor: descriptor))
+        unsafe mocra_parquet_set_runner(encoder) { count, job, context in
+            let jobs = OrderedJobs<Void>()
+            // Each job has its own page, and all return before the runner does.
+            let address = unsafe UInt(bitPattern: context)
+            for index in 0..<count {
+                jobs.submit { unsafe job?(UnsafeMutableRawPointer(bitPattern: address), index) }
+            }
+            while jobs.waitForNext() != nil {}
+        }
     }
 
     /// Creates or empties a file.

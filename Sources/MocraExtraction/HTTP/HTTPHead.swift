@@ -8,12 +8,14 @@ package enum HTTPHead {
     /// Before the name of a field that tells of the wire and not of the body that stands below it.
     static let wirePrefix = "X-Crawler-"
 
-    /// The head for a body that is stored decoded and in one piece: fields that say otherwise keep their
-    /// value under another name, as Common Crawl does it, and `Content-Length` is that of the body. A head
-    /// that is right stays as it came, byte by byte.
+    /// The head for a body that is stored in one piece. Fields that describe another form keep their value
+    /// under another name, as in Common Crawl, and `Content-Length` is that of the body. A head that is right
+    /// is returned unchanged.
     ///
-    /// - Parameter bodyBytes: Nil where the length is not about this body, as for HEAD.
-    package static func forDecodedBody(_ head: [UInt8], bodyBytes: Int?) -> [UInt8] {
+    /// - Parameters:
+    ///   - bodyBytes: Nil where the length is not about this body, as for HEAD.
+    ///   - isDecoded: Whether the body's content coding was removed.
+    package static func forStoredBody(_ head: [UInt8], bodyBytes: Int?, isDecoded: Bool = true) -> [UInt8] {
         var lines: [ArraySlice<UInt8>] = []
         // Other readers expect the status line at the very start.
         var changes = head.first != UInt8(ascii: "H")
@@ -21,7 +23,7 @@ package enum HTTPHead {
         for line in self.lines(head).lines {
             switch name(of: line) {
             case "transfer-encoding": break
-            case "content-encoding" where value(of: line).lowercased() != "identity": break
+            case "content-encoding" where isDecoded && value(of: line).lowercased() != "identity": break
             case "content-length":
                 guard let bodyBytes, value(of: line) != String(bodyBytes) else {
                     hasLength = true
@@ -92,7 +94,7 @@ package enum HTTPHead {
         return Parsed(status: status, fields: fields, end: end)
     }
 
-    /// The fields as they were before `forDecodedBody`.
+    /// The fields as they were before `forStoredBody`.
     package static func asReceived(_ fields: [(name: String, value: String)]) -> [(
         name: String, value: String
     )] {

@@ -80,6 +80,8 @@ public struct FetchRequest: Sendable {
     /// The largest audio, video, image, font, document or archive body to download. A response that declares
     /// a larger one ends after its headers, and one without a length is truncated here. Nil: no such limit.
     package var mediaBytesMax: Int?
+    /// Keeps a compressed body as it was received, beside the decoded one.
+    package var keepsEncodedBody: Bool = false
     /// Called on the loop's thread once the request has a connection, before it is written. False cancels the
     /// fetch. It must not use the loop. Streamed and batched fetches ignore it.
     package var maySend: (@Sendable () -> Bool)?

@@ -166,6 +166,14 @@ public struct FetchResponse: ~Copyable, Sendable {
         return body
     }
 
+    /// The body with its content coding, if it has one, is complete, and `FetchRequest.keepsEncodedBody` was
+    /// set.
+    package borrowing func encodedBodyCopy() -> [UInt8]? {
+        let encoded = unsafe lease.response.pointee.encoded_body
+        guard !isTruncated, let data = unsafe encoded.data else { return nil }
+        return unsafe Array(UnsafeBufferPointer(start: data, count: Int(encoded.length)))
+    }
+
     private static var reusedBytesMax: Int { 256 << 10 }
 
     private borrowing func appendBody(to body: inout [UInt8]) {

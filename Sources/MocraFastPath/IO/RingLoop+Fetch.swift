@@ -195,7 +195,8 @@ extension RingLoop {
             body_bytes_max: UInt64(max(request.bodyBytesMax ?? 0, 0)),
             min_bytes_per_s: request.upgrades ? 0 : UInt64(configuration.minRateBytesPerS ?? 0), proxy: nil,
             media_bytes_max: UInt64(max(request.mediaBytesMax ?? 0, 0)), idempotent: isIdempotent,
-            uses_search: request.usesSearchDomains || configuration.usesSearchDomains, may_send: nil,
+            uses_search: request.usesSearchDomains || configuration.usesSearchDomains,
+            keeps_encoded: request.keepsEncodedBody, may_send: nil,
             may_send_context: nil, check: mocra_check(request.check))
     }
 

@@ -56,7 +56,9 @@ struct PartEncoder: Sendable {
     private func writeText(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
         let output = try Output(spool, Self.outputFile, destination.compression)
         guard destination.format == .csv else {
-            return try forEachBlock(of: source) { lines throws(SinkError) in try output.write(lines) }
+            let items = try forEachBlock(of: source) { lines throws(SinkError) in try output.write(lines) }
+            try output.finish()
+            return items
         }
         var table = CSVTable(
             columns == .ofFirstItems ? format.csvColumns.map { .atLeast($0) } ?? columns : columns)
@@ -71,6 +73,7 @@ struct PartEncoder: Sendable {
             }
             try output.write(exchange(&hasHeader, with: true) ? rows : (table.header ?? []) + rows)
         }
+        try output.finish()
         format.csvColumns = table.names
         return items
     }
@@ -90,24 +93,24 @@ private final class Output {
     private let spool: SpoolDirectory
     private let name: String
     private let file: FileDescriptor
-    private var packer: FramePacker?
-    private let isCompressed: Bool
+    /// Nil without compression.
+    private var frames: FrameQueue?
 
     init(_ spool: SpoolDirectory, _ name: String, _ compression: OutputCompression) throws(SinkError) {
-        (self.spool, self.name, isCompressed) = (spool, name, compression != .none)
+        (self.spool, self.name) = (spool, name)
         file = try spool.access(name) { path throws(FileDescriptor.Failure) in
             try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_TRUNC)
         }
-        if isCompressed { packer = FramePacker(compression == .gzip ? .gzip : .zstd) }
+        frames = FramePackers.forItems(compression).map { FrameQueue($0, path: spool.path(of: name)) }
     }
 
     func write(_ bytes: [UInt8]) throws(SinkError) {
-        var frame: [UInt8] = []
-        guard !isCompressed || packer?.pack(bytes.span, into: &frame) == true else {
-            throw .cannotWrite(path: spool.path(of: name), reason: "out of memory for compression")
-        }
-        try spool.access(name) { _ throws(FileDescriptor.Failure) in
-            try file.write(isCompressed ? frame : bytes)
-        }
+        if frames == nil { try append(bytes) } else { try frames?.add(bytes, write: append) }
+    }
+
+    func finish() throws(SinkError) { try frames?.drain(write: append) }
+
+    private func append(_ bytes: [UInt8]) throws(SinkError) {
+        try spool.access(name) { _ throws(FileDescriptor.Failure) in try file.write(bytes) }
     }
 }

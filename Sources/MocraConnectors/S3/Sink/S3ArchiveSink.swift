@@ -31,10 +31,9 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
     }
 
     func add(_ page: ArchivedPage) -> ArchiveReceipt {
-        let receipt = ArchiveReceipt()
-        spool.pages.withLock { $0.append((page, receipt)) }
-        if case .terminated = events.yield(.pages) { spool.refuseWaitingPages(.closed(path: name)) }
-        return receipt
+        spool.pages.add(page) { [events, spool, name] in
+            if case .terminated = events.yield(.pages) { spool.refuseWaitingPages(.closed(path: name)) }
+        }
     }
 
     func close() async throws(SinkError) {
@@ -62,7 +61,7 @@ private actor ArchiveSpool {
     /// How long pages wait for the uploader before the run fails. Nothing cancels their wait.
     private static let stallMs = 60_000
 
-    nonisolated let pages = Mutex<[(page: ArchivedPage, receipt: ArchiveReceipt)]>([])
+    nonisolated let pages: ArchiveQueue
 
     private nonisolated let thread = NamedThread(name: "mocra-archive")
     private let uploader: PartUploader
@@ -78,12 +77,13 @@ private actor ArchiveSpool {
 
     init(_ uploader: PartUploader, _ context: SinkContext, _ events: AsyncStream<Event>.Continuation) {
         (self.uploader, self.context, self.events) = (uploader, context, events)
+        pages = ArchiveQueue(isCompressed: OutputCompression(path: uploader.name(of: 1)) == .gzip)
     }
 
     deinit { thread.stop() }
 
     nonisolated func refuseWaitingPages(_ error: SinkError) {
-        for (_, receipt) in pages.withLock({ exchange(&$0, with: []) }) { receipt.tell(error) }
+        for (_, receipt) in pages.takeEncoded() { receipt.tell(error) }
     }
 
     func run(_ stream: AsyncStream<Event>) async {
@@ -95,6 +95,7 @@ private actor ArchiveSpool {
                 case .pages: try await writePages()
                 case .aged(let part): if part == number { try sealAged() }
                 case .close:
+                    try await writePages(waiting: true)
                     try begin()
                     try seal()
                 }
@@ -107,19 +108,19 @@ private actor ArchiveSpool {
         refuseWaitingPages(.closed(path: uploader.name))
     }
 
-    /// Writes the waiting pages with one sync.
-    private func writePages() async throws(SinkError) {
-        guard pages.withLock({ !$0.isEmpty }) else { return }
+    /// Writes the waiting pages with one sync. With `waiting`, it includes those that are not encoded yet.
+    private func writePages(waiting: Bool = false) async throws(SinkError) {
+        guard waiting ? !pages.isEmpty : pages.hasEncoded else { return }
         try begin()
         try uploader.start()
         if part?.byteCount ?? 0 >= uploader.destination.rotateBytes {
             try await uploader.waitForRoom(stallMs: Self.stallMs)
             try seal()
         }
-        let batch = pages.withLock { exchange(&$0, with: []) }
+        let batch = pages.takeEncoded(waiting: waiting)
         do throws(SinkError) {
             if part == nil { try open() }
-            for (page, _) in batch { try part?.append(page) }
+            for (page, _) in batch { try part?.append(page, from: pages.encoder) }
             try part?.commit(isDurable: isDurable)
         } catch {
             // The next start cuts off a partial record.
@@ -132,6 +133,7 @@ private actor ArchiveSpool {
     }
 
     private func open() throws(SinkError) {
+        pages.encoder.forgetBodies()
         part = try WARCFiles(
             path: uploader.spool.path(of: uploader.name(of: number)), appending: false, options)
         if isDurable { try uploader.spool.sync() }

@@ -167,6 +167,12 @@ struct WorkingSetMachine: Sendable {
         return host
     }
 
+    /// For the next second, admits hosts only in place of those that leave.
+    mutating func pauseGrowth(at now: LoopInstant) {
+        capacity = max(memberCount, Self.poolSizeMin)
+        growsAt = now.advanced(byMs: 1_000)
+    }
+
     /// Starts the visit of a host now, if it waits.
     mutating func expedite(_ host: Int) {
         guard hosts[host].state == .waiting else { return }

@@ -17,6 +17,7 @@ final class Outbox: Sendable {
     private struct Entry: Sendable {
         var sequence: UInt64
         var items: ItemBatch
+        let queuedAt: LoopInstant = .now()
     }
 
     /// The delivery queue of one sink.
@@ -25,13 +26,14 @@ final class Outbox: Sendable {
         let isShared: Bool
         var entries: [Entry] = []
         var progress = SinkProgress()
+        var lag: SinkLagMachine = SinkLagMachine()
         var hasFailed = false
         /// The drain's pause between commits, which `close` cuts short.
         var pause: Task<Void, Never>?
         /// Its delivery task, while that waits for entries.
         var drain: CheckedContinuation<Void, Never>?
 
-        var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax }
+        var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax || lag.isFull && !hasFailed }
         var hasGatheredEnough: Bool { isShared && progress.waitingBytes >= Outbox.sharedGatherBytes }
 
         mutating func take() -> [Entry] {
@@ -44,6 +46,7 @@ final class Outbox: Sendable {
             // The rows that a stalled sink skips must not pile up in memory.
             if entry.items.isEmpty, entries.last?.items.isEmpty == true { entries.removeLast() }
             entries.append(entry)
+            if !entry.items.isEmpty { lag.queued() }
             progress.waitingBytes += entry.items.lines.count
             if hasGatheredEnough { pause.take()?.cancel() }
         }
@@ -394,6 +397,7 @@ final class Outbox: Sendable {
                 return committedAt
             }
             for var entry in entries {
+                let hasItems = !entry.items.isEmpty
                 if !takesSources, entry.items.source?.page == ItemBatch.Source.changes {
                     entry.items = ChangeItem.droppingSources(of: entry.items)
                 }
@@ -404,7 +408,7 @@ final class Outbox: Sendable {
                 } catch {
                     throw .sink(error)
                 }
-                state.withLock { $0.lines[index].progress.items += entry.items.count }
+                if hasItems { noteWritten(entry, index) }
                 uncommitted += entry.items.lines.count
                 last = entry.sequence
                 guard uncommitted >= sink.commitBytes.upperBound else { continue }
@@ -413,6 +417,15 @@ final class Outbox: Sendable {
                 (last, uncommitted) = (0, 0)
             }
         }
+    }
+
+    private func noteWritten(_ entry: Entry, _ index: Int) {
+        let waiting = state.withLock { state in
+            state.lines[index].progress.items += entry.items.count
+            state.lines[index].lag.written(queuedAt: entry.queuedAt, at: .now())
+            return state.takeWaiting()
+        }
+        for continuation in waiting { continuation.resume() }
     }
 
     /// Whether the sink's commit may be deferred for more items.

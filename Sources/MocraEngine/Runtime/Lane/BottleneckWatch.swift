@@ -10,8 +10,6 @@ final class BottleneckWatch {
 
     /// Its action must call `sample`.
     var alarm: LaneAlarm
-    /// Workers whose page waits for a sink.
-    var waitingForSinks: Int = 0
     private(set) var history: BottleneckHistory = BottleneckHistory()
 
     private let loop: RingLoop?
@@ -51,7 +49,7 @@ final class BottleneckWatch {
         case nil: if lane.context.isPaused { return nil }
         }
         let inFlight = lane.statistics.inFlight
-        if waitingForSinks > inFlight { return .sink }
+        if lane.sinkGate.waitingCount > inFlight || !lane.sinkGate.isOpen { return .sink }
         switch loop?.windowState?.limit {
         case .link?: return .link
         case .bandwidth?: return .bandwidth

@@ -56,6 +56,7 @@ import MocraFastPath
     var unreported: [(id: RequestID, failure: FetchFailure)] = []
     /// How many stages can take no more pages for now.
     var saturatedStages: Int = 0
+    var sinkGate: SinkGate = SinkGate()
     var workers: WorkerPool
     private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
@@ -194,7 +195,7 @@ import MocraFastPath
     }
 
     private var mayStartJobs: Bool {
-        !isStopping && !context.isPaused && saturatedStages == 0 && !reachability.holdsBack
+        !isStopping && !context.isPaused && saturatedStages == 0 && sinkGate.isOpen && !reachability.holdsBack
     }
 
     private func hasWork() -> Bool {

@@ -60,9 +60,9 @@ struct PageProcessor: Sendable {
     func finish(_ attempt: Attempt, _ verdict: Verdict, on lane: isolated CrawlLane) async {
         guard !attempt.isSettled else { return }
         var verdict = lane.review(
-            attempt.writes.isEmpty ? verdict : await afterWrites(attempt, verdict), attempt)
+            attempt.writes.isEmpty ? verdict : await afterWrites(attempt, verdict, on: lane), attempt)
         // The verdict phase may have added more.
-        if !attempt.writes.isEmpty, case .commit = verdict { verdict = await afterWrites(attempt, verdict) }
+        if !attempt.writes.isEmpty, case .commit = verdict { verdict = await afterWrites(attempt, verdict, on: lane) }
         guard case .commit = verdict else { return lane.settle(attempt, verdict) }
         lane.statistics.count(attempt.gaps)
         if let failure = await lane.commitPath.commit(attempt, on: lane) {
@@ -71,15 +71,17 @@ struct PageProcessor: Sendable {
         lane.settle(attempt, .commit)
         // The page is safe. Slow sinks hold up only the worker.
         guard let outbox = context.durable?.outbox, !outbox.hasRoom else { return }
-        lane.bottlenecks.waitingForSinks += 1
+        lane.sinkGate.beginWait()
         await outbox.waitForRoom()
-        lane.bottlenecks.waitingForSinks -= 1
+        lane.sinkGate.endWait(&lane.frontier.workingSet)
     }
 
     @inline(never)
-    private func afterWrites(_ attempt: Attempt, _ verdict: Verdict) async -> Verdict {
+    private func afterWrites(_ attempt: Attempt, _ verdict: Verdict, on lane: isolated CrawlLane) async -> Verdict {
         // A host's backoff must begin at once, and the page will have another response.
         if case .retry(_, .target, _) = verdict { return verdict }
+        lane.sinkGate.beginWait()
+        defer { lane.sinkGate.endWait(&lane.frontier.workingSet) }
         for write in exchange(&attempt.writes, with: []) {
             if let error = await write() { return .failRun(.sink(error)) }
         }

@@ -7,6 +7,7 @@ final class FetchRequestBuilder {
     private let sessions: RunSessions
     private let review: PageReview
     private let readsAllBodies: Bool
+    private let keepsEncodedBodies: Bool
     private let stages: [any HeaderStage]
 
     init(_ context: RunContext, stages: [any HeaderStage]) {
@@ -15,6 +16,7 @@ final class FetchRequestBuilder {
         sessions = context.sessions
         review = context.urlRules.review
         readsAllBodies = context.plan.recordsResponses
+        keepsEncodedBodies = readsAllBodies && context.plan.configuration.download.archivesReceivedBodies
         self.stages = stages
     }
 
@@ -43,6 +45,7 @@ final class FetchRequestBuilder {
         if fetch.bodyBytesMax == nil, !readsAllBodies {
             fetch.mediaBytesMax = review.mediaBytesMax(for: modules[module])
         }
+        fetch.keepsEncodedBody = keepsEncodedBodies
         fetch.usesSearchDomains = coordinator.isSeedHost(request.url.host)
         // An immediate resend would ignore the host's delay, so the frontier retries instead.
         fetch.resendsOverFreshConnection = !isPaced

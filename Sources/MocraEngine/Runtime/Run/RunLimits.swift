@@ -19,9 +19,11 @@ final class RunLimits: Sendable {
         obeysRobots: Bool,
         failsHostsEarly: Bool = false
     ) {
-        let budgetBytes = configuration.frontier.memoryBudgetMb << 20
-        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / lifeCycle.sharers)
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
+        let budgetMb = configuration.frontier.memoryBudgetMb
+        let isDefault = budgetMb == FrontierConfiguration().memoryBudgetMb
+        let budgetBytes = (isDefault ? max(budgetMb, 64 * loops) : budgetMb) << 20
+        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / lifeCycle.sharers)
         let poolSize = configuration.poolSize(loops: loops)
         self.laneCount = laneCount
         fetch = configuration.download.fetch

@@ -35,6 +35,13 @@ public struct ArchiveReplay: Sendable {
         fileprivate mutating func note(_ text: String) {
             if notices.count < 10 { notices.append(text) }
         }
+
+        fileprivate mutating func add(_ other: Summary) {
+            (pages, items, dropped) = (pages + other.pages, items + other.items, dropped + other.dropped)
+            (missing, failed, damaged) = (missing + other.missing, failed + other.failed, damaged + other.damaged)
+            for notice in other.notices { note(notice) }
+            warningTable.add(contentsOf: other.warnings)
+        }
     }
 
     /// The result of the first pass, which numbers the responses across all files.
@@ -46,6 +53,44 @@ public struct ArchiveReplay: Sendable {
         var hasOwnPages = false
     }
 
+    /// The pages that are being replayed, in the order of the archives.
+    private struct Window {
+        typealias Page = Task<(items: ItemBatch, summary: Summary), any Error>
+
+        private static let bytesMax: Int = 256 << 20
+
+        let pagesMax: Int
+        let sinks: [any Sink]
+        var summary: Summary = Summary()
+        var pages: FirstInFirstOut<(task: Page, bytes: Int)> = FirstInFirstOut()
+        var bytes: Int = 0
+
+        /// Returns when there is room for the next page.
+        mutating func add(_ page: Page, bytes count: Int) async throws {
+            pages.append((page, count))
+            bytes += count
+            while pages.count >= pagesMax || bytes > Self.bytesMax { try await writeFirst() }
+        }
+
+        mutating func writeAll() async throws {
+            while !pages.isEmpty { try await writeFirst() }
+        }
+
+        private mutating func writeFirst() async throws {
+            guard let page = pages.popFirst() else { return }
+            bytes -= page.bytes
+            let result = try await withTaskCancellationHandler {
+                try await page.task.value
+            } onCancel: {
+                page.task.cancel()
+            }
+            summary.add(result.summary)
+            for sink in sinks where !result.items.isEmpty { try await sink.write(result.items) }
+        }
+    }
+
+    /// Whether pages are parsed on all cores. Set it only if a page's items do not depend on earlier pages.
+    package var isConcurrent: Bool = false
     /// They add to the module's own purposes.
     package var usage = UsageConfiguration()
     private let module: CompiledModule
@@ -95,14 +140,15 @@ public struct ArchiveReplay: Sendable {
     /// bytes per URL.
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
         let survey = try survey(paths)
-        var summary = Summary()
+        var window = Window(pagesMax: isConcurrent ? 8 * ProcessorCount.available : 1, sinks: sinks)
+        defer { while let page = window.pages.popFirst() { page.task.cancel() } }
         if survey.captures.superseded > 0 {
-            summary.note(
+            window.summary.note(
                 "repeated captures skipped: \(survey.captures.superseded); each URL is replayed once, from"
                     + " its last successful capture if it has one")
         }
-        let purposes = module.purposes(under: usage)
-        if !purposes.isEmpty { summary.note(UsageConfiguration.ownSignalsNotice) }
+        if !module.purposes(under: usage).isEmpty { window.summary.note(UsageConfiguration.ownSignalsNotice) }
+        let originals = survey.originals
         var number = 0
         for path in paths {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
@@ -111,31 +157,16 @@ public struct ArchiveReplay: Sendable {
                 guard isPage(answer), survey.captures.contains(answer, number: number),
                     !survey.hasOwnPages || answer.facts?.module == module.name
                 else { continue }
-                switch try ArchivedResponse(answer.record, originals: survey.originals) {
-                case .read(let url, let response):
-                    if !purposes.isEmpty,
-                        let reason = OriginUsage().preferences(for: url, Download(response)).reason(
-                            against: purposes)
-                    {
-                        summary.warningTable.add(
-                            .usageReserved(url, reason: reason, remedy: "ask the publishers for permission"))
-                        continue
-                    }
-                    let items = try await items(of: answer, url, response, &summary)
-                    for sink in sinks where !items.isEmpty { try await sink.write(items) }
-                case .unreadable(let reason):
-                    summary.missing += 1
-                    let url = (answer.record.url ?? "").debugDescription
-                    summary.note(
-                        "\(path.debugDescription), byte \(answer.place.offset): skipped \(url): \(reason)")
-                }
+                let page = Window.Page { try await replay(answer, in: path, originals) }
+                try await window.add(page, bytes: answer.record.blockBytes)
             }
-            summary.damaged += answers.damageCount
-            for error in answers.damage { summary.note("\(error); skipped to the next valid record") }
-            if let truncation = answers.truncation { summary.note(truncation.description) }
+            try await window.writeAll()
+            window.summary.damaged += answers.damageCount
+            for error in answers.damage { window.summary.note("\(error); skipped to the next valid record") }
+            if let truncation = answers.truncation { window.summary.note(truncation.description) }
         }
         for sink in sinks { try await sink.close() }
-        return summary
+        return window.summary
     }
 
     private func survey(_ paths: [String]) throws(WARCError) -> Survey {
@@ -164,6 +195,29 @@ public struct ArchiveReplay: Sendable {
     }
 
     // MARK: One page
+
+    private func replay(_ answer: ArchivedAnswers.Answer, in path: String, _ originals: ArchivedOriginals)
+        async throws -> (items: ItemBatch, summary: Summary)
+    {
+        var summary = Summary()
+        switch try ArchivedResponse(answer.record, originals: originals) {
+        case .read(let url, let response):
+            let purposes = module.purposes(under: usage)
+            guard !purposes.isEmpty,
+                let reason = OriginUsage().preferences(for: url, Download(response)).reason(against: purposes)
+            else {
+                let items = try await items(of: answer, url, response, &summary)
+                return (items, summary)
+            }
+            summary.warningTable.add(
+                .usageReserved(url, reason: reason, remedy: "ask the publishers for permission"))
+        case .unreadable(let reason):
+            summary.missing += 1
+            let url = (answer.record.url ?? "").debugDescription
+            summary.note("\(path.debugDescription), byte \(answer.place.offset): skipped \(url): \(reason)")
+        }
+        return (ItemBatch(), summary)
+    }
 
     /// Passes an archived response to its step, and returns the items.
     private func items(

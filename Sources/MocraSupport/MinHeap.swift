@@ -1,16 +1,16 @@
 /// A binary min-heap.
-struct MinHeap<Element: Comparable & Sendable>: Sendable {
-    private var elements: [Element] = []
+@usableFromInline package struct MinHeap<Element: Comparable & Sendable>: Sendable {
+    @usableFromInline var elements: [Element] = []
 
-    init() {}
+    @inlinable package init() {}
 
-    var count: Int { elements.count }
+    @inlinable package var count: Int { elements.count }
 
     /// The smallest element. Complexity: O(1).
-    var first: Element? { elements.first }
+    @inlinable package var first: Element? { elements.first }
 
     /// Complexity: O(log n).
-    mutating func insert(_ element: Element) {
+    @inlinable package mutating func insert(_ element: Element) {
         elements.append(element)
         var index = elements.count - 1
         while index > 0 {
@@ -22,10 +22,10 @@ struct MinHeap<Element: Comparable & Sendable>: Sendable {
     }
 
     /// Removes a leaf, which is one of the larger elements but not necessarily the largest. Complexity: O(1).
-    mutating func removeLast() -> Element? { elements.popLast() }
+    @inlinable package mutating func removeLast() -> Element? { elements.popLast() }
 
     /// Complexity: O(log n).
-    mutating func removeFirst() -> Element? {
+    @inlinable package mutating func removeFirst() -> Element? {
         guard let first = elements.first else { return nil }
         let last = elements.removeLast()
         guard !elements.isEmpty else { return first }

@@ -1,0 +1,97 @@
+import MocraFastPath
+import Synchronization
+
+/// A page's WARC records, ready to be appended.
+package struct EncodedPage: Sendable {
+    /// Kept for `ArchiveEncoder.confirm`.
+    let page: ArchivedPage
+    let payload: ArchivedPayload
+    /// The record that `answer` is a revisit of.
+    let refersTo: UUIDv7?
+    /// The response or revisit record, and then the other records. Nil if compression ran out of memory.
+    let bytes: (answer: [UInt8], others: [UInt8])?
+    let indexEntry: WARCIndex.Entry?
+    /// Set if later copies of the body can refer to this response.
+    let original: ArchivedOriginal?
+}
+
+/// Hashes, builds and compresses WARC records, so that an archive's writer only appends them.
+///
+/// Isolation: any thread.
+package final class ArchiveEncoder: Sendable {
+    private let isCompressed: Bool
+    private let ids: UUIDv7Generator = UUIDv7Generator()
+    /// It has only bodies that were appended, so that a revisit never precedes its original in the file.
+    private let bodies: Mutex<ArchivedBodies> = Mutex(ArchivedBodies())
+
+    package init(isCompressed: Bool) { self.isCompressed = isCompressed }
+
+    func encode(_ page: ArchivedPage) -> EncodedPage {
+        let payload = ArchivedPayload(page)
+        return encode(page, payload, earlier: bodies.withLock { $0[payload] })
+    }
+
+    /// Returns the records to append next. They are encoded again if the same body was appended or forgotten
+    /// in the meantime.
+    func confirm(_ encoded: EncodedPage) -> EncodedPage {
+        let earlier = bodies.withLock { $0[encoded.payload] }
+        let current =
+            earlier?.id == encoded.refersTo ? encoded : encode(encoded.page, encoded.payload, earlier: earlier)
+        if let original = current.original { bodies.withLock { $0.insert(current.payload, original) } }
+        return current
+    }
+
+    /// Lets no later record refer to an earlier one.
+    package func forgetBodies() { bodies.withLock { $0 = ArchivedBodies() } }
+
+    func nextID() -> UUIDv7 { ids.next() }
+
+    /// The record as it is stored. Nil if compression runs out of memory.
+    func bytes(of record: WARCRecord, isPacked: Bool = false) -> [UInt8]? {
+        guard isCompressed else { return record.bytes }
+        return (isPacked ? FramePackers.storedGzip : FramePackers.fastGzip).pack(record.bytes)
+    }
+
+    private func encode(_ page: ArchivedPage, _ payload: ArchivedPayload, earlier: ArchivedOriginal?)
+        -> EncodedPage
+    {
+        let records = ArchivedRecords(page, payload: payload.digest, earlier: earlier, ids: ids)
+        // Below this size, the record's headers are worth compressing.
+        let isPacked = page.coding != nil && earlier == nil && page.body.count >= 8 << 10
+        let others = records.others.compactMap { bytes(of: $0) }
+        let answer = others.count == records.others.count ? bytes(of: records.answer, isPacked: isPacked) : nil
+        return EncodedPage(
+            page: page, payload: payload, refersTo: earlier?.id,
+            bytes: answer.map { ($0, others.reduce([], +)) }, indexEntry: WARCIndex.Entry(records.answer),
+            original: records.original)
+    }
+}
+
+/// The pages on their way to an archive's writer. They are encoded on all cores, and keep their order.
+///
+/// Isolation: any thread.
+package final class ArchiveQueue: Sendable {
+    package typealias Page = (page: EncodedPage, receipt: ArchiveReceipt)
+
+    package let encoder: ArchiveEncoder
+    private let jobs: OrderedJobs<Page> = OrderedJobs()
+
+    package init(isCompressed: Bool) { encoder = ArchiveEncoder(isCompressed: isCompressed) }
+
+    package var hasEncoded: Bool { jobs.hasFinished }
+    package var isEmpty: Bool { jobs.count == 0 }
+
+    /// - Parameter onEncoded: Called on another thread, when `takeEncoded` may have more.
+    package func add(_ page: ArchivedPage, onEncoded: @escaping @Sendable () -> Void) -> ArchiveReceipt {
+        let receipt = ArchiveReceipt()
+        jobs.submit({ [encoder] in (encoder.encode(page), receipt) }, onFinish: onEncoded)
+        return receipt
+    }
+
+    /// The pages that are ready, in order. With `waiting`, blocks until all are.
+    package func takeEncoded(waiting: Bool = false) -> [Page] {
+        var pages: [Page] = []
+        while let page = waiting ? jobs.waitForNext() : jobs.takeFinished() { pages.append(page) }
+        return pages
+    }
+}

@@ -1,0 +1,36 @@
+import MocraFastPath
+import Testing
+
+@testable import MocraEngine
+
+@Suite("A slow sink")
+struct SinkLagMachineTests {
+    private let start = LoopInstant(nanoseconds: 1)
+
+    @Test func `holds back the crawl from its first late item until it has caught up`() {
+        var lag = SinkLagMachine()
+        for _ in 0..<1_000 { lag.queued() }
+        lag.written(queuedAt: start, at: start.advanced(byMs: 100))
+        #expect(!lag.isFull)
+        lag.written(queuedAt: start, at: start.advanced(byMs: 4_000))
+        #expect(lag.isFull)
+        for _ in 0..<800 { lag.written(queuedAt: start, at: start) }
+        #expect(!lag.isFull)
+        for _ in 0..<100 { lag.queued() }
+        #expect(lag.isFull)
+        for _ in 0..<298 { lag.written(queuedAt: start, at: start) }
+        for _ in 0..<1_000 { lag.queued() }
+        #expect(!lag.isFull)
+    }
+
+    @Test func `admits no further hosts while pages wait for it`() {
+        var set = WorkingSetMachine(poolSize: 1_024)
+        for host in 0..<2_000 {
+            set.register(host)
+            _ = set.added(to: host, needsRobots: false, at: start)
+        }
+        set.pauseGrowth(at: start)
+        #expect(set.admit(at: start.advanced(byMs: 500), canFetchRobots: true) == nil)
+        #expect(set.admit(at: start.advanced(byMs: 1_000), canFetchRobots: true) != nil)
+    }
+}
