@@ -186,8 +186,9 @@ package struct RunShards {
 
     /// The rows whose keys begin with a host key.
     private static func ranges(of shard: UInt8) -> [(StoreTable, [UInt8], [UInt8])] {
-        let (deferred, failed) = (Array("\(DeferredURLs.prefix)/".utf8), Array("\(FailedURLs.prefix)/".utf8))
-        return [(.seen, []), (.frontier, []), (.meta, deferred), (.meta, failed)].map { table, prefix in
+        let names = DeferredURLs.Reason.allCases.map(\.rawValue) + [FailedURLs.prefix]
+        let meta: [(StoreTable, [UInt8])] = names.map { "\($0)/" }.sorted().map { (.meta, Array($0.utf8)) }
+        return ([(.seen, []), (.frontier, [])] + meta).map { table, prefix in
             (table, prefix + [shard], prefix + end(of: shard))
         }
     }

@@ -262,6 +262,15 @@ extension EngineConfiguration {
             "frontier.exclude", .texts(\.frontier.exclude, lengthMax: 4_096, .patterns),
             "Skip discovered URLs that match any of these patterns."),
         ConfigurationKey(
+            "frontier.block_lists", .texts(\.frontier.blockLists, lengthMax: 4_096),
+            "Files of domains that get no request, in plain or hosts-file form. Changes apply at once."),
+        ConfigurationKey(
+            "frontier.follow_nofollow", .boolean(\.frontier.followsNofollowLinks),
+            "Follow links with rel=nofollow. They are always followed if politeness.robots is \"ignore\"."),
+        ConfigurationKey(
+            "frontier.merge_mirrors", .boolean(\.frontier.mergesMirrors),
+            "Crawl a site under one name if it serves the same pages with and without www."),
+        ConfigurationKey(
             "frontier.trap_guard", .boolean(\.frontier.trapGuard),
             "Defer URL patterns that keep generating near-identical pages. Resume with false to fetch them."
         ),

@@ -164,6 +164,12 @@ public struct FrontierConfiguration: Sendable, Equatable {
     /// `exclude`.
     public var include: [String] = []
     public var exclude: [String] = []
+    /// Files of domains that get no request, with their subdomains. They are read again when they change.
+    public var blockLists: [String] = []
+    /// Whether links with `rel=nofollow` are followed.
+    public var followsNofollowLinks: Bool = true
+    /// Whether a site that has the same pages with and without `www` is crawled under one name.
+    public var mergesMirrors: Bool = true
     /// Whether endlessly generated URLs are refused. Turn it off if pages that differ only in numbers matter.
     public var trapGuard = true
     /// The `URLCanonicalization` rules to apply before deduplication, by their names in snake case.

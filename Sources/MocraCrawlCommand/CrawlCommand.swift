@@ -157,6 +157,8 @@ package struct CrawlCommand: AsyncParsableCommand {
             rotate: items.rotate,
             outputSecret: items.outputSecret, outputArray: items.outputArray ? true : nil)
         (plan.include, plan.exclude) = (Self.joined(scope.include), Self.joined(scope.exclude))
+        plan.blockLists = scope.blockList.isEmpty ? nil : scope.blockList
+        plan.skipsNofollow = scope.skipNofollow ? true : nil
         plan.cookies = try cookieOptions.plan(isQuiet: reporting.quiet)
         plan.cache = try cacheOptions.plan()
         (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
@@ -484,6 +486,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         for text in plan.set ?? [] where !CrawlPlan.isDownloaderSetting(text) {
             try set(text, in: &configuration)
         }
+        configuration.frontier.blockLists += plan.blockLists ?? []
         if let state {
             configuration.channel.backend = .rocksdb
             configuration.node.dataDirectory = state.path

@@ -53,6 +53,13 @@ extension CrawlCommand {
                 "Skip links whose URL matches this regular expression. Repeatable.", valueName: "regex"))
         var exclude: [String] = []
         @Option(
+            help: ArgumentHelp(
+                "Send no request to the domains in this file, or their subdomains. Changes to the file apply"
+                    + " during the crawl. Repeatable.", valueName: "file"))
+        var blockList: [String] = []
+        @Flag(help: "Skip links with rel=nofollow.")
+        var skipNofollow: Bool = false
+        @Option(
             parsing: .unconditional,
             help: ArgumentHelp("Maximum number of links to follow from a seed URL.", valueName: "steps"))
         var depth: String?

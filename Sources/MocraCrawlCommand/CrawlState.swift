@@ -76,6 +76,8 @@ package struct CrawlPlan: Codable, Equatable {
     var saveMaxSize: String?
     var maxBandwidth: String?
     var warcBodies: String?
+    var blockLists: [String]?
+    var skipsNofollow: Bool?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -123,6 +125,8 @@ package struct CrawlPlan: Codable, Equatable {
         plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
         plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
         plan.warcBodies = warcBodies ?? earlier.warcBodies
+        plan.blockLists = blockLists ?? earlier.blockLists
+        plan.skipsNofollow = skipsNofollow ?? earlier.skipsNofollow
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
         // A new flag or `--set` overrides an earlier `--set` of the same key.
@@ -150,6 +154,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--warc-bodies", "download_config.warc_bodies", warcBodies),
             ("--include", "frontier.include", include),
             ("--exclude", "frontier.exclude", exclude),
+            ("--skip-nofollow", "frontier.follow_nofollow", skipsNofollow == true ? "false" : nil),
             ("--allow-private", "download_config.address_policy", allowPrivate ? "any" : nil),
         ]
     }
@@ -162,24 +167,14 @@ package struct CrawlPlan: Codable, Equatable {
 
     /// The flag that may make this plan admit URLs that `earlier` refused; nil if there is none.
     func wider(than earlier: CrawlPlan) -> String? {
-        for (key, value) in (earlier.set ?? []).map(Self.setting) where Self.isShareOfBudget(key) {
-            let now = (set ?? []).last { Self.setting($0).key == key }.flatMap { Self.setting($0).value }
-            if let before = value.flatMap({ Int($0) }), now.flatMap({ Int($0) }) ?? .max > before {
-                return "--set \(key)"
-            }
-        }
         if let before = earlier.depth.flatMap({ Int($0) }), depth.flatMap({ Int($0) }) ?? .max > before {
             return "--depth"
         }
         if allowHost.count > earlier.allowHost.count { return "--allow-host" }
-        if include != earlier.include { return "--include" }
-        if exclude != earlier.exclude { return "--exclude" }
+        if earlier.include != nil, include != earlier.include { return "--include" }
+        let excluded = Set((exclude ?? "").split(separator: " "))
+        if !excluded.isSuperset(of: (earlier.exclude ?? "").split(separator: " ")) { return "--exclude" }
         return robots == "ignore" && earlier.robots != "ignore" ? "--robots" : nil
-    }
-
-    /// Whether a key is a per-host or per-domain budget. Those filter URLs, while a run's leaves them queued.
-    private static func isShareOfBudget(_ key: String) -> Bool {
-        key.hasPrefix("frontier.max_") && key.contains("_per_")
     }
 
     /// A server reads only one of two sessions, so a new one must take the old one's place.
@@ -314,6 +309,7 @@ package final class CrawlState {
         plan.config = plan.config.map(absolute)
         plan.caFile = plan.caFile.map(absolute)
         plan.identity = plan.identity.map(absolute)
+        plan.blockLists = plan.blockLists?.map(absolute)
         plan.checksum = nil
         do {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))

@@ -115,6 +115,14 @@ public struct CrawlScope: Sendable, Equatable {
             || wildcards.contains { $0.matches(host) } || seedIndex?.contains(host: host) == true
     }
 
+    /// Whether it allows any number of registrable domains, as `*` and `*.org` do.
+    package var isOpen: Bool {
+        allowsAll
+            || wildcards.contains {
+                $0.name.isEmpty || (try? WebURL("http://\($0.name.dropFirst())/"))?.registrableDomain == nil
+            }
+    }
+
     package var hasSeeds: Bool { !seedHosts.isEmpty || seedIndex != nil }
 
     package func isSeedHost(_ host: Substring) -> Bool {

@@ -10,7 +10,17 @@ extension FrontierMachine {
 
     /// Takes a slot at the host's address.
     mutating func beginAtAddress(_ host: Int) -> AddressAnswer {
+        if let groups = rateGroups, groups.isActive, !hosts[host].isDropped,
+            places == nil || !hosts[host].address.needsLookup, case let now = latest,
+            let turn = groups.takeTurn(&hosts[host], at: now)
+        {
+            hosts[host].groupTurnAt = turn
+            reschedule(host)
+            return .waits
+        }
         guard places != nil else { return .begins }
+        // A dropped host needs no lookup to refuse its URLs.
+        if hosts[host].isDropped, hosts[host].address.needsLookup { hosts[host].address.skipLookup() }
         let answer = hosts[host].address.begin(for: AddressPlace.Host(lane: lane, host: host), at: latest)
         if answer == .begins { return .begins }
         reschedule(host)

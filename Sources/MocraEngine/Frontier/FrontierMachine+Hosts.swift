@@ -19,7 +19,7 @@ extension FrontierMachine {
     private mutating func hostIndex(named host: Substring) -> Int {
         if let known = hosts.indicesByName[host] { return known }
         let index = hosts.create(host)
-        workingSet.register(index)
+        workingSet.register(index, domain: workingSet.weights == nil ? 0 : WebURL.domainKey(ofHost: host))
         cacheIfIdle(index)
         return index
     }

@@ -8,9 +8,26 @@ struct FrontierOrder: Sendable, Equatable {
 }
 
 extension FrontierMachine {
-    /// Applies an operator's override to a host, replacing the previous one.
-    mutating func order(_ order: FrontierOrder, host name: String) {
-        guard let host = hosts.apply(order, to: name) else { return }
+    /// Applies an operator's override to a host, or with `*.NAME` to a domain. Returns the previous one.
+    @discardableResult
+    mutating func order(_ order: FrontierOrder, host name: String) -> FrontierOrder? {
+        let previous = hosts.rules.set(order, for: name)
+        if HostRules.isWildcard(name) {
+            applyRules()
+        } else if let host = hosts.indicesByName[name[...]] {
+            applyRules(to: host)
+        }
+        return previous
+    }
+
+    /// Applies the current rules to the hosts in memory. Complexity: O(hosts).
+    mutating func applyRules() {
+        for host in hosts.indicesByName.values { applyRules(to: host) }
+    }
+
+    private mutating func applyRules(to host: Int) {
+        let order = hosts.rules.order(for: hosts[host].name[...])
+        hosts[host].heed(order)
         // Refusing its URLs takes no connection.
         if order.isDropped { workingSet.expedite(host) }
         reschedule(host)

@@ -33,6 +33,9 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Stored requests that a module's rate limit has postponed, so that the pager can load others.
     private(set) var sentAway: [Payload] = []
     private(set) var admission: AdmissionRules
+    var waste: WasteMachine = WasteMachine()
+    /// Nil if hosts back off only on their own.
+    var rateGroups: RateGroups?
     /// Nil without a per-address limit.
     let places: AddressPlaces?
     let lane: Int
@@ -43,22 +46,24 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private(set) var latest = LoopInstant(nanoseconds: 0)
 
     /// - Parameters:
-    ///   - places, domains: Shared with the frontiers of the other lanes.
+    ///   - places, domains, weights: Shared with the frontiers of the other lanes.
     ///   - lane: This lane's number.
     ///   - idleBytesMax: Memory for hosts without requests, if `seenElsewhere`.
     init(
         _ limits: FrontierLimits, seenElsewhere: Bool = false, restartedAt: LoopInstant? = nil,
-        places: AddressPlaces? = nil, domains: DomainBudgets? = nil, lane: Int = 0, idleBytesMax: Int = .max
+        places: AddressPlaces? = nil, domains: DomainBudgets? = nil, weights: DomainWeights? = nil,
+        lane: Int = 0, idleBytesMax: Int = .max
     ) {
         self.places = places
         self.lane = lane
         self.limits = limits
         self.seenElsewhere = seenElsewhere
-        admission = AdmissionRules(limits, domains: domains)
+        // A store keeps the URLs beyond a budget, so it must get them first.
+        admission = AdmissionRules(limits, domains: seenElsewhere ? nil : domains)
         hosts = HostTable(limits, domains: domains, restartedAt: restartedAt)
         robotsQueue = RobotsQueueMachine(
             runningMax: limits.robotsFetchesMax, borrowedMax: limits.robotsBorrowedMax)
-        workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare)
+        workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare, weights: weights)
         idleHosts = IdleHostsMachine(bytesMax: idleBytesMax)
     }
 
@@ -228,14 +233,15 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             case .waits: continue
             }
             let step = hosts[host].next(at: now, table)
+            if case .fetch(let id)? = step, demote(id) { return .setAside(id) }
             if let gate, let step, let action = sendAway(step, of: host, gate) {
                 if case .setAside = action { return action }
                 sentAway += 1
                 if sentAway == Self.sentAwayMax { return .wait(until: now.advanced(byMs: 1)) }
                 continue
             }
-            if case .fetch = step {
-                workingSet.fetched(host, at: now)
+            if case .fetch(let id)? = step {
+                workingSet.fetched(host, isWasteful: table[id].isDemoted && limits.demotesWaste, at: now)
             } else if places != nil {
                 hosts[host].address.keepPlace()
             }
@@ -264,6 +270,21 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 continue
             }
         }
+    }
+
+    /// Undoes the fetch of a wasteful URL, and leases it so that the store can queue it again further back.
+    private mutating func demote(_ id: RequestID) -> Bool {
+        guard limits.demotesWaste, seenElsewhere, table[id].priority == 0, table[id].isJudged,
+            waste.demotes(table[id].url)
+        else { return false }
+        let host = table[id].host
+        hosts[host].takeBack(isFirst: true)
+        if places != nil { hosts[host].address.keepPlace() }
+        reschedule(host)
+        table[id].priority = WasteMachine.demotedPriority
+        table[id].awaitsDemotion = true
+        lease(id)
+        return true
     }
 
     /// Undoes a step that the module's gate refuses. Returns nil if the gate is open.
@@ -414,10 +435,11 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let isHeld = hosts[host].address.isHeld || hosts[host].isLoading
         let isMember = workingSet.contains(host)
         let turnAt = hosts[host].address.turnAt ?? LoopInstant(nanoseconds: 0)
-        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, turnAt) }
+        let earliest = max(turnAt, hosts[host].groupTurnAt)
+        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, earliest) }
         // A member may be waiting for a robots.txt that redirects to a host outside the working set.
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
-        let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, turnAt) } : nil
+        let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, earliest) } : nil
         ready.set(host, at: page)
         if limits.obeysRobots { robotsQueue.want(host, at: robots) }
         // A host keeps its slot at the address only if it can use it now.

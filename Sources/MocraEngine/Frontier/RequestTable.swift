@@ -15,7 +15,7 @@ struct RequestEntry<Payload: Sendable>: Sendable {
     /// Its key in the seen set. Nil if it bypasses deduplication.
     let identity: URLFingerprint?
     var depth: Int
-    let priority: Int
+    var priority: Int
     /// Indices of its host, and of its origin within the host.
     let host: Int
     let origin: Int
@@ -38,6 +38,9 @@ struct RequestEntry<Payload: Sendable>: Sendable {
 
     /// Whether the trap guard wants the page's `PageText`.
     var isTextWanted = false
+    /// Whether its priority was lowered, and its row still has the old one.
+    var awaitsDemotion: Bool = false
+    let isExcluded: Bool
 
     init(_ candidate: FrontierCandidate<Payload>, host: Int, origin: Int, _ tries: RequestTries) {
         held = candidate.subject
@@ -45,6 +48,7 @@ struct RequestEntry<Payload: Sendable>: Sendable {
         depth = candidate.depth
         priority = candidate.priority
         sessionUse = candidate.sessionUse
+        isExcluded = candidate.isExcluded
         self.host = host
         self.origin = origin
         starts = tries.starts
@@ -67,6 +71,8 @@ struct RequestEntry<Payload: Sendable>: Sendable {
 
     /// Whether the trap guard may refuse it. Seeds and requests that were already attempted are exempt.
     var isJudged: Bool { starts == 0 && depth > 0 }
+
+    var isDemoted: Bool { priority == WasteMachine.demotedPriority }
 
     var tries: RequestTries {
         RequestTries(

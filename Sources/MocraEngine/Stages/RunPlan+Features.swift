@@ -17,6 +17,8 @@ extension RunPlan {
             RunArchive(context, usage),
             try RunRendering(context, usage),
             Traps(context),
+            PageValueStage(context),
+            BlockWatch(context),
             UsageOutput(usage),
             FileStage(context, usage),
             // These three read the final verdict and all gaps, so a new feature goes above them.

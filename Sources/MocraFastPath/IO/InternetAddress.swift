@@ -18,6 +18,9 @@ public struct InternetAddress: Hashable, Sendable {
         return mix(mix(high) ^ low)
     }
 
+    /// A hash of the IPv4 address, or of the IPv6 /64 network, which one customer gets as a whole.
+    package var networkHash: UInt64 { isIPv4 ? fingerprint : UInt64(truncatingIfNeeded: high.hashValue) }
+
     /// Whether `AddressPolicy.publicOnly` allows it.
     package var isPublic: Bool {
         var (address, text) = (mocra_address(), description)

@@ -38,6 +38,11 @@ struct HostAddress: Sendable {
 
     var place: AddressPlace? { if case .known(let place) = knowledge { place } else { nil } }
 
+    var needsLookup: Bool { if case .unknown = knowledge { true } else { false } }
+
+    /// Lets fetches begin without an address, until a response has one.
+    mutating func skipLookup() { knowledge = .none }
+
     var isLookingUp: Bool { if case .lookupRuns = knowledge { true } else { false } }
 
     /// Whether it cannot fetch until a lookup ends or a slot is granted.

@@ -24,14 +24,16 @@ struct AdmissionRules: Sendable {
             if !candidate.isInScope { return .scope }
             if let maxDepth, candidate.depth > maxDepth { return .depth }
         }
-        if candidate.isLink, !filter.isEmpty,
-            !filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
-        {
-            return .filter
-        }
+        if excludes(candidate) { return .filter }
         if candidate.url.href.utf8.count > maxURLLength { return .trap }
         if let domains, domains.isUsed(byHost: candidate.url.host) { return .budget }
         return closedFor
+    }
+
+    /// Whether the URL patterns rule it out.
+    @inline(__always)
+    func excludes<Payload>(_ candidate: FrontierCandidate<Payload>) -> Bool {
+        candidate.isLink && !filter.isEmpty && !filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
     }
 
     /// Pairs each candidate with its `refusal`.

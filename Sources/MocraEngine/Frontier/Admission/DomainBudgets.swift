@@ -41,12 +41,17 @@ final class DomainBudgets: Sendable {
 final class DomainBudget: Sendable {
     private let pagesMax: Int
     private let pages = Atomic<Int>(0)
+    private let newHosts: Atomic<Int> = Atomic(0)
 
     init(pagesMax: Int) {
         self.pagesMax = pagesMax
     }
 
     var isUsed: Bool { pages.load(ordering: .relaxed) >= pagesMax }
+
+    /// Whether a host without pages may fetch its robots.txt. Twice the budget leaves room for hosts that are
+    /// down or forbid crawling.
+    func admitsHost() -> Bool { newHosts.wrappingAdd(1, ordering: .relaxed).oldValue / 2 <= pagesMax }
 
     func began(_ count: Int) { pages.wrappingAdd(count, ordering: .relaxed) }
 }

@@ -33,6 +33,8 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var sessionUse = SessionUse.shared
     /// Whether a redirect led to it, so that its host need not wait for a visit.
     var isRedirect: Bool = false
+    /// Whether it was queued before the URL patterns changed, and they now rule it out.
+    var isExcluded: Bool = false
 
     init(
         url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, isInScope: Bool = true,

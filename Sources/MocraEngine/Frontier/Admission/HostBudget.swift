@@ -17,6 +17,8 @@ struct HostBudget: Sendable {
     private var beganBefore: LoopInstant?
     /// The time that it used in earlier processes. Units: milliseconds.
     private var earlierMs = 0
+    /// Whether its domain has let it fetch robots.txt; nil before it has asked.
+    private var isAdmitted: Bool?
 
     init(_ limits: FrontierLimits, domain: DomainBudget? = nil) {
         pagesMax = limits.maxPagesPerHost ?? .max
@@ -29,6 +31,13 @@ struct HostBudget: Sendable {
     func isUsed(at now: LoopInstant) -> Bool {
         pages >= pagesMax || bytes >= bytesMax || domain?.isUsed ?? false
             || (timeMsMax < .max && timeMs(at: now) >= timeMsMax)
+    }
+
+    /// Whether the host may fetch a robots.txt. Otherwise each of a domain's endless subdomains would.
+    mutating func allowsRobots(at now: LoopInstant) -> Bool {
+        guard !isUsed(at: now) else { return false }
+        if isAdmitted == nil { isAdmitted = pages > 0 || domain?.admitsHost() != false }
+        return isAdmitted == true
     }
 
     /// Whether any limit is set.

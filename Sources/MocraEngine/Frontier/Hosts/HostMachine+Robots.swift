@@ -73,7 +73,7 @@ extension HostMachine {
 
     /// If the host's budget is exhausted, dequeues a URL that would wait for robots.txt in vain.
     mutating func nextOverBudget<Payload>(at now: LoopInstant, _ table: RequestTable<Payload>) -> RequestID? {
-        guard budget.isLimited, budget.isUsed(at: now), let index = bestOriginWithoutRobots(table),
+        guard budget.isLimited, let index = bestOriginWithoutRobots(table), !budget.allowsRobots(at: now),
             let first = firstRecord(ofOrigin: index, table), table[first.id].starts == 0
         else { return nil }
         _ = origins[index].queue.removeFirst()

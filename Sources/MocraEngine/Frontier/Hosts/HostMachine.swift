@@ -30,6 +30,9 @@ struct HostMachine: Sendable {
     /// Its stored state has not arrived yet, so nothing may be fetched.
     var isLoading = false
     var session = SessionTurn()
+    var rateGroup: RateGroups.Membership = RateGroups.Membership()
+    /// When it may next ask its rate group for a turn.
+    var groupTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Response timeouts in a row. Nil unless `FrontierLimits.failsHostsEarly` is set.
     var timeouts: UInt8?
 
@@ -73,9 +76,9 @@ struct HostMachine: Sendable {
         if politeness.restCount > 0, politeness.allowsStart(at: now) { index = chooseTrial(table) ?? index }
         guard let record = origins[index].queue.first else { return nil }
         let entry = table[record.id]
-        if entry.starts == 0, budget.isUsed(at: now) {
+        if entry.isExcluded || entry.starts == 0 && budget.isUsed(at: now) {
             _ = origins[index].queue.removeFirst()
-            return .skip(record.id, .budget)
+            return .skip(record.id, entry.isExcluded ? .filter : .budget)
         }
         return decide(entry, record.id, origin: index, at: now)
     }

@@ -6,6 +6,8 @@ struct HostTable: Sendable {
     /// and waits for `restore`.
     var hasStoredHosts: Bool = false
     var namesToLoad: [String] = []
+    /// They also cover hosts that are not in memory. Those that are need `HostMachine.heed` after a change.
+    var rules: HostRules = HostRules()
     private(set) var indicesByName: [Substring: Int] = [:]
     /// Hosts created so far. One that returns after its eviction counts again.
     private(set) var createdCount: Int = 0
@@ -17,8 +19,6 @@ struct HostTable: Sendable {
     private let restartedAt: LoopInstant?
     private var machines: [HostMachine] = []
     private var vacant: [Int] = []
-    /// Operators' overrides, also of hosts that are not in memory.
-    private var orders: [Substring: FrontierOrder] = [:]
 
     init(_ limits: FrontierLimits, domains: DomainBudgets?, restartedAt: LoopInstant?) {
         (self.limits, self.domains, self.restartedAt) = (limits, domains, restartedAt)
@@ -45,9 +45,10 @@ struct HostTable: Sendable {
             budget: HostBudget(limits, domain: domains?.budget(ofHost: host)),
             guardsTraps: limits.guardsTraps)
         if limits.failsHostsEarly { machine.timeouts = 0 }
-        if let order = orders[name[...]] { machine.heed(order) }
+        let order = rules.order(for: host)
+        if order != FrontierOrder() { machine.heed(order) }
         if let restartedAt {
-            let delayMs = max(limits.delayMs, orders[name[...]]?.delayMs ?? 0)
+            let delayMs = max(limits.delayMs, order.delayMs ?? 0)
             machine.politeness.block(until: restartedAt.advanced(byMs: delayMs))
         }
         if hasStoredHosts {
@@ -85,14 +86,6 @@ struct HostTable: Sendable {
             name: "", politeness: HostPoliteness(delayMs: 0, concurrency: 1), budget: HostBudget(limits))
         vacant.append(index)
         return evicted
-    }
-
-    /// Replaces a host's override. Returns its index if it is in memory.
-    mutating func apply(_ order: FrontierOrder, to name: String) -> Int? {
-        orders[name[...]] = order == FrontierOrder() ? nil : order
-        guard let index = indicesByName[name[...]] else { return nil }
-        machines[index].heed(order)
-        return index
     }
 
     /// A host's state as operators see it.

@@ -2,8 +2,8 @@ import MocraFastPath
 
 /// Limits a lane to as few hosts as keep it busy, so that each host's connection is reused for many pages.
 ///
-/// A member of the working set is on a *visit*. The other hosts wait in arrival order. The frontier admits
-/// one only when a worker is free and no member is ready, so a slow or paused member keeps nobody out. A
+/// A member of the working set is on a *visit*. The other hosts wait in arrival order, or in an open
+/// crawl by their domain's rank. The frontier admits one only when a worker is free and no member is ready, so a slow or paused member keeps nobody out. A
 /// visit ends only if another host waits. The set can only delay a request; `HostPoliteness` decides the
 /// earliest time.
 struct WorkingSetMachine: Sendable {
@@ -32,12 +32,26 @@ struct WorkingSetMachine: Sendable {
         var ticket = 0
         /// When the visit's clock started.
         var startedAt: LoopInstant?
+        /// Its key in `weights`.
+        var domain: UInt64 = 0
+        var visitPages: Int32 = 0
         var drainedAt = LoopInstant(nanoseconds: 0)
     }
 
-    /// Hosts in arrival order. An entry is stale if its host has another ticket.
+    /// A waiting host. It is stale if the host has another ticket.
+    private struct Entry: Sendable, Comparable {
+        /// 0 without weights.
+        var rank: Float
+        let ticket: Int
+        let host: Int
+
+        static func < (left: Entry, right: Entry) -> Bool {
+            left.rank != right.rank ? left.rank < right.rank : left.ticket < right.ticket
+        }
+    }
+
     private struct Queue: Sendable {
-        var entries = FirstInFirstOut<(host: Int, ticket: Int)>()
+        var entries: MinHeap<Entry> = MinHeap()
         /// Entries that are not stale.
         var count = 0
     }
@@ -54,12 +68,20 @@ struct WorkingSetMachine: Sendable {
     private static let poolSizeMin = 256
     private static let growthStepMs = 100
     private static let sweepMs = 5_000
+    /// The same as `roundRobinHostsMax`, with weights.
+    private static let unrankedHostsMax: Int = 32
+    /// What a visit's handshake and robots.txt, and a page of a wasteful pattern, cost their domain.
+    private static let visitCost: Int = 2
+    private static let wasteCost: Int = 8
 
     /// Whether other hosts wait in the store. A host whose visit ends must then queue behind them.
     var hasHostsOnDisk = false
     /// Hosts whose requests are to be unloaded. Each stays listed until `unloaded`.
     private(set) var finished: [Int] = []
     private(set) var memberCount = 0
+
+    /// Nil if all hosts are equal.
+    let weights: DomainWeights?
 
     private let poolSize: Int
     private let roundRobinHosts: Int
@@ -73,22 +95,30 @@ struct WorkingSetMachine: Sendable {
     private var capacity = 0
     private var growsAt = LoopInstant(nanoseconds: 0)
     private var sweepAt = LoopInstant(nanoseconds: 0)
+    private var ranksAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// Visits begun since the waiting hosts were last ranked.
+    private var admissions: Int = 0
 
     /// - Parameters:
     ///   - poolSize: The loop's connections; nil for round robin with any number of hosts.
     ///   - share: The part of them that is the lane's.
-    init(poolSize: Int?, share: LoopShare = .whole) {
+    init(poolSize: Int?, share: LoopShare = .whole, weights: DomainWeights? = nil) {
         let total = poolSize ?? 0
         self.poolSize = share.of(total)
-        roundRobinHosts = total < Self.poolSizeMin ? .max : share.of(min(total / 2, Self.roundRobinHostsMax))
+        self.weights = weights
+        let hostsMax = weights == nil ? Self.roundRobinHostsMax : Self.unrankedHostsMax
+        roundRobinHosts = total < Self.poolSizeMin ? .max : share.of(min(total / 2, hostsMax))
     }
 
     // MARK: Requests
 
     /// Registers a host under the next index, or under that of an idle host that was evicted.
-    mutating func register(_ host: Int) {
-        if host == hosts.count { hosts.append(Host()) } else { hosts[host] = Host() }
+    mutating func register(_ host: Int, domain: UInt64 = 0) {
+        if host == hosts.count { hosts.append(Host(domain: domain)) } else { hosts[host] = Host(domain: domain) }
     }
+
+    /// The key that was registered for the host.
+    func domain(of host: Int) -> UInt64 { hosts[host].domain }
 
     /// A request was queued. Returns true if the host was idle.
     mutating func added(to host: Int, needsRobots: @autoclosure () -> Bool, at now: LoopInstant) -> Bool {
@@ -112,13 +142,17 @@ struct WorkingSetMachine: Sendable {
     mutating func leased(_ host: Int) { hosts[host].leased += 1 }
 
     /// A member started to fetch a leased page, which may be the last of its visit.
-    mutating func fetched(_ host: Int, at now: LoopInstant) {
+    ///
+    /// - Parameter isWasteful: The host has only URLs left that were put behind its others.
+    mutating func fetched(_ host: Int, isWasteful: Bool = false, at now: LoopInstant) {
         let startedAt = hosts[host].startedAt ?? now
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
-        guard hosts[host].pages >= Self.visitPages || now >= startedAt.advanced(byMs: Self.visitMs) else {
-            return
-        }
+        weights?.charge(hosts[host].domain, isWasteful ? Self.wasteCost : 1)
+        guard
+            hosts[host].pages >= hosts[host].visitPages || now >= startedAt.advanced(byMs: Self.visitMs)
+                || isWasteful && weights != nil
+        else { return }
         if waitingCount > 0 || hasHostsOnDisk {
             hosts[host].state = .finishing
             memberCount -= 1
@@ -130,7 +164,11 @@ struct WorkingSetMachine: Sendable {
     /// A leased request is queued again.
     mutating func released(_ host: Int) {
         hosts[host].leased -= 1
-        if hosts[host].state == .finishing, hosts[host].leased == 0 { endVisit(host) }
+        if hosts[host].state == .finishing, hosts[host].leased == 0 {
+            // With weights, `rank` chooses which hosts leave memory, unless there are too few to choose from.
+            let stays = weights != nil && waitingCount >= FrontierWindowMachine.standbyMax / 2
+            endVisit(host, unloads: hasHostsOnDisk && !stays)
+        }
     }
 
     /// A request left the frontier.
@@ -159,12 +197,31 @@ struct WorkingSetMachine: Sendable {
             growsAt = now.advanced(byMs: Self.growthStepMs)
         }
         guard memberCount < capacity else { return nil }
-        let page = Self.first(&waitingForPage, hosts)
-        let robots = canFetchRobots ? Self.first(&waitingForRobots, hosts) : nil
-        guard var host = page ?? robots else { return nil }
-        if let robots, hosts[robots].ticket < hosts[host].ticket { host = robots }
-        expedite(host)
-        return host
+        if weights != nil, now >= ranksAt { rank(at: now) }
+        let page = Self.first(&waitingForPage, hosts, weights)
+        let robots = canFetchRobots ? Self.first(&waitingForRobots, hosts, weights) : nil
+        guard var first = page ?? robots else { return nil }
+        if let robots, robots < first { first = robots }
+        admissions += 1
+        expedite(first.host)
+        return first.host
+    }
+
+    /// Sorts the waiting hosts by their current ranks. If others wait on disk, the last ones make way for
+    /// them, so that the important hosts stay in memory while the rest pass through.
+    private mutating func rank(at now: LoopInstant) {
+        var entries: [Entry] = []
+        for host in hosts.indices where hosts[host].state == .waiting { entries.append(entry(for: host)) }
+        entries.sort()
+        let isCrowded = hasHostsOnDisk && entries.count >= FrontierWindowMachine.standbyMax / 2
+        let leaving = isCrowded ? min(2 * admissions, entries.count / 4) : 0
+        for entry in entries.suffix(leaving) {
+            dequeue(entry.host)
+            endVisit(entry.host, unloads: true)
+        }
+        (waitingForPage.entries, waitingForRobots.entries) = (MinHeap(), MinHeap())
+        for entry in entries.dropLast(leaving) { insert(entry) }
+        (admissions, ranksAt) = (0, now.advanced(byMs: max(500, hosts.count / 20)))
     }
 
     /// For the next second, admits hosts only in place of those that leave.
@@ -197,7 +254,7 @@ struct WorkingSetMachine: Sendable {
     /// Ends the visit of a resting member.
     mutating func expire(_ host: Int) {
         memberCount -= 1
-        endVisit(host)
+        endVisit(host, unloads: hasHostsOnDisk)
     }
 
     /// All requests of a finished host were removed.
@@ -228,24 +285,36 @@ struct WorkingSetMachine: Sendable {
         waitingForPage.count > 0 || canFetchRobots && waitingForRobots.count > 0
     }
 
-    private static func first(_ queue: inout Queue, _ hosts: [Host]) -> Int? {
-        while let (host, ticket) = queue.entries.first {
-            if hosts[host].ticket == ticket { return host }
-            _ = queue.entries.popFirst()
+    private static func first(_ queue: inout Queue, _ hosts: [Host], _ weights: DomainWeights?) -> Entry? {
+        while var entry = queue.entries.first {
+            let isWaiting = hosts[entry.host].ticket == entry.ticket
+            // Other hosts of its domain may have been charged since it was ranked.
+            let rank = isWaiting ? weights?[hosts[entry.host].domain].rank ?? 0 : 0
+            if isWaiting, rank <= entry.rank * 1.5 { return entry }
+            _ = queue.entries.removeFirst()
+            entry.rank = rank
+            if isWaiting { queue.entries.insert(entry) }
         }
         return nil
+    }
+
+    private func entry(for host: Int) -> Entry {
+        Entry(rank: weights?[hosts[host].domain].rank ?? 0, ticket: hosts[host].ticket, host: host)
+    }
+
+    private mutating func insert(_ entry: Entry) {
+        if hosts[entry.host].needsRobots {
+            waitingForRobots.entries.insert(entry)
+        } else {
+            waitingForPage.entries.insert(entry)
+        }
     }
 
     private mutating func enqueue(_ host: Int, needsRobots: Bool) {
         tickets += 1
         (hosts[host].state, hosts[host].ticket, hosts[host].needsRobots) = (.waiting, tickets, needsRobots)
-        if needsRobots {
-            waitingForRobots.entries.append((host, tickets))
-            waitingForRobots.count += 1
-        } else {
-            waitingForPage.entries.append((host, tickets))
-            waitingForPage.count += 1
-        }
+        if needsRobots { waitingForRobots.count += 1 } else { waitingForPage.count += 1 }
+        insert(entry(for: host))
     }
 
     private mutating func dequeue(_ host: Int) {
@@ -255,11 +324,13 @@ struct WorkingSetMachine: Sendable {
 
     private mutating func beginVisit(_ host: Int) {
         (hosts[host].state, hosts[host].pages, hosts[host].startedAt) = (.visiting, 0, nil)
+        hosts[host].visitPages = Int32(weights?[hosts[host].domain].visitPages ?? Self.visitPages)
+        weights?.charge(hosts[host].domain, Self.visitCost)
         memberCount += 1
     }
 
-    private mutating func endVisit(_ host: Int) {
-        if hasHostsOnDisk {
+    private mutating func endVisit(_ host: Int, unloads: Bool) {
+        if unloads {
             hosts[host].state = .finished
             finished.append(host)
         } else if hosts[host].requests > 0 {

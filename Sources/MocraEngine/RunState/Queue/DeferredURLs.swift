@@ -1,46 +1,66 @@
 import MocraFastPath
 
-/// URLs that the trap guard skipped. They count as filtered until the run resumes with the guard off.
+/// Queued URLs that were skipped for a reason that an operator can lift. They count as filtered until then.
 ///
 /// ```
-/// meta row "deferred/" | frontier key: the frontier row
+/// meta row: the reason's name | "/" | frontier key: the frontier row
 /// ```
 package struct DeferredURLs {
-    package static let prefix = "deferred"
+    package enum Reason: String, CaseIterable, Sendable {
+        case trap = "deferred"
+        case budget = "over-budget"
+        case blocked
+        case excluded
+
+        init?(_ skip: SkipReason) {
+            guard let reason = Self.allCases.first(where: { $0.skip == skip }) else { return nil }
+            self = reason
+        }
+
+        fileprivate var skip: SkipReason {
+            switch self {
+            case .trap: .trap
+            case .budget: .budget
+            case .blocked: .withdrawn
+            case .excluded: .filter
+            }
+        }
+    }
+
+    typealias Row = (key: FrontierKey, row: FrontierRow)
+
     /// Rows that are queued in one batch.
     private static let batchMax = 1_000
 
     let frontier: FrontierStore
+    let reason: Reason
 
     /// Stores a URL in the batch that settles it.
     func add(_ candidate: FrontierStore.Candidate, at key: FrontierKey, _ batch: inout StoreBatch) {
         var row = RowWriter()
         frontier.frontierRow(candidate, RequestTries(), notBefore: nil).write(to: &row)
-        batch.put(.meta, Self.name(key), row.bytes)
+        batch.put(.meta, name(key), row.bytes)
     }
 
-    /// Moves all of them back into the frontier. Call it before the lanes start.
-    func requeue(_ writer: StoreWriter) async throws(StoreError) {
-        var start: [UInt8]?
-        while true {
-            let rows = try read(from: start)
-            guard let last = rows.last else { return }
-            start = Self.name(last.key) + [0]
-            try await writer.commit { [self] batch throws(StoreError) in
-                for (key, row) in rows { try requeue(row, at: key, &batch) }
-                // Their nodes may have been removed in the meantime.
-                batch.delete(.meta, LostNodes.key)
-                for warning in frontier.counts.counters.warnings.remove(code: CrawlWarning.trapCode) {
-                    batch.delete(.meta, WarningRow.key(warning))
-                }
-                frontier.count(RunCounters(), &batch)
-            }
+    /// Moves URLs back into the frontier. Call it before the lanes start.
+    func requeue(_ writer: StoreWriter, where isWanted: (WebURL) throws(StoreError) -> Bool)
+        async throws(StoreError)
+    {
+        var last: FrontierKey?
+        while case let rows = try read(after: last), !rows.isEmpty {
+            last = rows.last?.key
+            var chosen: [Row] = []
+            for row in rows where try isWanted(row.row.request.url) { chosen.append(row) }
+            guard !chosen.isEmpty else { continue }
+            try await writer.commit { [self, chosen] batch throws(StoreError) in _ = try requeue(chosen, &batch) }
         }
     }
 
-    private func read(from start: [UInt8]?) throws(StoreError) -> [(key: FrontierKey, row: FrontierRow)] {
-        var rows: [(key: FrontierKey, row: FrontierRow)] = []
-        try frontier.store.scanMeta(Self.prefix, from: start) { name, value throws(RowError) in
+    /// The next rows. From any thread.
+    func read(after last: FrontierKey?) throws(StoreError) -> [Row] {
+        var rows: [Row] = []
+        try frontier.store.scanMeta(reason.rawValue, from: last.map { name($0) + [0] }) {
+            name, value throws(RowError) in
             let bytes = Array(name.suffix(FrontierKey.byteCount))
             let key = unsafe try FrontierKey(bytes.span.bytes)
             rows.append((key, try FrontierRow(value)))
@@ -49,22 +69,32 @@ package struct DeferredURLs {
         return rows
     }
 
-    private func requeue(_ row: FrontierRow, at key: FrontierKey, _ batch: inout StoreBatch)
-        throws(StoreError)
-    {
-        batch.delete(.meta, Self.name(key))
-        if let identity = row.identity {
-            // An operator may have added the URL again since.
-            guard var seen = try frontier.seenRow(identity, of: row.request), seen.fate == .filtered(.trap)
-            else { return }
-            seen.fate = SeenRow.Fate(queuedAt: key)
-            try frontier.putSeen(identity, of: row.request, seen, &batch)
+    /// Queues rows of this partition, and returns them with their new keys.
+    func requeue(_ rows: [Row], _ batch: inout StoreBatch) throws(StoreError) -> [Row] {
+        var queued: [Row] = []
+        for (key, row) in rows {
+            batch.delete(.meta, name(key))
+            if let identity = row.identity {
+                // A link or an operator may have added the URL again since.
+                guard try frontier.seenRow(identity, of: row.request)?.fate == .filtered(reason.skip) else {
+                    continue
+                }
+            }
+            queued.append((try frontier.enqueue(row, &batch), row))
+            frontier.counts.ledger.filtered -= 1
+            frontier.counts.skips[reason.skip, default: 0] -= 1
+            frontier.counts.ledger.queued += 1
         }
-        try frontier.put(row, at: key, &batch)
-        frontier.counts.ledger.filtered -= 1
-        frontier.counts.skips[.trap, default: 0] -= 1
-        frontier.counts.ledger.queued += 1
+        // Their nodes may have been removed in the meantime.
+        batch.delete(.meta, LostNodes.key)
+        if reason == .trap {
+            for warning in frontier.counts.counters.warnings.remove(code: CrawlWarning.trapCode) {
+                batch.delete(.meta, WarningRow.key(warning))
+            }
+        }
+        frontier.count(RunCounters(), &batch)
+        return queued
     }
 
-    private static func name(_ key: FrontierKey) -> [UInt8] { Array("\(prefix)/".utf8) + key.bytes }
+    private func name(_ key: FrontierKey) -> [UInt8] { Array("\(reason.rawValue)/".utf8) + key.bytes }
 }

@@ -384,8 +384,7 @@ final class FrontierStore: @unchecked Sendable {
         _ request: Request, at place: StoredPlace, identity: URLFingerprint?, depth: Int,
         _ settlement: Settlement, log: UInt64, _ batch: inout StoreBatch
     ) throws(StoreError) {
-        try table.set(place.key, nil, &batch)
-        crawlLog.settled(place)
+        try remove(at: place, &batch)
         counts.ledger.queued -= 1
         let fate: SeenRow.Fate
         switch settlement {
@@ -403,6 +402,12 @@ final class FrontierStore: @unchecked Sendable {
         try seen.put(
             SeenTable.Key(identity, of: request, host: place.key.host),
             SeenRow(fate: fate, depth: depth, parentLog: place.parentLog, lastLog: log), &batch)
+    }
+
+    /// Deletes a URL's row in the queue. The caller counts it.
+    func remove(at place: StoredPlace, _ batch: inout StoreBatch) throws(StoreError) {
+        try table.set(place.key, nil, &batch)
+        crawlLog.settled(place)
     }
 
     /// Rewrites a queued URL's row, for a retry or a new crash count.

@@ -88,7 +88,8 @@ final class CandidateBuilder: Sendable {
         let isBaseInScope = isInScope(links.base, module: source.module)
         let lengthMax = links.base.host == source.parent?.host ? plainLengthMax : 0
         let seeds = modules[source.module].scope.seedIndex
-        let (urls, ends) = rules.canonicalization == .default ? links.plainURLs() : ([], [])
+        let keepsPlain = rules.canonicalization == .default && rules.mirrors?.original(of: links.base) == nil
+        let (urls, ends) = keepsPlain ? links.plainURLs() : ([], [])
         var plain: [PlainLinks.Link] = []
         var first: Int?
         var end: UInt32 = 0
@@ -126,6 +127,7 @@ final class CandidateBuilder: Sendable {
         _ pending: PendingRequest, depth: Int, to result: inout FoundRequests, _ seen: inout some SeenFilter
     ) {
         let (identity, url) = (identity(of: pending), pending.request.url)
+        if politeness.weights != nil, url.host != pending.parent?.host { result.outbound.append(url) }
         if let identity, isFiltered(url), seen.isKnown(identity, depth: depth) {
             result.known += 1
         } else {
@@ -143,6 +145,9 @@ final class CandidateBuilder: Sendable {
         let route = request.url.route
         // Credentials in a URL are not sent, and would make two URLs of one.
         request.url = request.url.withoutCredentials.canonicalized(rules.canonicalization)
+        if source.parent != nil, let original = rules.mirrors?.original(of: request.url) {
+            request.url = original
+        }
         if route != nil, rules.keepsRoutes, rules.renders(request, in: modules[source.module].nodes[node]) {
             request.url = request.url.withRoute(route)
         }

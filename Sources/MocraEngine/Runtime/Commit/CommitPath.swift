@@ -70,6 +70,12 @@ protocol CommitPath: AnyObject {
     /// The frontier dropped a request of a suspended module. It stays queued for a later process.
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier)
 
+    /// The frontier dropped a request whose priority it has lowered. It is queued again with that.
+    func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier)
+
+    /// Queues the skipped URLs of the lane's hosts that are no longer blocked.
+    func requeueUnblocked(on lane: isolated CrawlLane)
+
     /// The frontier has delayed requests for their module's rate limit.
     func requestsPostponed(_ frontier: inout LaneFrontier)
 

@@ -425,6 +425,49 @@ final class DurableRun: Sendable {
         return count
     }
 
+    /// Queues the deferred URLs of a lane's hosts that are no longer blocked.
+    func requeueBlocked(lane: Int, where isAllowed: (_ host: Substring) -> Bool) async throws(StoreError) {
+        // The scan must see the URLs that the lane has already skipped.
+        _ = try await admit(to: lane, on: nil) { frontier, batch in
+            frontier.count(RunCounters(), &batch)
+            return FrontierStore.Admission()
+        }
+        var last: FrontierKey?
+        while case let rows = try DeferredURLs(frontier: frontier, reason: .blocked).read(after: last),
+            !rows.isEmpty
+        {
+            last = rows.last?.key
+            // Without an identity, two concurrent calls could queue a URL twice. It waits for a resume.
+            let chosen = rows.filter { key, row in
+                frontier.layout.lane(ofHostKey: key.host, count: partitions.all.count) == lane
+                    && row.identity != nil && frontier.modules.isRegistered(row.node)
+                    && isAllowed(row.request.url.host)
+            }
+            guard !chosen.isEmpty else { continue }
+            let queued = Box<[DeferredURLs.Row]>()
+            _ = try await admit(to: lane, on: nil) { frontier, batch throws(StoreError) in
+                queued.value = try DeferredURLs(frontier: frontier, reason: .blocked).requeue(chosen, &batch)
+                return FrontierStore.Admission()
+            } afterFirst: { [self] in
+                for (key, row) in queued.value ?? [] { deliver(row, key) }
+            }
+        }
+    }
+
+    /// Gives a queued URL the key of its new priority, and sends it to its lane again.
+    func move(_ candidate: Candidate) {
+        guard let place = candidate.payload.place else { preconditionFailure("a request without a place") }
+        let (row, key) = (frontier.frontierRow(candidate, RequestTries(), notBefore: nil), Box<FrontierKey>())
+        submit(to: owner(of: candidate)) { frontier, batch throws(StoreError) in
+            try frontier.remove(at: place, &batch)
+            key.value = try frontier.enqueue(row, &batch)
+            frontier.count(RunCounters(), &batch)
+        } then: { [self] in
+            if let key = key.value { deliver(row, key) }
+            coordinator.removeOutstanding(1)
+        }
+    }
+
     private func owner(ofLetter id: UUIDv7) -> Int {
         // Partition 0 takes step inputs, and reports a letter that cannot be read.
         guard partitions.all.count > 1, let work = try? frontier.letters.letter(id)?.work() else { return 0 }

@@ -9,6 +9,8 @@ struct FrontierPager {
     private let errorWatch: ErrorWatch
     private let politeness: RunPoliteness
     private let ownership: RequestOwnership
+    /// Set if the queue may have URLs from before the current URL patterns.
+    private let exclusions: (builder: CandidateBuilder, rules: AdmissionRules)?
     private var windows: FrontierWindowMachine
     /// What to read next, once no query is in flight.
     private var query = FrontierReader.Query()
@@ -24,6 +26,10 @@ struct FrontierPager {
         errorWatch = context.errorWatch
         politeness = context.politeness
         ownership = context.urlRules.ownership
+        let limits = context.limits.frontier
+        exclusions =
+            limits.filter.isEmpty || context.politeness.restartedAt == nil
+            ? nil : (CandidateBuilder(context, filtersOnlyLane: nil), AdmissionRules(limits, domains: nil))
         windows = FrontierWindowMachine(budget: context.limits.bufferedURLsMax)
     }
 
@@ -156,7 +162,11 @@ struct FrontierPager {
             notBefore = notBefore.map { min($0, LoopInstant.now().advanced(byMs: RetryAfter.waitMsMax)) }
         }
         var candidate = row.candidate
-        candidate.obeysRobots = politeness.obeysRobots(candidate.payload)
+        if let (builder, rules) = exclusions {
+            candidate.isExcluded = rules.excludes(builder.candidate(candidate.payload, depth: candidate.depth))
+        }
+        // An excluded URL must not cause a request for robots.txt either.
+        candidate.obeysRobots = !candidate.isExcluded && politeness.obeysRobots(candidate.payload)
         candidate.isRedirect = candidate.payload.isRedirect
         candidate.sessionUse = ownership.sessionUse(of: candidate.payload)
         frontier.restore(candidate, tries: row.tries, notBefore: notBefore)

@@ -65,6 +65,7 @@ final class InMemoryCommitPath: CommitPath {
             let candidates = builder.candidates(
                 of: page.output, from: entry, RequestLineages(parent: source.page), seen: &lane.frontier)
             lane.statistics.count(candidates.errors)
+            lane.countVotes(of: page, for: candidates.outbound)
             route(candidates.found, on: lane)
             page.onDiscovery?(
                 candidates.found.filter { lane.frontier.admission.refusal(of: $0) == nil }.map(\.url))
@@ -210,6 +211,8 @@ final class InMemoryCommitPath: CommitPath {
     func deadLetter(_ pages: [ForbiddenPage]) {}
     func pageHosts(on lane: isolated CrawlLane) {}
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}
+    func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier) {}
+    func requeueUnblocked(on lane: isolated CrawlLane) {}
     func requestsPostponed(_ frontier: inout LaneFrontier) {}
     func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {}
     func hasStoredURLs(host: String) -> Bool { false }

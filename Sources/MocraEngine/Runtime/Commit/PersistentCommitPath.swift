@@ -77,6 +77,14 @@ final class PersistentCommitPath: CommitPath {
         let commit = makeCommit(page.entry, .filtered(reason), record, on: lane)
         (commit.changes, commit.participant) = (page.changes, page.participant)
         commit.isRetryable = reason == .robots && lane.lacksRobots(page.id) && canRetryLater(page)
+        if let kept = DeferredURLs.Reason(reason), page.rules?.reach.carriesWork != true,
+            let key = page.page.place?.key
+        {
+            let candidate = commit.candidate
+            commit.changes.append { frontier, batch, _ in
+                DeferredURLs(frontier: frontier, reason: kept).add(candidate, at: key, &batch)
+            }
+        }
         durable.settle(commit)
     }
 
@@ -141,6 +149,7 @@ final class PersistentCommitPath: CommitPath {
             routed = router.route(page, from: entry)
             lane.statistics.count(candidates.errors)
             lane.statistics.count(routed)
+            lane.countVotes(of: page, for: candidates.outbound)
         }
         lane.statistics.count(page.output)
         if let redirect = page.next {
@@ -338,6 +347,26 @@ final class PersistentCommitPath: CommitPath {
 
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {
         pager.setAside(pending, &frontier)
+    }
+
+    func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier) {
+        durable.move(FrontierCandidate(entry))
+        pager.settled(entry.payload, &frontier)
+    }
+
+    func requeueUnblocked(on lane: isolated CrawlLane) {
+        let (coordinator, index, rules) = (context.coordinator, lane.index, lane.frontier.hosts.rules)
+        guard !lane.isStopping, coordinator.addOutstandingFromOutside() else { return }
+        coordinator.began()
+        Task.detached { [durable] in
+            do throws(StoreError) {
+                try await durable.requeueBlocked(lane: index) { !rules.order(for: $0).isDropped }
+            } catch {
+                coordinator.end(.failed(.store(error)))
+            }
+            coordinator.removeOutstanding(1)
+            coordinator.ended()
+        }
     }
 
     func requestsPostponed(_ frontier: inout LaneFrontier) { pager.requestsPostponed(&frontier) }

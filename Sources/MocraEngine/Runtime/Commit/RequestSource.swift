@@ -38,5 +38,7 @@ struct FoundRequests {
     var plain: PlainLinks?
     /// How many were dropped.
     var known = 0
+    /// The links to other hosts, duplicates included, if domains have weights.
+    var outbound: [WebURL] = []
     var errors: [StepError] = []
 }

@@ -73,6 +73,14 @@ extension CrawlLane {
             account: context.account)
     }
 
+    /// Credits the domains that a page links to.
+    func countVotes(of page: Attempt, for links: [WebURL]) {
+        let host = page.entry.host
+        context.politeness.weights?.count(
+            page.url, of: frontier.workingSet.domain(of: host), at: frontier.hosts[host].address.value,
+            linkingTo: links)
+    }
+
     func countResponse(_ record: FetchRecord) { commitPath.countResponse(record, in: &statistics.counters) }
 
     /// Adds a failure to the run's notices.

@@ -49,16 +49,25 @@ extension CrawlLane {
     /// Applies the operator's overrides for this lane's hosts, including hosts that have no URL yet.
     func heed(_ orders: [String: HostOrder]) {
         let (now, moment) = (LoopInstant.now(), WallClockInstant.now())
+        var liftsBlock = false
         for (name, order) in orders
-        where KeyLayout.lane(ofHost: name[...], count: peers.count) == index {
+        where HostRules.isWildcard(name) || KeyLayout.lane(ofHost: name[...], count: peers.count) == index {
             let waitMs = (order.blockedUntilMs ?? 0) - moment.milliseconds
-            frontier.order(
+            let previous = frontier.order(
                 FrontierOrder(
                     delayMs: order.delayMs,
                     blockedUntil: waitMs > 0 ? now.advanced(byMs: Int(waitMs)) : nil,
                     isDropped: order.droppedFor != nil), host: name)
             if order.droppedFor != nil { commitPath.expedite(host: name, &frontier) }
+            if previous?.isDropped == true, order.droppedFor == nil { liftsBlock = true }
         }
+        if liftsBlock { commitPath.requeueUnblocked(on: self) }
+    }
+
+    func heed(_ lists: [BlockList]) {
+        frontier.hosts.rules.lists = lists
+        frontier.applyRules()
+        commitPath.requeueUnblocked(on: self)
     }
 
     /// Those of the pages that the run's scope and limits allow.

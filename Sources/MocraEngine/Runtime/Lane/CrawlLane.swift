@@ -57,6 +57,8 @@ import MocraFastPath
     /// How many stages can take no more pages for now.
     var saturatedStages: Int = 0
     var sinkGate: SinkGate = SinkGate()
+    /// It gets samples only if domains have weights.
+    var sharedQueue: SharedQueueMachine = SharedQueueMachine()
     var workers: WorkerPool
     private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
@@ -88,8 +90,10 @@ import MocraFastPath
         requestBuilder = FetchRequestBuilder(context, stages: pipeline.headers)
         frontier = FrontierMachine(
             limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
-            places: politeness.addressPlaces, domains: politeness.domains, lane: index,
+            places: politeness.addressPlaces, domains: politeness.domains, weights: politeness.weights, lane: index,
             idleBytesMax: limits.idleHostBytes)
+        frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
+        frontier.rateGroups = politeness.rateGroups
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
         classifier = context.classifier
@@ -180,7 +184,7 @@ import MocraFastPath
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
         tellServed()
-        guard mayStartJobs, hasWork(), window.allowsJob() else { return }
+        guard mayStartJobs, isBelowQueueLimit(), hasWork(), window.allowsJob() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -196,6 +200,12 @@ import MocraFastPath
 
     private var mayStartJobs: Bool {
         !isStopping && !context.isPaused && saturatedStages == 0 && sinkGate.isOpen && !reachability.holdsBack
+    }
+
+    private func isBelowQueueLimit() -> Bool {
+        guard let end = sharedQueue.closedUntil(inFlight: statistics.inFlight, at: .now()) else { return true }
+        hostAlarm.set(at: end)
+        return false
     }
 
     private func hasWork() -> Bool {
@@ -267,7 +277,7 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        guard mayStartJobs, workers.isWithinLoadLimit(), window.allowsJob() else { return nil }
+        guard mayStartJobs, isBelowQueueLimit(), workers.isWithinLoadLimit(), window.allowsJob() else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
@@ -303,9 +313,9 @@ import MocraFastPath
                 }
                 if policy.pageBudget == .keepsRest { return nil }
             case .setAside(let id):
-                let pending = frontier.entry(id).payload
+                let entry = frontier.entry(id)
                 frontier.setAside(id)
-                setAside(pending)
+                if entry.awaitsDemotion { commitPath.demote(entry, &frontier) } else { setAside(entry.payload) }
             case .fetchRobots(let ticket): return .robots(ticket)
             case .skip(let id, let reason): end(attempt(id), .filter(reason))
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
@@ -479,6 +489,7 @@ import MocraFastPath
             robots.apply(outcome, of: home, freshMs: freshMs, ageMs: ageMs, on: self)
         case .served(let host): frontier.served(host)
         case .orders(let orders): heed(orders)
+        case .blockLists(let lists): heed(lists)
         case .pageBudgetUsed: return filterUnstarted()
         case .moduleSuspended: return setAsideHeld()
         }

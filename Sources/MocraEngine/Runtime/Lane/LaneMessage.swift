@@ -9,6 +9,7 @@ enum LaneMessage: Sendable {
     /// This host may now fetch from its IP address.
     case served(Int)
     case orders([String: HostOrder])
+    case blockLists([BlockList])
     /// The run's page budget is used, and the remaining URLs are to be filtered.
     case pageBudgetUsed
     /// A module has reached its error limit.

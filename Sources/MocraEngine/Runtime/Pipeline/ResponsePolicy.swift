@@ -30,7 +30,14 @@ struct ResponsePolicy: Sendable {
             status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
         var step = verdict.step
+        let isShared = lane.frontier.isGroupRefusal(
+            status: status, from: attempt.entry.host, freeAttemptsUsed: progress.localRetries,
+            startedAt: attempt.startedAt, at: now)
         switch step {
+        // Where the retry policy does not retry a 429 at all, that stands.
+        case .retry where isShared, .status where isShared && progress.retries > 0:
+            attempt.decision = .retryLocally(afterMs: retryAfterMs ?? 0)
+            return
         case .status where lane.isRefetchForInputs(id) && attempt.record.error != nil:
             step = .status(isDeadLetter: true)
         case .fail(let failure, _) where lane.isRefetchForInputs(id):

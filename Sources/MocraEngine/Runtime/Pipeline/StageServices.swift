@@ -27,6 +27,10 @@ struct StageServices: Sendable {
         lane.assumeIsolated { change(&$0.statistics) }
     }
 
+    func updateWaste(_ change: @Sendable (inout WasteMachine) -> Int) -> Int {
+        lane.assumeIsolated { change(&$0.frontier.waste) }
+    }
+
     func save(_ cookies: CookieChanges) { lane.assumeIsolated { $0.commitPath.save(cookies) } }
 
     func stopRun() { lane.assumeIsolated { $0.stopRun() } }

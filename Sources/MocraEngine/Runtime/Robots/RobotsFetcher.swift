@@ -16,6 +16,11 @@ struct RobotsFetcher: Sendable {
     /// Resolves a ticket from the cache, or else with a request. It holds a robots.txt slot.
     @inline(never)
     func fetch(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async {
+        guard !lane.frontier.hosts.rules.order(for: ticket.url.host).isDropped else {
+            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            warn(of: .disallowAll, ticket, reason: "an operator has blocked this host", on: lane)
+            return perform(.disallowAll, ticket, Found(), on: lane)
+        }
         let client = context.politeness.robotsCache
         let key = RobotsCache.Key(
             ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.url.host))
@@ -61,7 +66,7 @@ struct RobotsFetcher: Sendable {
                 lane.reachability.responded(
                     download, ticket.url, host: host, module: nil, startedAt: startedAt, at: .now(), on: lane)
             }
-            return received(download, ticket, on: lane)
+            return received(download, ticket, startedAt: startedAt, on: lane)
         } catch {
             await failed(error, ticket, startedAt: startedAt, on: lane)
             return nil
@@ -69,8 +74,9 @@ struct RobotsFetcher: Sendable {
     }
 
     @inline(never)
-    private func received(_ download: consuming Download, _ ticket: RobotsTicket, on lane: isolated CrawlLane)
-        -> RobotsCache.Response?
+    private func received(
+        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant, on lane: isolated CrawlLane
+    ) -> RobotsCache.Response?
     {
         lane.statistics.inFlight -= 1
         // No page waits for these writes.
@@ -81,7 +87,16 @@ struct RobotsFetcher: Sendable {
         if case .status(_, _, .some(let waitMs)) = answer {
             lane.hold(ticket.url, forMs: waitMs, from: .now())
         }
-        let step = nextStep(withCookies(ticket, of: download), answer, on: lane)
+        var step = nextStep(withCookies(ticket, of: download), answer, on: lane)
+        let host = lane.frontier.hostIndex(of: ticket.url)
+        if lane.frontier.isGroupRefusal(
+            status: download.status, from: host, freeAttemptsUsed: ticket.localRetries, startedAt: startedAt,
+            at: .now())
+        {
+            var free = ticket
+            free.localRetries += 1
+            step = .fetch(free, afterMs: 0, blocksHost: false)
+        }
         var found = Found(freshMs: freshMs(download), isShared: download.origin == .network)
         if step == .readRules { found.rules = readRules(download) }
         let status = download.status

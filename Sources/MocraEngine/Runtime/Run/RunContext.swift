@@ -92,7 +92,8 @@ final class RunContext: Sendable {
         limits = RunLimits(
             configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
-            failsHostsEarly: !listOverrides.isEmpty)
+            failsHostsEarly: !listOverrides.isEmpty,
+            demotesWaste: options.standing == nil && modules.allSatisfy(\.followsAllLinks))
         let itemSinks = plan.itemSinks
         let storage: RunStorage =
             state.map {
@@ -208,11 +209,15 @@ final class URLRules: Sendable {
     let keepsRoutes: Bool
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
+    /// Nil unless links to mirrors lead to their originals.
+    let mirrors: Mirrors?
     let review: PageReview
     let ownership: RequestOwnership
 
     /// A resumed run keeps the rules that it began with.
     fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?, keepsRoutes: Bool) {
+        let mergesMirrors = plan.configuration.frontier.mergesMirrors && !plan.isStanding
+        mirrors = mergesMirrors && plan.modules.allSatisfy(\.followsAllLinks) ? Mirrors() : nil
         self.keepsRoutes = keepsRoutes
         canonicalization = plan.configuration.frontier.canonicalization
         renderMode = plan.configuration.download.render

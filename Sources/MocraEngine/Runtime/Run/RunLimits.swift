@@ -17,7 +17,7 @@ final class RunLimits: Sendable {
     init(
         _ configuration: EngineConfiguration, laneCount: Int, _ lifeCycle: any RunLifeCycle,
         obeysRobots: Bool,
-        failsHostsEarly: Bool = false
+        failsHostsEarly: Bool = false, demotesWaste: Bool = false
     ) {
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
         let budgetMb = configuration.frontier.memoryBudgetMb
@@ -39,7 +39,8 @@ final class RunLimits: Sendable {
             robotsFetchesMax: max(1, workersMax / 4), robotsBorrowedMax: workersMax / 2,
             failsHostsEarly: failsHostsEarly,
             robotsTimeoutMs: min(RobotsQueueMachine.timeoutMs, configuration.download.fetch.timeoutMs),
-            guardsTraps: limits.trapGuard,
+            // With a depth limit, the order decides which pages are within it.
+            guardsTraps: limits.trapGuard, demotesWaste: demotesWaste && limits.maxDepth == nil,
             filter: URLFilter(include: limits.include, exclude: limits.exclude),
             poolSize: poolSize, loopShare: share)
         moduleTimeoutMs = configuration.crawler.moduleTurnMs

@@ -25,6 +25,8 @@ final class RunPlan: Sendable {
     let fetchRouter: FetchRouter
     /// The modules' `context.cache`. A local one persists if the run does.
     let cache: ModuleCache
+    let blockLists: BlockLists?
+    let isStanding: Bool
 
     /// Errors: `moduleStep` if a module cannot take the task; `sink` if one names an unknown sink.
     init(_ parts: Parts, _ configuration: EngineConfiguration, _ options: RunOptions) throws(EngineError) {
@@ -41,6 +43,14 @@ final class RunPlan: Sendable {
                 middleware.map(\.0), cache)
         }
         (self.configuration, self.cache, sinks, routing) = (configuration, cache, parts.sinks, parts.routing)
+        isStanding = options.standing != nil
+        do throws(BlockList.Failure) {
+            blockLists = try BlockLists.open(configuration.frontier.blockLists)
+        } catch {
+            throw .fetcher(
+                FetchError(
+                    kind: .config, code: "BLOCK_LIST", message: "frontier.block_lists: \(error)", isRetryable: false))
+        }
         itemSinks = parts.sinks.filter { !($0 is any ArchiveSink) }
         fetchRouter = FetchRouter(
             modules, downloaders: parts.downloaders, proxies: parts.proxies,

@@ -16,6 +16,10 @@ final class RunPoliteness: Sendable {
     let robotsCache: RobotsCache.Client
     /// Limits the pages per domain. Nil if there is no limit.
     let domains: DomainBudgets?
+    /// Nil unless the crawl follows links to any number of domains.
+    let weights: DomainWeights?
+    /// Nil if delays do not adapt.
+    let rateGroups: RateGroups?
     /// Nil if no other run of the process may crawl the same hosts.
     let sharedHosts: SharedHostsSeat?
     /// `RunOptions.sharedDelayMs`.
@@ -34,7 +38,8 @@ final class RunPoliteness: Sendable {
         self.productToken = productToken
         pageRobots = modules.map { module in
             PageRobotsPolicy(
-                obeysDirectives: (module.robots ?? politeness.robots) == .obey, productToken: productToken)
+                obeysDirectives: (module.robots ?? politeness.robots) == .obey,
+                followsNofollowLinks: configuration.frontier.followsNofollowLinks, productToken: productToken)
         }
         // The limit per address must not lower the concurrency that is configured for one host.
         addressLimits = AddressLimitMachine.Limits(
@@ -45,6 +50,9 @@ final class RunPoliteness: Sendable {
         addressLimiter = options.runtime?.addresses
         self.robotsCache = robotsCache
         domains = configuration.frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) }
+        let isOpen = modules.contains { $0.listsPages && !$0.isList && $0.scope.isOpen }
+        weights = isOpen && options.standing == nil && configuration.frontier.maxDepth != 0 ? DomainWeights() : nil
+        rateGroups = politeness.adaptive ? RateGroups() : nil
         sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt

@@ -167,8 +167,9 @@ struct RunStateOpener {
                 writer, frontier, modules, startsAgain: options.startsAgain,
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
-            if !opening.isNew, !configuration.frontier.trapGuard {
-                try await DeferredURLs(frontier: frontier).requeue(writer)
+            if !opening.isNew {
+                try await DeferralReview(plan: plan, orders: options.hostOrders?.all ?? [:], frontier: frontier)
+                    .run(writer)
             }
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)

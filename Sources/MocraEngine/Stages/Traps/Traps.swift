@@ -28,7 +28,7 @@ private final class FilterStage: ResponseStage {
     }
 }
 
-/// Shows a host's `TrapGuardMachine` the pages that it asks for, and stores the URLs that it refuses.
+/// Shows a host's `TrapGuardMachine` the pages that it asks for, and reports the URLs that it refuses.
 private final class TrapStage: ResponseStage, VerdictStage {
     /// A larger page would hold the lane for more than a millisecond, and no trap makes them.
     private static let bodyBytesMax: Int = 1 << 20
@@ -50,11 +50,6 @@ private final class TrapStage: ResponseStage, VerdictStage {
         case .commit where attempt.entry.isTextWanted: watchLinks(of: attempt)
         case .filter(.trap) where attempt.rules?.reach.carriesWork != true:
             attempt.gaps.add(.trap(attempt.url, isPersistent: attempt.services.policy.isResumable))
-            guard let key = attempt.page.place?.key else { break }
-            let candidate = FrontierCandidate(attempt.entry)
-            attempt.changes.append { frontier, batch, _ in
-                DeferredURLs(frontier: frontier).add(candidate, at: key, &batch)
-            }
         default: break
         }
         return verdict

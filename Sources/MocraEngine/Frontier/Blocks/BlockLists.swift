@@ -1,0 +1,89 @@
+import Glibc
+import MocraFastPath
+import Synchronization
+
+/// The files of `frontier.block_lists`, which are read again when they change. Runs share them.
+///
+/// Isolation: any thread.
+final class BlockLists: Sendable {
+    private struct File: Sendable {
+        let path: String
+        var list: BlockList
+        /// As of the last read, and of the last check.
+        var readStamp: [Int]
+        var lastStamp: [Int]
+        var failure: String?
+    }
+
+    private struct Shared: Sendable {
+        weak var lists: BlockLists?
+    }
+
+    private static let shared: Mutex<[[String]: Shared]> = Mutex([:])
+
+    private let files: Mutex<[File]>
+    private let changes: Atomic<Int> = Atomic(0)
+    /// Nil while a check is running.
+    private let checkAt: Mutex<LoopInstant?> = Mutex(LoopInstant(nanoseconds: 0))
+
+    /// Nil without any path.
+    static func open(_ paths: [String]) throws(BlockList.Failure) -> BlockLists? {
+        guard !paths.isEmpty else { return nil }
+        return try shared.withLock { shared throws(BlockList.Failure) in
+            if let lists = shared[paths]?.lists { return lists }
+            let lists = try BlockLists(paths)
+            shared[paths] = Shared(lists: lists)
+            return lists
+        }
+    }
+
+    private init(_ paths: [String]) throws(BlockList.Failure) {
+        var files: [File] = []
+        for path in paths {
+            let stamp = Self.stamp(of: path)
+            files.append(File(path: path, list: try BlockList(path: path), readStamp: stamp, lastStamp: stamp))
+        }
+        self.files = Mutex(files)
+    }
+
+    var current: [BlockList] { files.withLock { $0.map(\.list) } }
+
+    /// It grows with each change.
+    var version: Int { changes.load(ordering: .acquiring) }
+
+    /// Why changed files could not be read. Their earlier entries still apply.
+    var failures: [String] { files.withLock { $0.compactMap(\.failure) } }
+
+    /// Reads the files that have changed, once they have stopped changing. It blocks.
+    func refresh() {
+        let now = LoopInstant.now()
+        let isDue = checkAt.withLock { checkAt in
+            guard let instant = checkAt, instant <= now else { return false }
+            checkAt = nil
+            return true
+        }
+        guard isDue else { return }
+        for (index, earlier) in files.withLock({ $0 }).enumerated() {
+            var file = earlier
+            file.lastStamp = Self.stamp(of: file.path)
+            let reads = file.lastStamp == earlier.lastStamp && file.lastStamp != file.readStamp
+            if reads {
+                (file.readStamp, file.failure) = (file.lastStamp, nil)
+                do throws(BlockList.Failure) {
+                    file.list = try BlockList(path: file.path)
+                } catch {
+                    file.failure = error.description
+                }
+            }
+            files.withLock { [file] in $0[index] = file }
+            if reads { changes.add(1, ordering: .releasing) }
+        }
+        checkAt.withLock { $0 = LoopInstant.now().advanced(byMs: 200) }
+    }
+
+    private static func stamp(of path: String) -> [Int] {
+        var status = stat()
+        guard unsafe stat(path, &status) == 0 else { return [] }
+        return [Int(truncatingIfNeeded: status.st_ino), status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec]
+    }
+}

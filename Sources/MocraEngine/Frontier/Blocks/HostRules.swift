@@ -1,0 +1,34 @@
+/// What operators have set for hosts: overrides by name or by `*.NAME`, and block lists.
+struct HostRules: Sendable {
+    var lists: [BlockList] = []
+    private var hosts: [Substring: FrontierOrder] = [:]
+    /// For a name and all its subdomains.
+    private var domains: [Substring: FrontierOrder] = [:]
+
+    init(lists: [BlockList] = []) { self.lists = lists }
+
+    static func isWildcard(_ name: String) -> Bool { name.hasPrefix("*.") }
+
+    /// Replaces an override. Returns the earlier one.
+    @discardableResult
+    mutating func set(_ order: FrontierOrder, for name: String) -> FrontierOrder? {
+        let value = order == FrontierOrder() ? nil : order
+        guard Self.isWildcard(name) else { return exchange(&hosts[name[...]], with: value) }
+        return exchange(&domains[name.dropFirst(2)], with: value)
+    }
+
+    /// The most specific delay and pause apply, and any rule that drops the host.
+    func order(for host: Substring) -> FrontierOrder {
+        var order = hosts[host] ?? FrontierOrder()
+        if !domains.isEmpty {
+            for suffix in host.domainSuffixes {
+                guard let wider = domains[suffix] else { continue }
+                order.delayMs = order.delayMs ?? wider.delayMs
+                order.blockedUntil = order.blockedUntil ?? wider.blockedUntil
+                order.isDropped = order.isDropped || wider.isDropped
+            }
+        }
+        order.isDropped = order.isDropped || lists.contains { $0.contains(host) }
+        return order
+    }
+}

@@ -1,0 +1,90 @@
+import Glibc
+import MocraFastPath
+import Synchronization
+
+/// What a crawl has spent on a domain, and how much the rest of the web points to it.
+struct DomainStanding: Sendable {
+    private static let voterBits: Int = 256
+
+    /// A bitmap of the hashed addresses that link to it, for linear counting.
+    private var voters: [4 of UInt64] = [0, 0, 0, 0]
+    /// One more than the number of those addresses, up to about 1,400.
+    private(set) var weight: Float = 1
+    /// Units: pages. Handshakes and wasted requests cost extra.
+    var spent: Int32 = 0
+    var pages: Int32 = 0
+
+    /// The pages of a visit. A handshake and robots.txt make a shorter one too expensive.
+    var visitPages: Int { min(max(6, Int(2 * weight)), WorkingSetMachine.visitPages) }
+
+    /// The domain with the lowest rank is visited next.
+    var rank: Float { (Float(spent) + 3) / weight }
+
+    mutating func addVoter(_ hash: UInt64) {
+        let bit = Int(hash >> 32) % Self.voterBits
+        let mask: UInt64 = 1 << UInt64(bit % 64)
+        guard voters[bit / 64] & mask == 0 else { return }
+        voters[bit / 64] |= mask
+        var unset = Self.voterBits
+        for index in 0..<4 { unset -= voters[index].nonzeroBitCount }
+        weight = 1 + Float(Self.voterBits) * logf(Float(Self.voterBits) / Float(max(1, unset)))
+    }
+}
+
+/// Shares an open crawl's effort between registrable domains, in proportion to the number of addresses that
+/// link to them. Counting linking domains instead would reward link farms, whose domains share few servers.
+///
+/// It only orders hosts. A domain that is forgotten, as all are after a restart, starts again as a new one.
+///
+/// Isolation: any thread. Memory: at most half a million domains, in about 60 MB.
+final class DomainWeights: Sendable {
+    /// The domain with the most pages.
+    private struct Leader {
+        var name: String = ""
+        var pages: Int = 0
+    }
+
+    private let domains: SharedRecentTable<DomainStanding> = SharedRecentTable(generationMax: 1 << 18)
+    private let pages: Atomic<Int> = Atomic(0)
+    private let hasOtherDomains: Atomic<Bool> = Atomic(false)
+    private let leader: Mutex<Leader> = Mutex(Leader())
+
+    subscript(domain: UInt64) -> DomainStanding { domains[domain] ?? DomainStanding() }
+
+    func charge(_ domain: UInt64, _ cost: Int) {
+        domains.update(domain, default: DomainStanding()) { $0.spent = Int32(clamping: Int($0.spent) + cost) }
+    }
+
+    /// Counts a page, and its links to other hosts.
+    ///
+    /// - Parameter address: Nil behind a proxy, where the page's domain votes instead.
+    func count(_ page: WebURL, of domain: UInt64, at address: InternetAddress?, linkingTo links: [WebURL]) {
+        let voter = address?.networkHash ?? domain
+        var last: Substring?
+        for link in links where link.host != last {
+            last = link.host
+            guard case let target = link.domainKey, target != domain else { continue }
+            domains.update(target, default: DomainStanding()) { $0.addVoter(voter) }
+            if !hasOtherDomains.load(ordering: .relaxed) { hasOtherDomains.store(true, ordering: .relaxed) }
+        }
+        pages.add(1, ordering: .relaxed)
+        let count = domains.update(domain, default: DomainStanding()) { standing in
+            standing.pages = Int32(clamping: Int(standing.pages) + 1)
+            return Int(standing.pages)
+        }
+        guard count.isMultiple(of: 32) else { return }
+        let name = String(page.registrableDomain ?? page.host)
+        leader.withLock { if count > $0.pages { $0 = Leader(name: name, pages: count) } }
+    }
+
+    /// Set if one domain has taken most of the crawl.
+    var dominanceWarning: CrawlWarning? {
+        let (leader, total) = (leader.withLock { $0 }, pages.load(ordering: .relaxed))
+        guard leader.pages >= 500, leader.pages * 3 >= total * 2, hasOtherDomains.load(ordering: .relaxed)
+        else { return nil }
+        return CrawlWarning(
+            code: "dominant_domain", subject: leader.name, count: leader.pages,
+            cause: "one domain took \(leader.pages * 100 / total)% of the pages of an open crawl",
+            remedy: "limit it with --set frontier.max_pages_per_domain=N, or add it to a --block-list")
+    }
+}

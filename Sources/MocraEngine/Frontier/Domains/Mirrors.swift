@@ -1,0 +1,77 @@
+import MocraFastPath
+import Synchronization
+
+/// Finds the sites that serve the same pages with and without `www`, and sends their links to one name.
+///
+/// The proof is equal bodies at several equal paths, and no unequal ones. Canonical links only choose the name
+/// that stays, because many of them are wrong.
+///
+/// Isolation: any thread.
+final class Mirrors: Sendable {
+    private struct Site: Sendable {
+        /// Pages that only one name has served so far.
+        var samples: [(target: UInt32, body: UInt64, hasWWW: Bool)] = []
+        /// The pages that were hashed, without and with `www`.
+        var counts: [2 of UInt8] = [0, 0]
+        var matches: UInt8 = 0
+        var isDistinct: Bool = false
+        /// Set once it is proven: whether the name with `www` stays.
+        var keepsWWW: Bool?
+
+        func wantsSample(hasWWW: Bool) -> Bool {
+            let (own, other) = hasWWW ? (counts[1], counts[0]) : (counts[0], counts[1])
+            return !isDistinct && keepsWWW == nil && own < (other > 0 ? 32 : 6)
+        }
+
+        /// Returns whether this page completes the proof.
+        mutating func add(target: UInt32, body: UInt64, hasWWW: Bool, prefersWWW: Bool) -> Bool {
+            guard wantsSample(hasWWW: hasWWW) else { return false }
+            counts[hasWWW ? 1 : 0] += 1
+            guard let twin = samples.firstIndex(where: { $0.target == target && $0.hasWWW != hasWWW }) else {
+                samples.append((target, body, hasWWW))
+                return false
+            }
+            if samples.remove(at: twin).body == body { matches += 1 } else { isDistinct = true }
+            if matches == 4 { keepsWWW = prefersWWW }
+            if isDistinct || keepsWWW != nil { samples = [] }
+            return keepsWWW != nil
+        }
+    }
+
+    private let sites: SharedRecentTable<Site> = SharedRecentTable(generationMax: 1 << 15)
+    private let hasProof: Atomic<Bool> = Atomic(false)
+
+    /// Compares a page with its twin. Returns the mirror's name and the name that stays, once.
+    func compare(_ page: borrowing Response) -> (mirror: String, original: String)? {
+        let (key, hasWWW) = Self.site(of: page.url)
+        guard sites[key]?.wantsSample(hasWWW: hasWWW) ?? true else { return nil }
+        let body = page.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span).low }
+        }
+        let target = UInt32(truncatingIfNeeded: page.url.requestTarget[...].stableHash)
+        let canonical = page.scan.summary.canonical.flatMap { try? WebURL($0) }.map(Self.site)
+        let prefersWWW = canonical?.key != key || canonical?.hasWWW == true
+        let isProven = sites.update(key, default: Site()) {
+            $0.add(target: target, body: body, hasWWW: hasWWW, prefersWWW: prefersWWW)
+        }
+        guard isProven else { return nil }
+        hasProof.store(true, ordering: .relaxed)
+        let bare = String(page.url.host.dropFirst(hasWWW ? 4 : 0))
+        return prefersWWW ? (bare, "www." + bare) : ("www." + bare, bare)
+    }
+
+    /// The same URL under the name that stays; nil unless its host is a mirror. It must have no credentials.
+    func original(of url: WebURL) -> WebURL? {
+        guard hasProof.load(ordering: .relaxed) else { return nil }
+        let (key, hasWWW) = Self.site(of: url)
+        guard sites[key]?.keepsWWW == !hasWWW else { return nil }
+        let rest = url.href.dropFirst(url.scheme.count + 3)
+        return try? WebURL("\(url.scheme)://" + (hasWWW ? String(rest.dropFirst(4)) : "www." + rest))
+    }
+
+    private static func site(of url: WebURL) -> (key: UInt64, hasWWW: Bool) {
+        let hasWWW = url.host.utf8.starts(with: "www.".utf8)
+        let origin = UInt64(url.effectivePort) << 1 | (url.isSecure ? 1 : 0)
+        return (url.host.dropFirst(hasWWW ? 4 : 0).stableHash ^ origin, hasWWW)
+    }
+}

@@ -1,0 +1,74 @@
+import MocraFastPath
+
+/// Learns from the pages of a site crawl which URLs are worth less than others, and reports what a user can
+/// do about it.
+final class PageValueStage: Feature, ResponseStage {
+    private let context: RunContext
+
+    init?(_ context: RunContext) {
+        guard context.politeness.weights != nil || context.modules.contains(where: \.followsAllLinks) else {
+            return nil
+        }
+        self.context = context
+    }
+
+    func addStages(to pipeline: Pipeline) { pipeline.document.append(self) }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        // A large page must not be scanned on the loop.
+        guard context.modules[attempt.module].followsAllLinks, context.limits.frontier.maxDepth != 0,
+            attempt.participant == nil, response.bodyBytes < ParserPool.bodyBytesMin, response.isHTML
+        else { return .next }
+        if attempt.page.isStart, response.robots.nofollow, response.scan.links.count > 0 {
+            attempt.gaps.add(.seedForbidsLinks(attempt.url))
+        }
+        if let (mirror, original) = context.urlRules.mirrors?.compare(response) {
+            attempt.services.count { $0.warn(.mirror(mirror, of: original)) }
+        }
+        let (url, summary) = (attempt.url, response.scan.summary)
+        let signature = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
+        let namesOtherURL = summary.canonical.map { !$0.hasSuffix(url.requestTarget) } ?? false
+        let isUnindexed = response.robots.forbidsIndexing(at: response.fetchedAt)
+        let count = attempt.services.updateWaste {
+            $0.fetched(url, signature: signature, namesOtherURL: namesOtherURL, isUnindexed: isUnindexed)
+        }
+        if count > 0, let expression = WasteMachine.expression(for: url) {
+            attempt.services.count { $0.warn(.unindexedPattern(expression, url, count: count)) }
+        }
+        return .next
+    }
+
+    func report(to progress: inout RunProgress) {
+        if let warning = context.politeness.weights?.dominanceWarning { progress.counters.warnings.add(warning) }
+    }
+}
+
+extension CompiledModule {
+    /// Whether it is a site crawl that compares its pages neither with links nor with an earlier run.
+    var followsAllLinks: Bool {
+        !nodes.isEmpty && isSiteCrawl && changes == nil && nodes[0].rules?.reach ?? .scope == .scope
+    }
+}
+
+extension CrawlWarning {
+    fileprivate static func seedForbidsLinks(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "seed_nofollow", example: url.href,
+            cause: "a seed has a nofollow directive, so none of its links was followed",
+            remedy: "start from another page, or use --robots ignore if the site is yours")
+    }
+
+    fileprivate static func mirror(_ name: String, of original: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "mirror", subject: name,
+            cause: "the host serves the same pages as \(original), so links to it were followed there",
+            remedy: "to fetch both, crawl again with --set frontier.merge_mirrors=false")
+    }
+
+    fileprivate static func unindexedPattern(_ expression: String, _ url: WebURL, count: Int) -> CrawlWarning {
+        CrawlWarning(
+            code: "noindex_pattern", subject: "\(url.host) \(expression)", count: count, example: url.href,
+            cause: "every page with such a URL has a noindex directive, and gave no item",
+            remedy: "skip them with --exclude '\(expression)'")
+    }
+}

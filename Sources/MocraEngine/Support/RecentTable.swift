@@ -1,0 +1,64 @@
+import MocraFastPath
+import Synchronization
+
+/// A table that forgets the keys that were not used lately. It has two generations, and drops the older when
+/// the newer is full.
+struct RecentTable<Value: Sendable>: Sendable {
+    private let generationMax: Int
+    private var young: [UInt64: Value] = [:]
+    private var old: [UInt64: Value] = [:]
+
+    init(generationMax: Int) { self.generationMax = generationMax }
+
+    /// Reading does not count as a use.
+    subscript(key: UInt64) -> Value? { young[key] ?? old[key] }
+
+    mutating func update<Result>(
+        _ key: UInt64, default initial: @autoclosure () -> Value, _ change: (inout Value) -> Result
+    ) -> Result {
+        if let index = young.index(forKey: key) { return change(&young.values[index]) }
+        var value = old.removeValue(forKey: key) ?? initial()
+        if young.count >= generationMax { (old, young) = (young, [:]) }
+        defer { young[key] = value }
+        return change(&value)
+    }
+}
+
+/// A `RecentTable` for all lanes, in parts that each have their own lock. Keys must be hashes.
+final class SharedRecentTable<Value: Sendable>: Sendable {
+    private final class Part: Sendable {
+        let table: Mutex<RecentTable<Value>>
+
+        init(generationMax: Int) { table = Mutex(RecentTable(generationMax: generationMax)) }
+    }
+
+    private let parts: [Part]
+
+    init(generationMax: Int) { parts = (0..<16).map { _ in Part(generationMax: generationMax / 16) } }
+
+    subscript(key: UInt64) -> Value? { parts[Int(key >> 60)].table.withLock { $0[key] } }
+
+    func update<Result: Sendable>(
+        _ key: UInt64, default initial: Value, _ change: @Sendable (inout Value) -> Result
+    ) -> Result {
+        parts[Int(key >> 60)].table.withLock { $0.update(key, default: initial, change) }
+    }
+}
+
+extension Substring {
+    /// A hash that is the same in every process.
+    var stableHash: UInt64 {
+        let bytes = utf8
+        return URLFingerprint(bytes.span).low
+    }
+}
+
+extension WebURL {
+    /// Identifies the registrable domain, or the host if it has none.
+    var domainKey: UInt64 { (registrableDomain ?? host).stableHash }
+
+    /// As `domainKey`, for a host that came from a URL.
+    static func domainKey(ofHost host: Substring) -> UInt64 {
+        (try? WebURL("http://\(host)/"))?.domainKey ?? host.stableHash
+    }
+}
