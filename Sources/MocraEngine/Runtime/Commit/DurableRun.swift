@@ -425,32 +425,16 @@ final class DurableRun: Sendable {
         return count
     }
 
-    /// Queues the deferred URLs of a lane's hosts that are no longer blocked.
-    func requeueBlocked(lane: Int, where isAllowed: (_ host: Substring) -> Bool) async throws(StoreError) {
-        // The scan must see the URLs that the lane has already skipped.
-        _ = try await admit(to: lane, on: nil) { frontier, batch in
-            frontier.count(RunCounters(), &batch)
+    /// Commits a change that queues rows of a lane's partition again, and sends them to the lane.
+    func requeue(on lane: Int, _ change: @escaping StorePartitions.Change<[DeferredURLs.Row]>)
+        async throws(StoreError)
+    {
+        let queued = Box<[DeferredURLs.Row]>()
+        _ = try await admit(to: lane, on: nil) { frontier, batch throws(StoreError) in
+            queued.value = try change(frontier, &batch)
             return FrontierStore.Admission()
-        }
-        var last: FrontierKey?
-        while case let rows = try DeferredURLs(frontier: frontier, reason: .blocked).read(after: last),
-            !rows.isEmpty
-        {
-            last = rows.last?.key
-            // Without an identity, two concurrent calls could queue a URL twice. It waits for a resume.
-            let chosen = rows.filter { key, row in
-                frontier.layout.lane(ofHostKey: key.host, count: partitions.all.count) == lane
-                    && row.identity != nil && frontier.modules.isRegistered(row.node)
-                    && isAllowed(row.request.url.host)
-            }
-            guard !chosen.isEmpty else { continue }
-            let queued = Box<[DeferredURLs.Row]>()
-            _ = try await admit(to: lane, on: nil) { frontier, batch throws(StoreError) in
-                queued.value = try DeferredURLs(frontier: frontier, reason: .blocked).requeue(chosen, &batch)
-                return FrontierStore.Admission()
-            } afterFirst: { [self] in
-                for (key, row) in queued.value ?? [] { deliver(row, key) }
-            }
+        } afterFirst: { [self] in
+            for (key, row) in queued.value ?? [] { deliver(row, key) }
         }
     }
 

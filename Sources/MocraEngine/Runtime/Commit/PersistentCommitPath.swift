@@ -355,12 +355,14 @@ final class PersistentCommitPath: CommitPath {
     }
 
     func requeueUnblocked(on lane: isolated CrawlLane) {
-        let (coordinator, index, rules) = (context.coordinator, lane.index, lane.frontier.hosts.rules)
+        let coordinator = context.coordinator
         guard !lane.isStopping, coordinator.addOutstandingFromOutside() else { return }
         coordinator.began()
-        Task.detached { [durable] in
+        let unblocking = Unblocking(
+            durable: durable, lane: lane.index, laneCount: lane.peers.count, rules: lane.frontier.hosts.rules)
+        Task.detached {
             do throws(StoreError) {
-                try await durable.requeueBlocked(lane: index) { !rules.order(for: $0).isDropped }
+                try await unblocking.run()
             } catch {
                 coordinator.end(.failed(.store(error)))
             }
