@@ -45,6 +45,8 @@ public struct SinkContext: Sendable {
     package var onWarning: @Sendable (String) -> Void = { _ in }
     /// Whether another node may start the run over, with the same id and without this directory.
     package var isInCluster: Bool = false
+    /// Whether the run takes a stream of tasks, which it does not fetch again after a restore.
+    package var isStream: Bool = false
     /// Whether a sharded run was cancelled, so that no journal will deliver its items again.
     package var isRunCancelled: @Sendable () -> Bool = { false }
     /// The `uploadTarget` of each of the run's sinks that has one.

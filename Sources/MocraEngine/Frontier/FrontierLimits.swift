@@ -20,6 +20,8 @@ struct FrontierLimits: Sendable, Equatable {
     var robotsBorrowedMax: Int = 0
     /// Whether a host's queued URLs fail with its robots.txt, or after three response timeouts in a row.
     var failsHostsEarly: Bool = false
+    /// Whether an abandoned host is probed again for URLs that arrive later.
+    var reopensHosts: Bool = false
     /// The total timeout of a fetch of robots.txt. Units: milliseconds.
     var robotsTimeoutMs = RobotsQueueMachine.timeoutMs
     var guardsTraps = true

@@ -227,6 +227,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 }
                 return readyAt.map { .wait(until: $0) } ?? .idle
             }
+            if limits.reopensHosts, hosts[host].politeness.reopen(at: now) {
+                reschedule(host)
+                continue
+            }
             switch beginAtAddress(host) {
             case .begins: break
             case .lookup(let action): return action

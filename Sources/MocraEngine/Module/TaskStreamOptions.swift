@@ -61,6 +61,8 @@ package struct StandingRun: Sendable {
     package var idleMs: Int?
     /// Lowers `TaskStreamOptions.maxPages`.
     package var pagesMax: Int?
+    /// Whether another run waits for this one's place. An idle run then completes at once.
+    package var isSlotWanted: @Sendable () -> Bool = { false }
 
     package init(idleMs: Int? = nil, pagesMax: Int? = nil) {
         (self.idleMs, self.pagesMax) = (idleMs, pagesMax)

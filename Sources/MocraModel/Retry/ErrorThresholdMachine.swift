@@ -63,7 +63,7 @@ package struct ErrorThresholdMachine: Sendable, Equatable {
     package var hasFailures: Bool { inARow > 0 || inARowByModule.contains { $0 > 0 } }
 
     /// Whether this kind of failure counts toward the thresholds.
-    static func counts(_ kind: ErrorKind) -> Bool {
+    package static func counts(_ kind: ErrorKind) -> Bool {
         let row = ErrorPolicyRow.standard(kind)
         return row.blame == .us && row.ending != .waits && kind != .rateLimited
     }

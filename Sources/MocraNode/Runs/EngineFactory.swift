@@ -35,6 +35,8 @@ final class EngineFactory: Sendable {
     /// The operators' host overrides, for all runs.
     let orders: HostOrders
     let settings: NodeSettings
+    /// Whether a queued run lacks only a slot.
+    let isSlotWanted: Atomic<Bool> = Atomic(false)
     /// By name.
     let middleware: [String: any Middleware]
     let sharedCache: SharedCache
@@ -131,6 +133,7 @@ final class EngineFactory: Sendable {
         if record.isStream == true {
             let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
             options.standing = StandingRun(idleMs: NodeStreams.idleMs, pagesMax: account?.pagesMax)
+            options.standing?.isSlotWanted = { [weak self] in self?.isSlotWanted.load(ordering: .relaxed) ?? false }
         }
         options.history = HistoryOptions(
             account: record.account, confirmsRemovals: record.meta["confirm_removals"] == "true")
@@ -255,7 +258,7 @@ final class EngineFactory: Sendable {
             // A task that the broker delivers again has the id, and so the output, of its earlier run.
             return createdMs <= time.milliseconds || record.createdAt <= time.description ? restore : nil
         }
-        context.isSharded = record.shards != nil
+        (context.isSharded, context.isStream) = (record.shards != nil, record.isStream == true)
         context.uploadsLeftovers = context.isSharded && record.state == .cancelled
         // CSV columns follow the order in which the modules are declared.
         let modules =

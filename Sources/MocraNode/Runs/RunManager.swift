@@ -271,6 +271,7 @@ actor RunManager: RunDispatcher {
             resumeForRoom()
             tasks[record.id] = Task { [run = ActiveRun(record)] in await self.execute(run) }
         }
+        factory.isSlotWanted.store(table.lacksSlot, ordering: .relaxed)
         scheduleWakeUp()
     }
 

@@ -142,6 +142,9 @@ struct RunTableMachine: Sendable {
 
     func isArchivable(_ id: String) -> Bool { finished.contains(id) && !held.contains(id) }
 
+    /// Whether runs are queued while all slots are taken.
+    var lacksSlot: Bool { runningCount >= limits.runningMax && !queue.isEmpty }
+
     var standingRuns: [RunRecord] { standingIDs.values.compactMap { runs[$0] } }
 
     func standingRun(_ name: NodeStreams.Name) -> RunRecord? { standingIDs[name].flatMap { runs[$0] } }

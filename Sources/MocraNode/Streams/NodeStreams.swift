@@ -32,12 +32,15 @@ struct NodeStreams: Sendable {
         case blocked(reason: String)
         /// It is about to start, or to end.
         case changing
+        /// Other streams hold the slots, and free them if they are idle.
+        case waitingForSlot
     }
 
     /// A standing run without tasks completes after this time, and so frees its slot and closes its output.
     static let idleMs: Int = 60_000
     /// How long a batch waits for a run that is starting or ending.
     private static let waitMs: Int = 5_000
+    private static let slotReason: String = "its run waits for a slot (crawler.task_concurrency)"
 
     let manager: RunManager
     let gate: AccountGate
@@ -65,7 +68,7 @@ struct NodeStreams: Sendable {
         _ = try options(of: name.module)
         if let sharded { return try await sharded.add(tasks, to: name, reportsRefusals: reportsRefusals) }
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
-        var pauseMs = 1
+        var (pauseMs, reason) = (1, "its run is still starting or ending")
         while .now() < deadline {
             switch await Self.target(name, on: manager) {
             case .running(let id, let engine):
@@ -83,11 +86,12 @@ struct NodeStreams: Sendable {
                 }
             case .blocked(let reason): throw Self.unavailable(reason)
             case .changing: break
+            case .waitingForSlot: reason = Self.slotReason
             }
             try await Task.sleep(for: .milliseconds(pauseMs))
             pauseMs = min(2 * pauseMs, 50)
         }
-        throw Self.unavailable("its run is still starting or ending")
+        throw Self.unavailable(reason)
     }
 
     /// A task's result or pending state as JSON. Nil if the stream has no such task.
@@ -134,7 +138,8 @@ struct NodeStreams: Sendable {
         if let scope = manager.table.pause(of: record) { return .blocked(reason: "\(scope) is paused") }
         if let reason = manager.holdUp(of: record, manager.table) { return .blocked(reason: reason) }
         if manager.table.runningCount >= manager.table.limits.runningMax {
-            return .blocked(reason: "its run waits for a slot (crawler.task_concurrency)")
+            let hasStreams = manager.table.standingRuns.contains { $0.state == .running }
+            return hasStreams ? .waitingForSlot : .blocked(reason: slotReason)
         }
         guard manager.table.isBackingOff(at: .now()) else { return .changing }
         return .blocked(reason: "the node starts no runs for a moment, after a failure: see its log")

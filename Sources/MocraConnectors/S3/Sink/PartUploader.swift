@@ -78,6 +78,7 @@ final class PartUploader: Sendable {
 
     var warnings: [CrawlWarning] {
         guard context.incarnation != nil, !context.isSharded else { return [] }
+        if context.isStream { return [.outputRestored(name, remedy: "read all parts, and deduplicate on task_id")] }
         let remedy = context.isInCluster ? "deduplicate on _mocra_id" : "skip the manifest's superseded parts"
         return [.outputRestored(name, remedy: remedy)]
     }
@@ -268,7 +269,7 @@ final class PartUploader: Sendable {
     private func writeManifest(_ objects: S3Objects) async throws {
         let own = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
         var parts = names.writer == nil ? own : try await Manifest.listParts(names, in: objects)
-        if names.incarnation != nil, !context.isInCluster {
+        if names.incarnation != nil, !context.isInCluster, !context.isStream {
             let keys = Set(own.map(\.key))
             for index in parts.indices where !keys.contains(parts[index].key) {
                 parts[index].superseded = true

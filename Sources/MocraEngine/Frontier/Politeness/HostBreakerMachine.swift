@@ -19,6 +19,8 @@ struct HostBreakerMachine: Sendable, Equatable {
     static let restsMax = 5
     /// How long a host stays abandoned. Units: milliseconds.
     static let absenceMs = 3_600_000
+    /// The same in a stream, if new tasks arrive.
+    static let reopenMs: Int = 5_000
     /// A host is abandoned once its consecutive overload responses reach both this count and this duration.
     static let refusalsMax = 20
     static let refusalMs = 3_600_000
@@ -72,6 +74,13 @@ struct HostBreakerMachine: Sendable, Equatable {
     mutating func abandon(_ failure: FetchFailure, at now: LoopInstant) {
         restedAt = now
         loss = failure
+    }
+
+    /// Gives a host that has been abandoned for a while one more probe. Returns whether it did.
+    mutating func reopen(at now: LoopInstant) -> Bool {
+        guard loss != nil, now >= restedAt.advanced(byMs: Self.reopenMs) else { return false }
+        (loss, rests, refusals) = (nil, UInt8(Self.restsMax), 0)
+        return true
     }
 
     /// Records a fetch without a response. Returns the end of the backoff, if one begins.

@@ -185,6 +185,9 @@ struct HostPoliteness: Sendable, Equatable {
     /// Fails everything that waits for the host.
     mutating func abandon(_ failure: FetchFailure, at now: LoopInstant) { breaker.abandon(failure, at: now) }
 
+    /// As `HostBreakerMachine.reopen`.
+    mutating func reopen(at now: LoopInstant) -> Bool { breaker.reopen(at: now) }
+
     /// Whether the host was abandoned. Only `loss(at:)` notices that this has expired.
     var isLost: Bool { breaker.isLost }
 

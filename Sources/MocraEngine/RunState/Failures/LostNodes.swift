@@ -68,7 +68,15 @@ package struct LostNodes {
             }
             return true
         }
-        for (row, key) in found { try DeadLetterWriter(frontier).buryLost(row, key, &batch) }
+        for case (var row, let key) in found {
+            guard let tag = TaskTag(row.request), tag.page == nil else {
+                try DeadLetterWriter(frontier).buryLost(row, key, &batch)
+                continue
+            }
+            // A stream's task that has not started begins at the module's new first step.
+            (row.node, row.request.node) = (frontier.modules.number(module: 0, node: 0), nil)
+            try frontier.put(row, at: key, &batch)
+        }
         return next
     }
 

@@ -104,6 +104,8 @@ final class Outbox: Sendable {
     private let tracer: (any StageTracer)?
     /// The last outbox row when this process began.
     let openedAt: UInt64
+    /// A sink that gets a row only once the others have the earlier ones, and what to change in it then.
+    let follower: Mutex<(index: Int, amend: @Sendable (ItemBatch) -> ItemBatch)?> = Mutex(nil)
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
@@ -383,7 +385,7 @@ final class Outbox: Sendable {
         var uncommitted = 0
         var committedAt = committedAt
         while true {
-            let entries = takeEntries(index)
+            let entries = try await following(takeEntries(index), index)
             if entries.isEmpty {
                 if last > 0, uncommitted < sink.commitBytes.lowerBound, mayWait(since: committedAt) {
                     await gather(index)
@@ -417,6 +419,21 @@ final class Outbox: Sendable {
                 (last, uncommitted) = (0, 0)
             }
         }
+    }
+
+    /// If the sink is the `follower`, waits for the other sinks.
+    private func following(_ entries: [Entry], _ index: Int) async throws(EngineError) -> [Entry] {
+        guard let (own, amend) = follower.withLock({ $0 }), own == index,
+            let last = entries.last(where: { !$0.items.isEmpty })?.sequence
+        else { return entries }
+        let others = names.indices.filter { $0 != index }.map { names[$0] }
+        while state.withLock({ state in others.contains { state.position.sinks[$0]?.sequence ?? 0 < last } }) {
+            // The drain is cancelled some time after another sink has failed.
+            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else {
+                throw .sink(.closed(path: names[index]))
+            }
+        }
+        return entries.map { Entry(sequence: $0.sequence, items: amend($0.items)) }
     }
 
     private func noteWritten(_ entry: Entry, _ index: Int) {

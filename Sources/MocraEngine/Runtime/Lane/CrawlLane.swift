@@ -453,8 +453,8 @@ import MocraFastPath
 
     /// Counts a failure that may not be the site's fault. Too many in a row stop the run, or suspend the
     /// module if the run has others.
-    func checkErrorLimits(_ kind: ErrorKind, module: Int) {
-        if let stop = context.errorWatch.failed(kind, module: module) { enforce(stop) }
+    func checkErrorLimits(_ kind: ErrorKind, module: Int, host: Substring? = nil) {
+        if let stop = context.errorWatch.failed(kind, module: module, host: host) { enforce(stop) }
     }
 
     private func enforce(_ stop: ErrorThresholdMachine.Stop) {

@@ -6,6 +6,8 @@ import Synchronization
 /// Isolation: any thread. Without failures, a page costs one atomic load.
 final class ErrorWatch: Sendable {
     private let machine: Mutex<ErrorThresholdMachine>
+    /// The hosts with a failure since the last success. Nil if every failure counts.
+    private let failingHosts: Mutex<Set<Int>?>
     /// Whether a success would reset any count. Written under the lock.
     private let hasFailures = Atomic<Bool>(false)
     /// Why each suspended module was stopped, and how many parser threads each module is blocking.
@@ -15,7 +17,9 @@ final class ErrorWatch: Sendable {
     /// The number of blocked threads that stops a module. Each may use a core until the process ends.
     static let threadsMax = 8
 
-    init(_ configuration: CrawlerConfiguration, _ modules: [CompiledModule]) {
+    /// - Parameter countsHosts: Whether each host counts only once, so that one site cannot stop a stream.
+    init(_ configuration: CrawlerConfiguration, _ modules: [CompiledModule], countsHosts: Bool = false) {
+        failingHosts = Mutex(countsHosts ? [] : nil)
         machine = Mutex(
             ErrorThresholdMachine(
                 taskMaxErrors: configuration.taskMaxErrors,
@@ -27,6 +31,7 @@ final class ErrorWatch: Sendable {
         guard hasFailures.load(ordering: .relaxed) else { return }
         machine.withLock { machine in
             machine.succeeded(module: module)
+            failingHosts.withLock { $0?.removeAll() }
             hasFailures.store(machine.hasFailures, ordering: .relaxed)
         }
     }
@@ -69,8 +74,13 @@ final class ErrorWatch: Sendable {
     func gaveThreadBack(module: Int) { aside.withLock { $0.threads[module, default: 1] -= 1 } }
 
     /// Counts a final failure. Returns a stop if that reaches an error limit.
-    func failed(_ kind: ErrorKind, module: Int) -> ErrorThresholdMachine.Stop? {
+    func failed(_ kind: ErrorKind, module: Int, host: Substring? = nil) -> ErrorThresholdMachine.Stop? {
         machine.withLock { machine in
+            if let host, ErrorThresholdMachine.counts(kind),
+                failingHosts.withLock({ $0?.insert(host.hashValue).inserted }) == false
+            {
+                return nil
+            }
             defer { hasFailures.store(machine.hasFailures, ordering: .relaxed) }
             return machine.failed(kind, module: module)
         }

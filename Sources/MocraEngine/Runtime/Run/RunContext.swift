@@ -93,7 +93,7 @@ final class RunContext: Sendable {
             configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
             failsHostsEarly: !listOverrides.isEmpty,
-            demotesWaste: options.standing == nil && modules.allSatisfy(\.followsAllLinks))
+            demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks), isStanding: plan.isStanding)
         let itemSinks = plan.itemSinks
         let storage: RunStorage =
             state.map {
@@ -122,7 +122,7 @@ final class RunContext: Sendable {
             errors: ErrorPolicyMachine(policy, budget: Self.retryBudget), maxRedirects: download.maxRedirects)
         (seed, waitsForDecisions) = (options.seed ?? system.next(), options.waitsForDecisions)
         fence = options.lease.map { RunFence($0, coordinator) }
-        errorWatch = ErrorWatch(configuration.crawler, modules)
+        errorWatch = ErrorWatch(configuration.crawler, modules, countsHosts: plan.isStanding)
         (allowance, crashWatch, shardCalls) = (
             budget?.allowance, state?.crashWatch, lifeCycle.makeCalls(plan)
         )

@@ -17,7 +17,7 @@ final class RunLimits: Sendable {
     init(
         _ configuration: EngineConfiguration, laneCount: Int, _ lifeCycle: any RunLifeCycle,
         obeysRobots: Bool,
-        failsHostsEarly: Bool = false, demotesWaste: Bool = false
+        failsHostsEarly: Bool = false, demotesWaste: Bool = false, isStanding: Bool = false
     ) {
         let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
         let budgetMb = configuration.frontier.memoryBudgetMb
@@ -37,7 +37,7 @@ final class RunLimits: Sendable {
             crawlDelayMaxMs: politeness.crawlDelayMaxMs, adaptsDelay: politeness.adaptive,
             obeysRobots: obeysRobots, robotsTtlMs: politeness.robotsTtlMs,
             robotsFetchesMax: max(1, workersMax / 4), robotsBorrowedMax: workersMax / 2,
-            failsHostsEarly: failsHostsEarly,
+            failsHostsEarly: failsHostsEarly, reopensHosts: isStanding,
             robotsTimeoutMs: min(RobotsQueueMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             // With a depth limit, the order decides which pages are within it.
             guardsTraps: limits.trapGuard, demotesWaste: demotesWaste && limits.maxDepth == nil,

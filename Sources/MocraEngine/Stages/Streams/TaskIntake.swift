@@ -32,7 +32,7 @@ struct TaskIntake: Sendable {
         stream.hold()
         if let pause = durable.intake?.pause { return .full(pause.description) }
         // Checked early too, so that a flood costs the store thread nothing.
-        if let receipt = refusalWhenFull { return receipt }
+        if let receipt = refusalWhenFull(hosts: nil) { return receipt }
         let builder = CandidateBuilder(context, filtersOnlyLane: nil)
         let rules = AdmissionRules(context.limits.frontier, domains: nil)
         var verdicts = [TaskVerdict](repeating: .duplicate, count: tasks.count)
@@ -47,9 +47,11 @@ struct TaskIntake: Sendable {
                 if reportsRefusals { refused.append((tag, error.description)) }
             }
         }
+        let hosts = valid.map(\.candidate.url.host.stableHash)
+        if let receipt = refusalWhenFull(hosts: hosts) { return receipt }
         let receipt = Box<TaskReceipt>()
         try await durable.admit { [verdicts, valid, refused] frontier, batch, records throws(StoreError) in
-            receipt.value = refusalWhenFull
+            receipt.value = refusalWhenFull(hosts: hosts)
             guard receipt.value == nil else { return FrontierStore.Admission() }
             let now = WallClockInstant.now()
             var (verdicts, found): ([TaskVerdict], [FrontierStore.Found]) = (verdicts, [])
@@ -57,6 +59,9 @@ struct TaskIntake: Sendable {
             where isNew {
                 verdicts[task.index] = .accepted
                 found.append((task.candidate, nil))
+                let (key, host) = (task.tag.key, task.candidate.url.host.stableHash)
+                stream.backlog.withLock { $0.opened(key, host: host) }
+                stream.refusals.forget(key)
             }
             for (tag, reason) in refused { frontier.warn(.taskRefused(tag.id, reason: reason), &batch) }
             records = stream.ledger.items(
@@ -67,9 +72,9 @@ struct TaskIntake: Sendable {
         return receipt.value
     }
 
-    private var refusalWhenFull: TaskReceipt? {
+    private func refusalWhenFull(hosts: [UInt64]?) -> TaskReceipt? {
         let count = stream.ledger.openCount
-        guard count >= stream.backlogMax else { return nil }
+        guard !stream.backlog.withLock({ $0.takes(hosts, openCount: count) }) else { return nil }
         return .full("the stream has \(HumanText.count(count)) unfinished tasks (stream.max_backlog)")
     }
 

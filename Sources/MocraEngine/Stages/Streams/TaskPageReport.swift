@@ -43,6 +43,8 @@ struct TaskPageReport: Sendable {
                     TaskRows.put(row, page, of: tag.key, &batch)
                     child.page = page
                     child.attach(to: &candidate.payload)
+                    // A started task goes before new ones, which could otherwise keep it from ever ending.
+                    if candidate.priority < RequestOwnership.urgentPriority - 1 { candidate.priority += 1 }
                     if isNext { (outcome.error, outcome.flags) = ("", outcome.flags.union(.replaced)) }
                     found.append((candidate, nil))
                 case .duplicate:

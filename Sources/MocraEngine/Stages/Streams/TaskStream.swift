@@ -18,14 +18,15 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     let ledger: TaskLedger
     let options: TaskStreamOptions
     let pagesMax: Int
-    /// In a sharded run, this shard's part of `TaskStreamOptions.maxBacklog`.
-    let backlogMax: Int
+    /// In a sharded run, it has this shard's part of `TaskStreamOptions.maxBacklog`.
+    let backlog: Mutex<BacklogShareMachine>
+    let refusals: TaskRefusals = TaskRefusals()
     let ownership: RequestOwnership
     /// Nil unless the run is sharded.
     private let shards: ShardMap?
     private let context: RunContext
     private let durable: DurableRun
-    private let idleMs: Int?
+    private let standing: StandingRun
     /// The hosts that a task may visit beside its own. Nil if the module's scope applies instead.
     private let sharedHosts: Set<Substring>?
     private let rows: TaskRows
@@ -60,10 +61,11 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         _ context: RunContext, _ durable: DurableRun, _ options: TaskStreamOptions, _ standing: StandingRun,
         _ results: TaskResultRows
     ) throws(StoreError) {
-        (self.context, self.durable, self.options, idleMs) = (context, durable, options, standing.idleMs)
+        (self.context, self.durable, self.options, self.standing) = (context, durable, options, standing)
         (pagesMax, ownership) = (min(options.maxPages, standing.pagesMax ?? .max), context.urlRules.ownership)
         shards = durable.frontier.outbox.remote?.map
-        backlogMax = (max(1, options.maxBacklog) - 1) / (shards?.count ?? 1) + 1
+        let backlogMax = (max(1, options.maxBacklog) - 1) / (shards?.count ?? 1) + 1
+        backlog = Mutex(BacklogShareMachine(backlogMax: backlogMax))
         sharedHosts = context.modules[0].taskRules.keptInScope.map { Set($0.map(\.host)) }
         rows = TaskRows(store: durable.frontier.store)
         // A shard's tasks are acknowledged once its journal has them.
@@ -77,6 +79,14 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
             source?.route = [name]
         }
         ledger = try TaskLedger(rows, results, resultSource: source, lastSequence: durable.outbox.openedAt)
+        // The shards of a cluster share their sinks, and a task's items and result may be on different ones.
+        guard shards == nil else { return }
+        for case let sink as any ServerSink in context.plan.itemSinks {
+            sink.sender.refused.observe { [refusals] in refusals.add(item: $0) }
+        }
+        if let name = options.resultSink, let index = context.routing.names.firstIndex(of: name) {
+            durable.outbox.follower.withLock { [refusals] in $0 = (index, refusals.amend) }
+        }
     }
 
     var intake: TaskIntake { TaskIntake(stream: self, context: context, durable: durable) }
@@ -161,6 +171,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
 
     /// A commit of a task has reached the disk.
     func written(_ change: TaskLedger.Change, sequence: UInt64) {
+        if change.isLast { backlog.withLock { $0.ended(change.key) } }
         if ledger.written(change, sequence: sequence) { endTask(change.key) }
     }
 
@@ -243,8 +254,26 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
             } catch {
                 return context.coordinator.end(.failed(.store(error)))
             }
+            await storeRefusals()
             if ledger.openCount > 0 { state.withLock { $0.busyAt = .now() } }
-            if let idleMs, state.withLock({ $0.busyAt }).milliseconds(to: .now()) >= idleMs { release() }
+            let idleMs = state.withLock { $0.busyAt }.milliseconds(to: .now())
+            if idleMs >= standing.idleMs ?? .max || idleMs >= 500 && standing.isSlotWanted() { release() }
+        }
+    }
+
+    /// Corrects the stored results of ended tasks whose items a sink has refused.
+    private func storeRefusals() async {
+        let keys = refusals.takeUnstored { ledger.areOpen($0).areOpen }
+        guard !keys.isEmpty else { return }
+        do throws(StoreError) {
+            try await durable.writer.commit { [ledger] batch throws(StoreError) in
+                let (rows, now) = (ledger.results, WallClockInstant.now())
+                for case (let key, let result?) in zip(keys, try rows.results(of: keys, at: now)) {
+                    rows.put(TaskRefusals.amended(result), of: key, at: now, &batch)
+                }
+            }
+        } catch {
+            context.coordinator.end(.failed(.store(error)))
         }
     }
 
