@@ -35,6 +35,8 @@ struct OutageMachine: Sendable {
     static let checkIntervalMs: (usual: Int, outage: Int) = (500, 2_000)
     /// A failed lookup is cached for a second, so it can reach a fetch that began after the outage.
     static let aftermathMs: Int = 1_500
+    /// A resolver caches its own failures too: Unbound for five seconds.
+    static let resolverAftermathMs: Int = 10_000
     private static let witnessesMax: Int = 16
 
     /// When the first failure of the current outage happened. Nil while the path works.
@@ -65,9 +67,11 @@ struct OutageMachine: Sendable {
     }
 
     /// Judges a fetch that began at `startedAt` and failed at `failedAt`.
-    mutating func verdict(startedAt: LoopInstant, failedAt: LoopInstant, at now: LoopInstant) -> Verdict {
+    mutating func verdict(
+        startedAt: LoopInstant, failedAt: LoopInstant, at now: LoopInstant, aftermathMs: Int = Self.aftermathMs
+    ) -> Verdict {
         if downSince != nil { return .ours }
-        if let recoveredAt, startedAt < recoveredAt.advanced(byMs: Self.aftermathMs) { return .ours }
+        if let recoveredAt, startedAt < recoveredAt.advanced(byMs: aftermathMs) { return .ours }
         if provenAt >= failedAt { return .theirs }
         // With one host or none, there is little hope that another fetch will tell.
         guard witnesses.count < 2 || now >= failedAt.advanced(byMs: Self.graceMs) else { return .undecided }

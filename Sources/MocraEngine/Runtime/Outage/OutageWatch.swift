@@ -72,9 +72,11 @@ final class OutageWatch: Sendable {
     func isOurs(_ failure: Failure, startedAt: LoopInstant, failedAt: LoopInstant, on loop: RingLoop) async
         -> Bool?
     {
+        let isLookup = failure.path.part == .resolver
+        let aftermathMs = isLookup ? OutageMachine.resolverAftermathMs : OutageMachine.aftermathMs
         while true {
             let verdict = update(failure.path) {
-                $0.machine.verdict(startedAt: startedAt, failedAt: failedAt, at: .now())
+                $0.machine.verdict(startedAt: startedAt, failedAt: failedAt, at: .now(), aftermathMs: aftermathMs)
             }
             switch verdict {
             case .ours: return true
