@@ -293,12 +293,12 @@ start_process_tests() {
     local suite
     step "integration tests" integration_tests
     for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history} \
-        Queues/{quick,streams,shard_streams} \
-        Reachability/{outages,lists,certificates,links,resolvers,connections} \
+        Queues/{quick,streams,mixed_streams,shard_streams} \
+        Reachability/{outages,lists,certificates,links,resolvers,connections,frontier} \
         Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
         Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
         Python/{commands,parity,failures} ScrapeAPI/{quick,reports} Accounts/{quick,isolation,regions} \
-        Content/{content,bodies,documents,links,files,modules}; do
+        Content/{archives,content,bodies,documents,links,files,modules}; do
         start_suite "$suite.py"
     done
     start_suite Cluster/node_faults.py --only lost_the_broker

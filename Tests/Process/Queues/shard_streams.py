@@ -148,7 +148,7 @@ def test_errors_open_a_breaker_and_the_run_continues(lab):
     origin, broker = lab.origin(), NATS(lab)
     module = stream_module() | {"options": {"max_errors": 2}}
     node = start_cluster(lab, broker, {"modules": [module], "limits": {"breaker_open_ms": 1_000}}).nodes[0]
-    urls = [origin.url(1, "site", 1, n) for n in range(10)]
+    urls = [origin.url(1 + n) for n in range(10)]
     origin.broken.update(urls)
     run = send(node, [{"id": str(n), "url": url} for n, url in enumerate(urls)]).body["run_id"]
     assert {each["state"] for each in wait_for_results(broker, 10)} == {"failed"}

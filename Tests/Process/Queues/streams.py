@@ -153,14 +153,16 @@ def test_a_full_backlog_refuses_batches_and_a_slow_host_holds_up_no_other(lab):
     assert result(node, "quick")["state"] == "completed"
     assert node.get("/tasks/results/slow-0?module=pages")["state"] == "pending"
     verdicts(node, slow[29:])
-    late = [{"id": "late", "url": origin.url(2)}]
+    assert verdicts(node, [{"id": "other", "url": origin.url(2)}]) == ["accepted"]
+    assert result(node, "other")["state"] == "completed"
+    late = [{"id": "late", "url": origin.url(1)}]
     refused = send(node, late)
     assert (refused.status, refused.headers["Retry-After"]) == (429, "1"), refused.body
     wait_until("the backlog's metrics", lambda: node.metric("mocra_stream_backlog") == 30)
     wait_until("the backlog's age", lambda: node.metric("mocra_stream_backlog_age_seconds"))
     origin.release("slow")
     wait_until("room", lambda: verdicts(node, late) == ["accepted"])
-    assert len(wait_for_results(lab, 32)) == 32
+    assert len(wait_for_results(lab, 33)) == 33
 
 
 def test_errors_open_a_breaker_and_lose_no_task(lab):
@@ -168,7 +170,7 @@ def test_errors_open_a_breaker_and_lose_no_task(lab):
     config = {"modules": [module], "limits": {"breaker_open_ms": 600_000}}
     origin, node = lab.origin(), ready(stream_node(lab, config))
     origin.delay = 0.05
-    urls = [origin.url(1, "site", 1, n) for n in range(40)]
+    urls = [origin.url(1 + n % 2, "site", 1, n) for n in range(40)]
     origin.broken.update(urls)
     run = send(node, [{"id": str(n), "url": url} for n, url in enumerate(urls)]).body["run_id"]
     wait_until("the breaker", lambda: "circuit breaker" in node.run(run).get("waits_for", ""))

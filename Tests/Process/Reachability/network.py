@@ -20,7 +20,7 @@ from sites import FAST, Reply, Site, read_items, redirect, run  # noqa: E402
 
 __all__ = [
     "FAST", "Lab", "Reply", "Site", "Skip", "free_port", "main", "read_items", "redirect", "run",
-    "wait_until",
+    "sites", "wait_until",
 ]  # fmt: skip
 
 

@@ -70,6 +70,6 @@ final class TaskRefusals: Sendable {
 
     private static func task(of line: [UInt8]) -> TaskKey? {
         let document = try? JSONDocument(String(decoding: line, as: UTF8.self))
-        return document?.root["task_id"]?.string.map { TaskKey(id: $0) }
+        return document?.root["task_id"].map { TaskKey(id: $0.text) }
     }
 }

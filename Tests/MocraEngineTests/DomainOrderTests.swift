@@ -1,0 +1,108 @@
+import MocraFastPath
+import TestSupport
+import Testing
+
+@testable import MocraEngine
+
+@Suite("The order of an open crawl")
+struct DomainOrderTests {
+    private let start = LoopInstant(nanoseconds: 1_000_000_000)
+
+    private func vote(for domain: String, from addresses: [String], in weights: DomainWeights) throws {
+        for (index, address) in addresses.enumerated() {
+            let page = try WebURL("http://voter\(index).test/")
+            weights.count(
+                page, of: page.domainKey, at: InternetAddress(address),
+                linkingTo: [try WebURL("http://www.\(domain)/")])
+        }
+    }
+
+    @Test func `a weight counts linking networks, and not linking domains`() throws {
+        let weights = DomainWeights()
+        try vote(for: "known.test", from: (1...100).map { "192.0.2.\($0)" }, in: weights)
+        try vote(for: "ring.test", from: (1...100).map { "2001:db8::\($0)" }, in: weights)
+        #expect((80...125).contains(weights[WebURL.domainKey(ofHost: "known.test")].weight))
+        #expect(weights[WebURL.domainKey(ofHost: "ring.test")].weight < 2.1)
+    }
+
+    @Test func `domains share the pages by weight, however many hosts they have`() throws {
+        let weights = DomainWeights()
+        try vote(for: "known.test", from: (1...30).map { "192.0.2.\($0)" }, in: weights)
+        let names = (0..<200).map { "s\($0).farm.test" } + (0..<50).map { "site\($0).test" } + ["known.test"]
+        var set = WorkingSetMachine(poolSize: 1_024, weights: weights)
+        var now = start
+        for (host, name) in names.enumerated() {
+            set.register(host, domain: WebURL.domainKey(ofHost: name[...]))
+            _ = set.added(to: host, needsRobots: false, at: now)
+        }
+        for host in names.indices where set.contains(host) { set.expire(host) }
+        var pages = [Int](repeating: 0, count: names.count)
+        while pages.reduce(0, +) < 10_000 {
+            now = now.advanced(byMs: 100)
+            let admitted = set.admit(at: now, canFetchRobots: true)
+            let host = try #require(admitted)
+            while set.contains(host) {
+                set.leased(host)
+                set.fetched(host, at: now)
+                set.released(host)
+                pages[host] += 1
+            }
+        }
+        let (farm, site) = (pages[..<200].reduce(0, +), pages[200])
+        #expect(site > 0 && farm <= 2 * site && pages[250] >= 20 * site, "\(farm) \(site) \(pages[250])")
+    }
+
+    /// Returns the pages in flight after a minute, of which there would be 1,000 without a limit.
+    private func settledLoad(responseMs: (_ inFlight: Int) -> Int) -> Int {
+        var (machine, now, inFlight) = (SharedQueueMachine(), start, 40)
+        for step in 0..<120 {
+            now = now.advanced(byMs: 500)
+            for _ in 0..<32 {
+                machine.responded(firstByteMs: step < 2 ? 50 : responseMs(inFlight), inFlight: inFlight, at: now)
+            }
+            inFlight = (1...1_000).first { machine.closedUntil(inFlight: $0, at: now) != nil } ?? 1_000
+        }
+        return inFlight
+    }
+
+    @Test func `a queue that all responses share is kept short, and slow hosts are no such queue`() {
+        #expect((64...150).contains(settledLoad { max(50, 2 * $0) }))
+        #expect(settledLoad { _ in 900 } == 1_000)
+    }
+
+    @Test func `hosts that refuse every request do not stay a rate group`() {
+        var (group, now) = (RateGroupMachine(), start)
+        let verdicts = (0..<10).map { host in
+            now = now.advanced(byMs: 2_000)
+            return group.refused(host: UInt64(host), startedAt: now, at: now)
+        }
+        #expect(verdicts == [false, false, true, true, true, true, true, false, false, false])
+        #expect(group.intervalMs == nil)
+    }
+
+    @Test func `a wildcard covers a name and its subdomains, by whole labels`() {
+        var rules = HostRules()
+        rules.set(FrontierOrder(isDropped: true), for: "*.farm.test")
+        rules.set(FrontierOrder(isDropped: true), for: "one.test")
+        let hosts: [Substring] = ["farm.test", "a.b.farm.test.", "myfarm.test", "one.test", "www.one.test"]
+        #expect(hosts.map { rules.order(for: $0).isDropped } == [true, true, false, true, false])
+    }
+
+    @Test func `any bytes are a block list or an error that names the file`() throws {
+        var random = SeededRandom(seed: 9)
+        let directory = try TemporaryDirectory()
+        let pieces = ["a", "B", ".", "*", " ", "\t", "\n", "\r", "#", ":", "0", "[", "]", "/", "ü", "\u{1}"]
+        for _ in 0..<500 {
+            let text = (0..<Int.random(in: 0...8, using: &random)).compactMap { _ in
+                pieces.randomElement(using: &random)
+            }
+            let path = try directory.write("list", "first.test\n" + text.joined())
+            do {
+                let list = try BlockList(path: path)
+                #expect(list.contains("www.first.test") && !list.contains("second.test"))
+            } catch {
+                #expect("\(error)".contains(path))
+            }
+        }
+    }
+}

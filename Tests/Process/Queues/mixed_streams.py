@@ -1,0 +1,81 @@
+"""Streams with mixed traffic: mixed_streams.py PATH_OF_MOCRA [--only REGEX]."""
+
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from harness import main, wait_until
+from streams import lines, ready, reload, result, send, stream_module, stream_node, verdicts, wait_for_results
+
+
+def test_started_tasks_finish_before_new_ones_begin(lab):
+    origin, node = lab.origin(), ready(stream_node(lab, {"politeness": {"delay_ms": 100}}))
+    verdicts(node, [{"id": str(n), "url": origin.url(1, f"site{n}", 3)} for n in range(20)])
+    wait_for_results(lab, 20)
+    order = [item["task_id"] for item in lines(lab, "items")]
+    assert order[:25].count("0") == 3 and len(set(order[:15])) < 15, order
+
+
+def test_one_hosts_bad_pages_fail_alone(lab):
+    config = {"modules": [stream_module() | {"options": {"max_errors": 2}}], "limits": {"breaker_open_ms": 600_000}}
+    origin, node = lab.origin(), ready(stream_node(lab, config))
+    urls = [origin.url(1, "site", 1, n) for n in range(10)]
+    origin.broken.update(urls)
+    verdicts(node, [{"url": url} for url in urls])
+    assert {each["state"] for each in wait_for_results(lab, 10)} == {"failed"}
+    verdicts(node, [{"id": "sound", "url": origin.url(2)}])
+    assert result(node, "sound")["state"] == "completed"
+
+
+def test_an_idle_stream_gives_up_its_slot(lab):
+    origin, node = lab.origin(), ready(stream_node(lab, {"crawler": {"task_concurrency": 1}}))
+    for count, account in enumerate(["first", "second", "first"], 1):
+        task = [{"id": str(count), "url": origin.url(count)}]
+        wait_until("a slot", lambda t=task, a=account: send(node, t, account=a).status == 202, 40)
+        wait_for_results(lab, count)
+
+
+def test_waiting_tasks_begin_at_a_renamed_step(lab):
+    origin, node = lab.origin(), ready(stream_node(lab, {"politeness": {"delay_ms": 200}}))
+    verdicts(node, [{"url": origin.url(1, "site", 1, n)} for n in range(15)])
+    module = stream_module()
+    module["nodes"] = [{"key": "renamed", "fields": {"name": "css:title"}}]
+    reload(node, module)
+    assert {each["state"] for each in wait_for_results(lab, 15)} == {"completed"}
+    assert "name" in lines(lab, "items")[-1]
+
+
+def test_a_result_follows_its_items_and_names_a_refusal(lab):
+    accepted, outages = [], [503, 503]
+
+    class Hook(BaseHTTPRequestHandler):
+        def do_POST(self):
+            rows = [json.loads(line) for line in self.rfile.read(int(self.headers["Content-Length"])).splitlines()]
+            status = 200
+            if self.path == "/items" and rows:
+                status = outages.pop() if outages else 413 if any(row["task_id"] == "large" for row in rows) else 200
+            accepted.extend((self.path, row) for row in rows if status == 200)
+            self.send_response(status)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    hook = ThreadingHTTPServer(("127.0.0.1", 0), Hook)
+    threading.Thread(target=hook.serve_forever, daemon=True).start()
+    lab.callback(hook.shutdown)
+    url = f"http://127.0.0.1:{hook.server_port}"
+    sinks = [{"type": "http", "name": name, "url": f"{url}/{name}"} for name in ("items", "results")]
+    origin, node = lab.origin(), ready(stream_node(lab, {"sinks": sinks}))
+    verdicts(node, [{"id": "small", "url": origin.url(1)}, {"id": "large", "url": origin.url(2)}])
+    wait_until("an item and two results", lambda: len(accepted) == 3)
+    assert [path for path, row in accepted if row["task_id"] == "small"] == ["/items", "/results"]
+    results = {row["task_id"]: row for path, row in accepted if path == "/results"}
+    assert results["small"]["state"] == "completed"
+    assert (results["large"]["state"], results["large"]["warnings"]) == ("incomplete", ["items_refused"])
+    wait_until("the stored result", lambda: result(node, "large")["state"] == "incomplete")
+
+
+if __name__ == "__main__":
+    main([test for name, test in list(globals().items()) if name.startswith("test_")])
