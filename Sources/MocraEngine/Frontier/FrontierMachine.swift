@@ -25,6 +25,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Schedules robots.txt fetches, separately from pages.
     var robotsQueue: RobotsQueueMachine
     var lookups: LookupQueue = LookupQueue()
+    /// While it is set, only the members of the working set that have their robots.txt continue.
+    var holdsNewHosts: Bool = false
     /// Maps a fingerprint to a slot of `table`, or to a value of `Seen`.
     var seen: [URLFingerprint: UInt32] = [:]
     private var sequence: UInt64 = 0
@@ -212,14 +214,14 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 hosts[host].address.receivePlace()
                 reschedule(host)
             }
-            if let host = lookups.next() { return lookup(host) }
-            if !robotsQueue.isBorrowing || ready.first.map({ $0.at > now }) != false,
+            if !holdsNewHosts, let host = lookups.next() { return lookup(host) }
+            if !holdsNewHosts, !robotsQueue.isBorrowing || ready.first.map({ $0.at > now }) != false,
                 let action = nextRobots(at: now)
             {
                 return action
             }
             guard let (host, at) = ready.first, at <= now else {
-                if !lookups.isBackedUp,
+                if !holdsNewHosts, !lookups.isBackedUp,
                     let host = workingSet.admit(at: now, canFetchRobots: robotsQueue.hasRoom)
                 {
                     reschedule(host)
@@ -353,6 +355,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// When `next` has work; nil if only an event can create any. Complexity: O(1).
     var readyAt: LoopInstant? {
+        if holdsNewHosts, served.isEmpty { return ready.first?.at }
         if !served.isEmpty || lookups.isReady { return LoopInstant(nanoseconds: 0) }
         var earliest = lookups.isBackedUp ? nil : workingSet.readyAt(canFetchRobots: robotsQueue.hasRoom)
         if let page = ready.first?.at { earliest = min(earliest ?? page, page) }

@@ -210,6 +210,7 @@ import MocraFastPath
 
     private func hasWork() -> Bool {
         if generator.hasNext || !unreported.isEmpty { return true }
+        frontier.holdsNewHosts = reachability.holdsNewHosts
         guard let readyAt = frontier.readyAt else { return false }
         if readyAt <= LoopInstant.now() { return true }
         hostAlarm.set(at: readyAt)
@@ -294,6 +295,7 @@ import MocraFastPath
 
     private func chooseJob() -> Job? {
         if let input = generator.next() { return .generate(input) }
+        frontier.holdsNewHosts = reachability.holdsNewHosts
         while true {
             if let (id, failure) = unreported.popLast() { return .report(id, failure) }
             let now = LoopInstant.now()

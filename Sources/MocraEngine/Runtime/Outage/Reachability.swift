@@ -47,7 +47,9 @@ final class Reachability {
     }
 
     /// Whether the lane must start no job.
-    var holdsBack: Bool { !paused.isEmpty && trials == 0 }
+    var holdsBack: Bool { holdsNewHosts && paused.contains { $0.part != .resolver } }
+    /// Whether it must start none that needs a lookup. Hosts with a known address outlast the resolver.
+    var holdsNewHosts: Bool { !paused.isEmpty && trials == 0 }
     /// Whether a worker must call `waitForRecovery` after its job.
     var needsWatcher: Bool { !unattended.isEmpty }
     var outage: Outage? { paused.lazy.compactMap(context.outages.outage).first }
@@ -112,8 +114,8 @@ final class Reachability {
         confirmer.responded(
             url, isNewConnection: download.timing.connectUs > 0, startedAt: startedAt, at: now)
         if !paused.isEmpty {
-            // Hosts that need no lookup still work, and so keep the lane going.
-            trials += 2
+            // Hosts on another path still work, and so keep the lane going.
+            if paused.contains(where: { $0.part != .resolver }) { trials += 2 }
             respondedAt = now
         }
         guard reports < Self.reportsUnthrottled || now >= reportsAgainAt else { return }
