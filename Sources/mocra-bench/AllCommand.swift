@@ -1,6 +1,6 @@
 import ArgumentParser
 
-struct AllCommand: AsyncParsableCommand {
+struct AllCommand: CrawlBenchmark {
     static let configuration = CommandConfiguration(
         commandName: "all",
         abstract: "Run the whole-crawl benchmarks and print one table.",
@@ -38,15 +38,16 @@ struct AllCommand: AsyncParsableCommand {
     var seconds = 60
     @OptionGroup var site: SiteOptions
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("seconds", seconds, in: 2...3_600)
         guard only.isEmpty || !long else { throw ValidationError("--long and --only cannot be combined.") }
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         let all = Name.allCases.filter { long || ($0 != .manySeeds && $0 != .broadLong) }
-        try await options.run((only.isEmpty ? all : only).map(workload))
+        return try await options.run((only.isEmpty ? all : only).map(workload))
     }
 
     private func workload(_ name: Name) throws -> CrawlWorkload {

@@ -42,7 +42,9 @@ struct BroadBench {
         let crawler = try MeasuredProcess(
             command, in: folder, cores: options.crawlerCore, memoryLimitMiB: options.memoryLimit)
         var storeThreads: [String: Double] = [:]
+        let sampler = CrawlSampler(pid: crawler.pid, itemsPath: folder + "/items.jsonl")
         let exit = try crawler.wait(seconds: seconds + 300 + seedCount / 10_000) {
+            sampler.poll()
             storeThreads.merge(crawler.threadCPUSeconds(prefix: "mocra-store"), uniquingKeysWith: max)
         }
         // This process is the DNS server, and shares the origin's core.
@@ -61,6 +63,7 @@ struct BroadBench {
         // After the time limit the crawler only waits for slow and silent hosts.
         let activeSeconds = summary.outcome == "limited" ? min(Double(seconds), exit.seconds) : exit.seconds
         var sample = try audit(folder, summary, startedMs: startedMs)
+        sample.samples = sampler.samples
         let pages = sample.figures[.pages] ?? 1
         sample.figures[.pagesPerSecond] = pages / activeSeconds
         sample.figures[.cpuUsPerPage] = exit.cpuSeconds * 1e6 / pages

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-struct BroadCommand: AsyncParsableCommand {
+struct BroadCommand: CrawlBenchmark {
     static let configuration = CommandConfiguration(
         commandName: "broad",
         abstract: "Benchmark a polite crawl of many hosts.",
@@ -35,6 +35,7 @@ struct BroadCommand: AsyncParsableCommand {
     @Flag(help: "Give every host 1000 pages, without gzip or HTTP/2.")
     var uniform = false
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
     @Argument(parsing: .postTerminator, help: "Further arguments for mocra crawl, after --.")
     var arguments: [String] = []
 
@@ -48,12 +49,12 @@ struct BroadCommand: AsyncParsableCommand {
         try CrawlBenchOptions.require("dead", dead, in: 0...50)
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         let web = BroadWeb(
             hosts: hosts, domains: domains, latencyMs: latencyMs, slowPercent: slow, deadPercent: dead,
             usesTLS: tls, isUniform: uniform)
         let bench = BroadBench(
             options: options, web: web, seeds: seeds, seconds: seconds, arguments: arguments)
-        try await options.run([bench.workload(tls ? "broad-tls" : "broad")])
+        return try await options.run([bench.workload(tls ? "broad-tls" : "broad")])
     }
 }

@@ -122,6 +122,26 @@ struct BrokerResult {
         return (lines + [last]).joined(separator: "\n")
     }
 
+    var series: [Series] {
+        func measures(_ rounds: [BrokerBench.Times]) -> [Measure] {
+            let count = Double(messages)
+            return [
+                Measure(
+                    "publish_per_second", "Publishing", "messages/s", .higher,
+                    rounds.map { count / $0.publish }),
+                Measure(
+                    "consume_per_second", "Consuming", "messages/s", .higher,
+                    rounds.map { count / $0.consume }),
+            ]
+        }
+        return rows.flatMap { row in
+            [
+                Series("mocra, batch \(row.batch)", measures(row.own)),
+                Series("bare client, batch \(row.batch)", measures(row.bare).map(\.unjudged)),
+            ]
+        }
+    }
+
     var json: String {
         let rows = rows.flatMap { row in
             figures(row).map { phase, own, bare, ratio in

@@ -43,18 +43,22 @@ struct ChildProcess {
     }
 
     /// Starts a program that goes on; both of its outputs go to a new file. Whoever starts it ends it.
-    static func start(_ arguments: [String], output path: String) throws -> pid_t {
+    static func start(_ arguments: [String], output path: String, environment: [String]? = nil) throws
+        -> pid_t
+    {
         let file = unsafe open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard file >= 0 else { throw BenchFailure("\(path) could not be created: \(errorText(errno))") }
         defer { close(file) }
-        let started = spawn(arguments, output: file)
+        let started = spawn(arguments, output: file, environment: environment)
         guard let pid = started.pid else {
             throw BenchFailure("\(arguments[0]) could not be started: \(errorText(started.error))")
         }
         return pid
     }
 
-    private static func spawn(_ arguments: [String], output: Int32) -> (pid: pid_t?, error: Int32) {
+    private static func spawn(_ arguments: [String], output: Int32, environment: [String]? = nil) -> (
+        pid: pid_t?, error: Int32
+    ) {
         var actions = unsafe posix_spawn_file_actions_t()
         unsafe posix_spawn_file_actions_init(&actions)
         defer { unsafe posix_spawn_file_actions_destroy(&actions) }
@@ -71,8 +75,14 @@ struct ChildProcess {
         var strings: [UnsafeMutablePointer<CChar>?] = unsafe arguments.map { unsafe strdup($0) }
         unsafe strings.append(nil)
         defer { unsafe strings.forEach { unsafe free($0) } }
+        var variables: [UnsafeMutablePointer<CChar>?] = unsafe (environment ?? []).map { unsafe strdup($0) }
+        unsafe variables.append(nil)
+        defer { unsafe variables.forEach { unsafe free($0) } }
         var pid: pid_t = 0
-        let error = unsafe posix_spawnp(&pid, arguments[0], &actions, &attributes, strings, environ)
+        let error =
+            environment == nil
+            ? unsafe posix_spawnp(&pid, arguments[0], &actions, &attributes, strings, environ)
+            : unsafe posix_spawnp(&pid, arguments[0], &actions, &attributes, strings, variables)
         return error == 0 ? (pid, 0) : (nil, error)
     }
 

@@ -14,7 +14,7 @@ struct ClusterBench {
         let cluster: CrawlCluster
         let origin: NginxProcess
         let folder: String
-        let ledger: () async throws -> LinkAudit.Ledger
+        let ledger: @Sendable () async throws -> LinkAudit.Ledger
     }
 
     private static let seeds: Int = 1_000
@@ -92,8 +92,8 @@ struct ClusterBench {
 
     private static var nowMs: Int { Int(Date().timeIntervalSince1970 * 1_000) }
 
-    /// Measures after a warm-up of a third as many pages. A page yields fewer new URLs as the crawl goes
-    /// on, so equal times would give the slower cluster costlier pages.
+    /// Counts committed pages after a warm-up of a third as many. A page yields fewer new URLs as the crawl
+    /// goes on, so equal times would give the slower cluster costlier pages.
     private func measureRate(_ turn: Turn, share: Double? = nil) async throws -> CrawlSample {
         let cluster = turn.cluster
         func counters() async throws -> [Double] {
@@ -103,25 +103,25 @@ struct ClusterBench {
                 Double(try await turn.ledger().discovered),
             ]
         }
-        let count = Int(Double(self.pages) * (share ?? 1))
+        let commits = CommitWatcher { [ledger = turn.ledger] in try await ledger().done }
+        defer { commits.stop() }
         // A limited cluster warms up at full speed, and then again under its limit.
-        let first = self.pages / 3 + (share == nil ? 0 : count / 6)
-        let progress = try BroadOrigin.Progress(in: turn.folder)
-        try await cluster.run { try progress.hasReached(pages: self.pages / 3) }
-        try await cluster.run(share: share) { try progress.hasReached(pages: first) }
-        let (before, startMs) = (try await counters(), Self.nowMs)
-        try await cluster.run(share: share) { try progress.hasReached(pages: first + count) }
-        let (used, window) = (zip(try await counters(), before).map(-), startMs..<Self.nowMs)
-        let (urls, stored) = (Double(try await turn.ledger().discovered), try cluster.storedBytes())
+        try await cluster.run { try commits.hasReached(self.pages / 3) }
+        let first = self.pages / 3 + (share == nil ? 0 : self.pages / 30)
+        try await cluster.run(share: share) { try commits.hasReached(first) }
+        let start = commits.latest
+        let before = try await counters()
+        try await cluster.run(share: share) { try commits.hasReached(start.pages + self.pages) }
+        let end = commits.latest
+        let used = zip(try await counters(), before).map(-)
+        let urls = Double(try await turn.ledger().discovered)
+        let stored = try cluster.storedBytes()
+        commits.stop()
 
-        var fetched = PageSet(hosts: web.hosts)
-        var pages = 0.0
-        var sample = audit(turn) { request in
-            let isNew = fetched.insert(host: request.host, page: request.page)
-            if isNew, window.contains(request.latestMs) { pages += 1 }
-        }
-        guard pages > 0 else { throw BenchFailure("no page was fetched; increase --pages") }
-        let elapsed = Double(window.count) / 1_000
+        var sample = audit(turn) { _ in }
+        let pages = Double(end.pages - start.pages)
+        let elapsed = (end.time - start.time) / .seconds(1)
+        sample.samples[.pagesPerSecond] = commits.rates(from: start, to: end)
         sample.figures[.pagesPerSecond] = pages / elapsed
         sample.figures[.cpuUsPerPage] = used[0] / pages
         sample.figures[.peakMiB] = cluster.nodes.values.map(\.peakMiB).max()

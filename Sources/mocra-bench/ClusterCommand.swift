@@ -1,6 +1,6 @@
 import ArgumentParser
 
-struct ClusterCommand: AsyncParsableCommand {
+struct ClusterCommand: CrawlBenchmark {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "cluster",
         abstract: "Benchmark one crawl that is sharded over several nodes.",
@@ -24,11 +24,12 @@ struct ClusterCommand: AsyncParsableCommand {
     var only: [Name] = []
     @Option(help: "Number of shards.")
     var shards: Int = 12
-    @Option(help: "Pages that cpu measures, after a warm-up of a third as many. scaling uses a fifth.")
+    @Option(help: "Committed pages that cpu and scaling measure, after a warm-up of a third as many.")
     var pages: Int = 30_000
     @Option(help: "Number of queued URLs at which failover stops the nodes.")
     var queued: Int = 1_000_000
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("shards", shards, in: 4...256)
@@ -37,7 +38,7 @@ struct ClusterCommand: AsyncParsableCommand {
         guard options.against == nil else { throw ValidationError("cluster does not support --against.") }
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         try BroadOrigin.requireLua()
         _ = try ChildProcess.require("nats-server", package: "nats-server")
         let bench = ClusterBench(options: options, shards: shards, pages: pages, queued: queued)
@@ -48,6 +49,6 @@ struct ClusterCommand: AsyncParsableCommand {
             case .failover: bench.failover
             }
         }
-        try await options.run(workloads)
+        return try await options.run(workloads)
     }
 }

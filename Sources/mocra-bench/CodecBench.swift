@@ -168,6 +168,17 @@ struct CodecResult {
 
     private var isCounted: Bool { AllocationCount.isAvailable }
 
+    var series: [Series] {
+        let own = CodecRow.allCases.map { row in
+            Series(row.title, [Measure("ns", "Time per operation", "ns", .lower, nanoseconds[row] ?? [])])
+        }
+        return own
+            + ["encode", "decode"].map { name in
+                let times = peer.compactMap { $0[name + "_ns"] }
+                return Series("msgpack-c \(name)", [Measure("ns", "Time per operation", "ns", nil, times)])
+            }
+    }
+
     var json: String {
         let rows = CodecRow.allCases.map { row in
             var fields = ["\"row\":\"\(row.rawValue)\"", RoundFigures(nanoseconds[row] ?? []).json("ns", 1)]

@@ -2,7 +2,7 @@
 import ArgumentParser
 internal import MocraFastPath
 
-struct CodecCommand: ParsableCommand {
+struct CodecCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "codec",
         abstract: "Benchmark envelope encoding and decoding.",
@@ -26,6 +26,7 @@ struct CodecCommand: ParsableCommand {
     var peerFolder: String?
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         for (name, value, range) in [
@@ -39,9 +40,10 @@ struct CodecCommand: ParsableCommand {
         }
     }
 
-    func run() throws {
+    func measure() throws -> Measurements {
         let peer = try against.map { _ in try CodecPeer(turns: turns, folder: peerFolder) }
         let result = try CodecBench(turns: turns).run(rounds: rounds, peer: peer)
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 }

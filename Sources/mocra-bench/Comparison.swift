@@ -117,6 +117,19 @@ struct ComparisonResult {
         return lines.joined(separator: "\n")
     }
 
+    var series: [Series] {
+        func measures(_ turns: [PeerTurn]) -> [Measure] {
+            [
+                Measure(
+                    "succeeded_per_second", "Throughput", "requests/s", .higher,
+                    turns.map(\.requestsPerSecond)),
+                Measure("cpu_us_per_request", "CPU per request", "µs", .lower, turns.map(\.cpuUsPerRequest)),
+            ]
+        }
+        return [Series("mocra", measures(mocra))]
+            + peers.map { Series($0.peer.rawValue, measures($0.turns).map(\.unjudged)) }
+    }
+
     var json: String {
         let rows = peers.map { peer, turns in
             let ratio = ratios(turns)

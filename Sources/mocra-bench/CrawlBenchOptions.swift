@@ -1,6 +1,5 @@
 import ArgumentParser
 internal import FoundationEssentials
-internal import Glibc
 
 /// The options that the whole-crawl benchmarks share, and the steps that they all take.
 struct CrawlBenchOptions: ParsableArguments {
@@ -47,21 +46,34 @@ struct CrawlBenchOptions: ParsableArguments {
     /// One client for each build; `measure` gets the path of the binary.
     func builds(_ measure: @escaping (String) async throws -> CrawlSample) -> [CrawlWorkload.Client] {
         [("mocra", program), ("against", against)].compactMap { (name: String, path: String?) in
-            path.map { path in CrawlWorkload.Client(name: name) { try await measure(Self.absolute(path)) } }
+            path.map { path in
+                CrawlWorkload.Client(name: name, isPeer: name == "against") {
+                    try await measure(Self.absolute(path))
+                }
+            }
         }
     }
 
-    /// Measures the workloads and prints their table. Throws afterwards if a check failed.
-    func run(_ workloads: [CrawlWorkload]) async throws {
+    /// Measures the workloads and prints their table.
+    func run(_ workloads: [CrawlWorkload]) async throws -> Measurements {
         try PrivateNetwork.enter()
         try ProcessFacts.pin(to: serverCore)
         var report = CrawlReport(rounds: rounds, load: ProcessFacts.loadAverage)
         for workload in workloads { report.results.append(await workload.measure(rounds: rounds)) }
         print(json ? try report.json() : report.text)
-        fflush(nil)
-        let failures = report.results.flatMap(\.failures)
-        if let first = failures.first { throw BenchFailure("\(failures.count) failed; the first: \(first)") }
+        return Measurements(
+            series: report.results.flatMap(\.series), notes: workloads.flatMap(\.notes).distinct,
+            failures: report.results.flatMap(\.failures))
     }
 
     var program: String { mocra ?? ProcessFacts.programs + "/mocra" }
+}
+
+/// A benchmark that starts a mocra binary.
+protocol CrawlBenchmark: Benchmark {
+    var options: CrawlBenchOptions { get }
+}
+
+extension CrawlBenchmark {
+    var measuredProgram: String? { CrawlBenchOptions.absolute(options.program) }
 }

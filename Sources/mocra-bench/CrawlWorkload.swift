@@ -1,60 +1,28 @@
 internal import Glibc
 
-/// What the whole-crawl benchmarks report, in the order of the table. The raw value is the JSON key.
-enum CrawlMetric: String, CaseIterable {
-    case pages
-    case failedPages = "failed_pages"
-    case hosts
-    case pagesPerSecond = "pages_per_second"
-    case cpuUsPerPage = "cpu_us_per_page"
-    case cpuUsPerDomain = "cpu_us_per_domain"
-    case pageKiB = "page_kib"
-    case wireKiBPerPage = "wire_kib_per_page"
-    case connectionsPerPage = "connections_per_page"
-    case runsPerSecond = "runs_per_second"
-    case cpuMsPerRun = "cpu_ms_per_run"
-    case diskKiBPerRun = "disk_kib_per_run"
-    case tasksPerSecond = "tasks_per_second"
-    case cpuUsPerTask = "cpu_us_per_task"
-    case idleTaskMs = "idle_task_ms"
-    case dataMiB = "data_mib"
-    case brokerCPUUsPerPage = "broker_cpu_us_per_page"
-    case brokerBytesPerPage = "broker_bytes_per_page"
-    case urlsPerPage = "urls_per_page"
-    case brokerDiskBytesPerURL = "broker_disk_bytes_per_url"
-    case nodeDiskBytesPerURL = "node_disk_bytes_per_url"
-    case queuedURLs = "queued_urls"
-    case handoverSeconds = "handover_seconds"
-    case failoverSeconds = "failover_seconds"
-    case peakMiB = "peak_mib"
-    case storeThreadShare = "store_thread_share"
-    case firstFetchSeconds = "first_fetch_seconds"
-    case longestWaitSeconds = "longest_wait_seconds"
-    case unvisitedSeeds = "unvisited_seeds"
-    case lastMinuteRatio = "last_minute_ratio"
-    case earlyRequests = "early_requests"
-    case gzipShare = "gzip_share"
-    case http2Share = "http2_share"
-    case originBusy = "origin_busy"
-
-    /// Whether a ratio between two clients means anything.
-    var isCompared: Bool {
-        let counts: [CrawlMetric] = [.pages, .failedPages, .hosts, .unvisitedSeeds, .earlyRequests]
-        return !(counts + [.gzipShare, .http2Share, .originBusy, .pageKiB, .wireKiBPerPage]).contains(self)
-    }
-}
-
 /// The outcome of one client's turn.
 struct CrawlSample {
     var figures: [CrawlMetric: Double] = [:]
     /// The checks that it failed.
     var failures: [String] = []
+    /// One value per second.
+    var samples: [CrawlMetric: [Double]] = [:]
+
+    static func measures(of rounds: [CrawlSample]) -> [Measure] {
+        CrawlMetric.allCases.map { metric in
+            metric.measure(
+                rounds: rounds.compactMap { $0.figures[metric] },
+                samples: rounds.compactMap { $0.samples[metric] })
+        }
+    }
 }
 
 /// One workload and the clients that take turns on it. Ratios compare the first client with each other one.
 struct CrawlWorkload {
     struct Client {
         var name: String
+        /// Another crawler or build. `compare` does not judge its figures.
+        var isPeer: Bool = false
         var measure: () async throws -> CrawlSample
     }
 
@@ -72,9 +40,7 @@ struct CrawlWorkload {
             let order = round % 2 == 1 ? Array(clients.indices) : clients.indices.reversed()
             for index in order {
                 let label = "\(name), \(clients[index].name), round \(round)"
-                if isatty(STDERR_FILENO) == 1 {
-                    _ = unsafe write(STDERR_FILENO, label + "\n", label.utf8.count + 1)
-                }
+                if isatty(STDERR_FILENO) == 1 { Display.status(label) }
                 var sample = CrawlSample()
                 do {
                     sample = try await clients[index].measure()
@@ -95,6 +61,14 @@ struct CrawlResult {
     /// By client, then by round.
     var samples: [[CrawlSample]]
     var failures: [String] = []
+
+    var series: [Series] {
+        zip(workload.clients, samples).map { client, rounds in
+            var measures = CrawlSample.measures(of: rounds)
+            if client.isPeer { measures = measures.map(\.unjudged) }
+            return Series("\(workload.name), \(client.name)", measures)
+        }
+    }
 
     func figures(_ metric: CrawlMetric, client: Int) -> RoundFigures? {
         let values = samples[client].compactMap { $0.figures[metric] }

@@ -2,7 +2,7 @@
 import ArgumentParser
 internal import Glibc
 
-struct EngineCommand: AsyncParsableCommand {
+struct EngineCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "engine",
         abstract: "Benchmark a whole crawl of a generated site.",
@@ -51,8 +51,12 @@ struct EngineCommand: AsyncParsableCommand {
     var serve = false
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
+        guard !serve || saving.save == nil else {
+            throw ValidationError("--serve measures nothing to --save.")
+        }
         if let pages, !(1...50_000_000).contains(pages) {
             throw ValidationError("--pages is \(pages); expected 1 to 50000000.")
         }
@@ -69,8 +73,11 @@ struct EngineCommand: AsyncParsableCommand {
         }
     }
 
-    func run() async throws {
-        if serve { return try serveOnly() }
+    func measure() async throws -> Measurements {
+        if serve {
+            try serveOnly()
+            return Measurements(series: [])
+        }
         let web = try port == nil ? EngineWeb(core: serverCore, newLinks: newLinks) : nil
         defer { withExtendedLifetime(web) {} }
         try ProcessFacts.pin(to: core ?? min(1, ProcessFacts.coreCount - 1))
@@ -81,6 +88,7 @@ struct EngineCommand: AsyncParsableCommand {
             port: web?.port ?? port ?? 0)
         let result = try await bench.run()
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 
     private func serveOnly() throws {

@@ -39,6 +39,15 @@ struct EngineResult {
         ].joined(separator: "\n")
     }
 
+    var series: [Series] {
+        let figures: [CrawlMetric: Double] = [
+            .pages: Double(pages), .pagesPerSecond: perSecond,
+            .cpuUsPerPage: perPage(used.userUs + used.systemUs),
+            .peakMiB: residentMiB,
+        ]
+        return [Series("engine", CrawlSample.measures(of: [CrawlSample(figures: figures)]))]
+    }
+
     var json: String {
         "{\"backend\":\"\(backend.rawValue)\",\"size\":\"\(size.rawValue)\""
             + ",\"sync\":\(backend == .memory ? "null" : "\"\(sync.rawValue)\"")"

@@ -1,69 +1,6 @@
-// The two ways to drive a loop, measured the same way: process time, allocations and latencies between two
-// points.
 internal import CAllocationCount
 internal import Glibc
-internal import Histogram
 internal import MocraFastPath
-
-/// Counts of the measured time. Used on the loop's thread only.
-///
-/// Guard of `@unchecked Sendable`: every access is on the loop's thread, or after it has nothing left to do.
-final class FetchMeter: @unchecked Sendable {
-    private enum Phase { case warmup, measuring, over }
-
-    private var phase = Phase.warmup
-    private let begins: LoopInstant
-    private let ends: LoopInstant
-    private var latencies = Histogram<UInt64>(
-        highestTrackableValue: 60_000_000_000, numberOfSignificantValueDigits: .three)
-    private var requests = 0
-    private var errors = 0
-    private var bytes = 0
-    private var started = Usage()
-    private var finished = Usage()
-    private(set) var firstError: FetchError?
-
-    init(warmup: Double, seconds: Double) {
-        begins = LoopInstant.now().advanced(byMs: Int(warmup * 1000))
-        ends = begins.advanced(byMs: Int(seconds * 1000))
-    }
-
-    /// Whether another request is to be started.
-    var goesOn: Bool { phase != .over }
-
-    /// Moves to the phase that the time asks for; once a turn or a request.
-    func tick(_ now: LoopInstant) {
-        if phase == .warmup, now >= begins {
-            phase = .measuring
-            started = Usage.now()
-        }
-        if phase == .measuring, now >= ends {
-            phase = .over
-            finished = Usage.now()
-        }
-    }
-
-    func count(started: LoopInstant, now: LoopInstant, wireBytes: Int) {
-        guard phase == .measuring else { return }
-        requests += 1
-        bytes += wireBytes
-        latencies.record(now.nanoseconds - started.nanoseconds)
-    }
-
-    /// At any time: one that comes before or after the measured time spoils the figures too.
-    func countError(_ error: FetchError) {
-        if firstError == nil { firstError = error }
-        errors += 1
-    }
-
-    var result: FetchResult {
-        FetchResult(
-            requests: requests, errors: errors, bytes: bytes, used: finished.since(started),
-            percentilesUs: [50, 90, 99, 99.9].map {
-                Double(latencies.valueAtPercentile($0)) / 1000
-            }, firstError: firstError?.message)
-    }
-}
 
 /// What the process has used up to a point.
 struct Usage {
@@ -90,105 +27,159 @@ struct Usage {
     }
 }
 
+/// The ways to drive a loop with requests.
 struct FetchBench {
+    /// How long after the measured time a request that is behind its schedule may still start.
+    private static let catchUpMs: Int = 2_000
+
     let loop: RingLoop
-    let request: FetchRequest
-    /// Requests under way at once.
+    let requests: [FetchRequest]
+    /// Requests in flight at once.
     let inFlight: Int
-    let warmup: Double
-    let seconds: Double
+    let meter: FetchMeter
 
     /// The batch interface: a finished fetch is replaced by a new one in the same turn.
-    func runBatch() async throws -> FetchResult {
-        let prepared = try loop.prepare(request)
-        let meter = FetchMeter(warmup: warmup, seconds: seconds)
-        let state = BatchState(count: inFlight)
-        await loop.runBatch { batch in
+    func runBatch(_ prepared: [PreparedFetch]) async {
+        let state = BatchState(count: inFlight, prepared: prepared)
+        await loop.runBatch { [loop, meter] batch in
             let now = LoopInstant.now()
             meter.tick(now)
             if state.isFirst {
                 state.isFirst = false
-                for tag in 0..<UInt32(state.starts.count) { state.start(tag, prepared, meter, now, &batch) }
+                meter.follow(loop)
+                for tag in 0..<UInt32(state.starts.count) { state.start(tag, meter, now, &batch) }
                 return
             }
             while let done = batch.next() {
                 let tag = done.tag
                 if let error = done.error {
-                    meter.countError(error)
+                    meter.tally.count(error)
                 } else {
-                    meter.count(started: state.starts[Int(tag)], now: now, wireBytes: done.wireBytes)
+                    meter.count(
+                        status: done.status, wireBytes: done.wireBytes, started: state.starts[Int(tag)],
+                        now: now)
                 }
                 _ = consume done
-                if meter.goesOn { state.start(tag, prepared, meter, now, &batch) }
+                if meter.isRunning { state.start(tag, meter, now, &batch) }
             }
         }
-        return meter.result
     }
 
-    /// The awaited form: one long-lived task for each request under way.
-    func runAsync() async -> FetchResult {
-        let meter = FetchMeter(warmup: warmup, seconds: seconds)
+    /// The awaited form: one long-lived task for each request in flight.
+    func runAsync() async {
+        await runWorkers { [self] sequence in
+            while meter.isRunning { await send(sequence.take(), started: .now()) }
+        }
+    }
+
+    /// Request N is due N / `rate` seconds after the start, whatever became of the earlier ones. Its latency
+    /// counts from then, so the time that it waits behind a stalled server is not omitted.
+    func run(rate: Double) async {
+        let total = Int(
+            (Double(meter.ends.nanoseconds - meter.created.nanoseconds) / 1e9 * rate).rounded(.up))
+        let deadline = meter.ends.advanced(byMs: Self.catchUpMs)
+        await runWorkers { [self] sequence in
+            while sequence.next < total {
+                guard .now() < deadline else {
+                    meter.tally.count(unsent: total - sequence.next)
+                    sequence.next = total
+                    break
+                }
+                let index = sequence.take()
+                let due = LoopInstant(
+                    nanoseconds: meter.created.nanoseconds + UInt64(Double(index) / rate * 1e9))
+                await sleep(until: due)
+                await send(index, started: due)
+            }
+            await sleep(until: meter.ends)
+            meter.tick(.now())
+        }
+    }
+
+    private func runWorkers(_ work: @escaping @Sendable (RequestSequence) async -> Void) async {
+        let sequence = RequestSequence()
+        loop.post { [loop, meter] in meter.follow(loop) }
         await withTaskGroup(of: Void.self) { group in
             for _ in 0..<inFlight {
-                group.addTask(executorPreference: loop.taskExecutor) { [loop, request] in
-                    while meter.goesOn {
-                        let started = LoopInstant.now()
-                        meter.tick(started)
-                        do throws(FetchError) {
-                            let response = try await loop.fetch(request)
-                            meter.count(
-                                started: started, now: LoopInstant.now(), wireBytes: response.wireBytes)
-                        } catch {
-                            meter.countError(error)
-                        }
-                    }
-                }
+                group.addTask(executorPreference: loop.taskExecutor) { await work(sequence) }
             }
         }
-        return meter.result
+    }
+
+    private func send(_ index: Int, started: LoopInstant) async {
+        do throws(FetchError) {
+            let response = try await loop.fetch(requests[index % requests.count])
+            let now = LoopInstant.now()
+            meter.tick(now)
+            meter.count(status: response.status, wireBytes: response.wireBytes, started: started, now: now)
+        } catch {
+            meter.tick(.now())
+            meter.tally.count(error)
+        }
+    }
+
+    private func sleep(until time: LoopInstant) async {
+        guard .now() < time else { return }
+        await withCheckedContinuation { continuation in _ = loop.schedule(at: time) { continuation.resume() }
+        }
     }
 }
 
-/// When each request under way began.
+/// Numbers the requests of all workers.
+///
+/// Guard of `@unchecked Sendable`: used on the loop's thread only.
+private final class RequestSequence: @unchecked Sendable {
+    var next: Int = 0
+
+    func take() -> Int {
+        defer { next += 1 }
+        return next
+    }
+}
+
+/// When each request in flight began.
 ///
 /// Guard of `@unchecked Sendable`: used on the loop's thread only.
 private final class BatchState: @unchecked Sendable {
-    var isFirst = true
+    var isFirst: Bool = true
     var starts: [LoopInstant]
+    private let prepared: [PreparedFetch]
+    private var next: Int = 0
 
-    init(count: Int) {
+    init(count: Int, prepared: [PreparedFetch]) {
         starts = Array(repeating: LoopInstant(nanoseconds: 0), count: count)
+        self.prepared = prepared
     }
 
-    func start(
-        _ tag: UInt32, _ prepared: PreparedFetch, _ meter: FetchMeter, _ now: LoopInstant,
-        _ batch: inout FetchBatch
-    ) {
+    func start(_ tag: UInt32, _ meter: FetchMeter, _ now: LoopInstant, _ batch: inout FetchBatch) {
         starts[Int(tag)] = now
+        next = next + 1 == prepared.count ? 0 : next + 1
         do throws(FetchError) {
-            try batch.submit(prepared, tag: tag)
+            try batch.submit(prepared[next], tag: tag)
         } catch {
-            meter.countError(error)
+            meter.tally.count(error)
         }
     }
 }
 
-/// As many fetches at once, each one time.
+/// Sends a number of requests at once, each one time.
 ///
 /// Guard of `@unchecked Sendable`: used on the loop's thread only, or when it is done.
 final class FetchWave: @unchecked Sendable {
     private var left: Int
-    private(set) var failed = 0
-    private(set) var firstError: String?
+    private var tally: FetchTally
 
-    private init(count: Int) {
+    private init(count: Int, tally: FetchTally) {
         left = count
+        self.tally = tally
     }
 
-    static func run(_ count: Int, of prepared: PreparedFetch, on loop: RingLoop) async -> FetchWave {
-        let wave = FetchWave(count: count)
+    static func run(_ count: Int, of prepared: PreparedFetch, on loop: RingLoop, adding tally: FetchTally)
+        async -> FetchTally
+    {
+        let wave = FetchWave(count: count, tally: tally)
         await loop.runBatch { batch in wave.step(prepared, &batch) }
-        return wave
+        return wave.tally
     }
 
     private func step(_ prepared: PreparedFetch, _ batch: inout FetchBatch) {
@@ -197,16 +188,11 @@ final class FetchWave: @unchecked Sendable {
             do throws(FetchError) {
                 try batch.submit(prepared, tag: 0)
             } catch {
-                note(error)
+                tally.count(error)
             }
         }
         while let done = batch.next() {
-            if let error = done.error { note(error) }
+            if let error = done.error { tally.count(error) } else { tally.count(status: done.status) }
         }
-    }
-
-    private func note(_ error: FetchError) {
-        failed += 1
-        firstError = firstError ?? error.message
     }
 }

@@ -1,19 +1,21 @@
-// `mocra-bench fetch`: one URL, a fixed number of connections, a fixed time, the whole fetch path.
 import ArgumentParser
-internal import Glibc
 internal import MocraFastPath
 
-struct FetchCommand: AsyncParsableCommand {
+struct FetchCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "fetch",
-        abstract: "Benchmark the fetch client against one URL.",
+        abstract: "Measure the fetch client against a server of your own.",
         discussion: """
-            Prints requests/s, client CPU time per request, latency percentiles, bytes, errors and heap \
-            allocations per request. For comparable figures, pin the server and the client to different \
-            cores with taskset. Clients started by --against inherit this process's cores.
+            Keeps every connection busy, or holds a fixed --rate. Prints successful requests/s, client CPU \
+            time per request, latency percentiles, and counts by status and error. A status of 400 or above \
+            is an error. For comparable figures, pin the server and the client to different cores with \
+            taskset. Clients started by --against inherit this process's cores.
 
             Examples:
               mocra-bench fetch --url http://127.0.0.1:8080/1k.html --connections 64 --seconds 5
+              mocra-bench fetch --from urls.txt --rate 500 --seconds 30 --save load.json
+              mocra-bench fetch --url http://127.0.0.1:8080/search --body-file query.json \
+            -H 'Content-Type: application/json'
               mocra-bench fetch --url https://127.0.0.1:8443/ --http2 --connections 4 --streams 16 \
             --ca-file ca.pem
               mocra-bench fetch --url http://127.0.0.1:8080/ --idle 10000
@@ -24,8 +26,15 @@ struct FetchCommand: AsyncParsableCommand {
         case batch, async
     }
 
-    @Option(help: "The URL to fetch; http or https.")
-    var url: String
+    @OptionGroup var request: FetchRequestOptions
+    @Option(help: "Start this many requests per second, and measure latency from when each was due.")
+    var rate: Double?
+    @Option(
+        help: ArgumentHelp(
+            "Fail a request that takes longer (default: 60 without data).", valueName: "seconds"))
+    var timeout: Double?
+    @Option(help: ArgumentHelp("Exit with 1 if a larger share of the requests fails.", valueName: "percent"))
+    var maxErrors: Double = 1
     @Option(help: "Connections, each with --streams requests in flight.")
     var connections = 64
     @Option(help: "Concurrent requests per connection; more than one needs --http2.")
@@ -60,6 +69,7 @@ struct FetchCommand: AsyncParsableCommand {
     var peerFolder: String?
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         let ranges: [(String, Int, ClosedRange<Int>)] = [
@@ -77,6 +87,15 @@ struct FetchCommand: AsyncParsableCommand {
         guard warmup >= 0, warmup <= 60 else {
             throw ValidationError("--warmup is \(warmup); expected 0 to 60.")
         }
+        let decimals: [(String, Double?, ClosedRange<Double>)] = [
+            ("rate", rate, 0.01...10_000_000), ("timeout", timeout, 0.001...3_600),
+            ("max-errors", maxErrors, 0...100),
+        ]
+        for case (let name, let value?, let range) in decimals where !range.contains(value) {
+            throw ValidationError(
+                "--\(name) is \(value); expected \(Display.number(range.lowerBound)) to"
+                    + " \(Display.number(range.upperBound)).")
+        }
         let inFlight = (idle ?? active ?? connections).multipliedReportingOverflow(by: streams)
         guard !inFlight.overflow, inFlight.partialValue <= 60_000 else {
             throw ValidationError("--connections times --streams may be 60000 at most.")
@@ -89,6 +108,14 @@ struct FetchCommand: AsyncParsableCommand {
             (
                 against != nil && (idle != nil || active != nil),
                 "--against compares requests: omit --idle and --active."
+            ),
+            (
+                against != nil && (!request.isPlainGet || rate != nil || timeout != nil),
+                "--against sends plain GET requests to one --url, without --rate or --timeout."
+            ),
+            (
+                (idle != nil || active != nil) && (request.from != nil || rate != nil),
+                "--idle and --active cannot be combined with --from or --rate."
             ),
         ]
         for (isConflict, text) in conflicts where isConflict { throw ValidationError(text) }
@@ -108,18 +135,11 @@ struct FetchCommand: AsyncParsableCommand {
         }
     }
 
-    private func plan() throws -> FetchPlan {
-        do {
-            return FetchPlan(
-                target: try WebURL(url), connections: idle ?? active ?? connections, streams: streams,
-                version: http1 ? .http1 : http2 ? .http2 : nil, gzip: gzip, caFile: caFile)
-        } catch {
-            throw BenchFailure("--url \(url): \(error)", isWrongUse: true)
-        }
-    }
-
-    func run() async throws {
-        let plan = try plan()
+    func measure() async throws -> Measurements {
+        let plan = FetchPlan(
+            requests: try request.requests(), connections: idle ?? active ?? connections, streams: streams,
+            version: http1 ? .http1 : http2 ? .http2 : nil, gzip: gzip, caFile: caFile,
+            timeoutMs: timeout.map { Int($0 * 1_000) })
         ProcessFacts.raiseDescriptorLimit()
         let peers = try peers()
         if !peers.isEmpty {
@@ -127,43 +147,56 @@ struct FetchCommand: AsyncParsableCommand {
                 plan: plan, mode: mode.rawValue, seconds: seconds, peers: peers, peerFolder: peerFolder)
             let result = try comparison.run(rounds: rounds)
             print(json ? result.json : result.text)
-        } else if idle != nil {
+            return Measurements(series: result.series)
+        }
+        if idle != nil {
             let result = try await HeldConnections.measure(plan)
             print(json ? result.json : result.text)
-            if !result.isWhole { throw ExitCode(1) }
-        } else {
-            let result = try await measure(plan)
-            print(json ? result.json(mode: mode.rawValue, plan: plan) : result.text)
-            if result.requests == 0 { throw ExitCode(1) }
-            if active != nil, result.errors > 0 || result.connectionsOpen < plan.connections {
-                throw ExitCode(1)
-            }
+            return result.measurements
         }
+        let result = try await load(plan)
+        print(json ? result.json(mode: (rate == nil ? mode : .async).rawValue, plan: plan) : result.text)
+        return Measurements(
+            series: [result.series], notes: ["All requests: \(result.tally.summary(onlyFailures: false))."],
+            failures: failure(of: result, plan).map { [$0] } ?? [])
     }
 
-    private func measure(_ plan: FetchPlan) async throws -> FetchResult {
-        let fetcher = try await plan.open(plan.configuration)
+    private func failure(of result: FetchResult, _ plan: FetchPlan) -> String? {
+        let tally = result.tally
+        if Double(tally.failed) * 100 > (active == nil ? maxErrors : 0) * Double(tally.total) {
+            return "\(tally.failed) of \(tally.total) requests failed: \(tally.summary(onlyFailures: true))"
+        }
+        if active != nil, result.connectionsOpen < plan.connections {
+            return "only \(result.connectionsOpen) of \(plan.connections) connections stayed open"
+        }
+        return result.requests == 0 ? "no response arrived in the measured time" : nil
+    }
+
+    private func load(_ plan: FetchPlan) async throws -> FetchResult {
+        var tally = FetchTally()
+        let fetcher = try await plan.open(plan.configuration, tally: &tally)
         let loop = fetcher.loops[0]
-        // All connections stand before the clock starts.
-        let first =
-            active == nil
-            ? nil : await FetchWave.run(plan.inFlight, of: try loop.prepare(plan.request), on: loop)
-        let bench = FetchBench(
-            loop: loop, request: plan.request, inFlight: plan.inFlight, warmup: warmup, seconds: seconds)
-        var result: FetchResult
-        switch mode {
-        case .batch: result = try await bench.runBatch()
-        case .async: result = await bench.runAsync()
+        if active != nil {
+            // All connections are open before the clock starts.
+            let first = try loop.prepare(plan.requests[0])
+            tally = await FetchWave.run(plan.inFlight, of: first, on: loop, adding: tally)
         }
-        if let first {
-            result.errors += first.failed
-            result.firstError = first.firstError ?? result.firstError
+        let isBatch = mode == .batch && rate == nil
+        let prepared = isBatch ? try plan.requests.map { try loop.prepare($0) } : []
+        let meter = FetchMeter(warmup: warmup, seconds: seconds, tally: tally)
+        let bench = FetchBench(loop: loop, requests: plan.requests, inFlight: plan.inFlight, meter: meter)
+        if let rate {
+            await bench.run(rate: rate)
+        } else if isBatch {
+            await bench.runBatch(prepared)
+        } else {
+            await bench.runAsync()
         }
-        if let statistics = await loop.statistics() {
-            result.connectionsOpen = statistics.connections
-            result.driver = statistics.driver.rawValue
-        }
+        let statistics = await loop.statistics()
         await fetcher.shutdown()
+        var result = meter.result
+        result.connectionsOpen = statistics?.connections ?? 0
+        result.driver = statistics?.driver.rawValue ?? ""
         return result
     }
 }

@@ -6,7 +6,8 @@ struct FetchPlan: Sendable {
         case http1, http2
     }
 
-    var target: WebURL
+    /// Sent in turn. Never empty.
+    var requests: [FetchRequest]
     var connections: Int
     /// At once on each connection.
     var streams = 1
@@ -15,11 +16,13 @@ struct FetchPlan: Sendable {
     /// Ask for gzip and decode it; otherwise only unpacked answers are asked for.
     var gzip = false
     var caFile: String?
+    /// Nil leaves enough time for thousands of connections to open at once.
+    var timeoutMs: Int?
 
     /// Requests under way at once.
     var inFlight: Int { connections * streams }
 
-    var request: FetchRequest { FetchRequest(target) }
+    var target: WebURL { requests[0].url }
 
     var configuration: FetchConfiguration {
         var configuration = FetchConfiguration()
@@ -28,30 +31,35 @@ struct FetchPlan: Sendable {
         configuration.acceptEncoding = gzip ? "gzip" : "identity"
         configuration.http2 = version != .http1
         configuration.http2StreamsPerConnection = streams
-        configuration.poolSize = connections
+        // Each server may come to hold all the connections, and must not displace those of another.
+        let servers = Set(requests.map { "\($0.url.host):\($0.url.port ?? 0):\($0.url.isSecure)" }).count
+        configuration.poolSize = min(connections * servers, 60_000)
         configuration.poolPerHost = connections
         configuration.poolIdleMs = 86_400_000
         configuration.receiveBuffers = min(max(connections, 256), 4096)
-        // Thousands of connections at once take their time to stand.
-        configuration.timeoutMs = 120_000
-        configuration.connectTimeoutMs = 60_000
-        configuration.firstByteTimeoutMs = 60_000
-        configuration.idleTimeoutMs = 60_000
+        configuration.timeoutMs = timeoutMs ?? 120_000
+        configuration.connectTimeoutMs = timeoutMs ?? 60_000
+        configuration.firstByteTimeoutMs = timeoutMs ?? 60_000
+        configuration.idleTimeoutMs = timeoutMs ?? 60_000
         return configuration
     }
 
     /// Opens a fetcher, and fetches once, so that what is wrong is said before a clock starts.
-    func open(_ configuration: FetchConfiguration) async throws -> Fetcher {
+    func open(_ configuration: FetchConfiguration, tally: inout FetchTally) async throws -> Fetcher {
         let fetcher: Fetcher
         let first: FetchResponse
         do throws(FetchError) {
             fetcher = try Fetcher(configuration)
-            first = try await fetcher.fetch(request)
+            first = try await fetcher.fetch(requests[0])
         } catch {
-            throw BenchFailure("\(target): \(error.message)", isWrongUse: error.code == "TLS_CA_FILE")
+            throw BenchFailure(
+                "\(target): \(error.message)",
+                isWrongUse: error.code == "TLS_CA_FILE" || error.kind == .config)
         }
-        guard first.status == 200 else {
-            throw BenchFailure("\(target) returned status \(first.status); 200 is expected")
+        tally.count(status: first.status)
+        // A list may hold missing pages on purpose, so only its totals are judged.
+        guard (200..<300).contains(first.status) || requests.count > 1 else {
+            throw BenchFailure("\(target) returned status \(first.status); 2xx is expected")
         }
         if version == .http2, !first.isHTTP2 {
             throw BenchFailure("\(target) does not speak HTTP/2, which --http2 requires")

@@ -2,7 +2,7 @@
 import ArgumentParser
 internal import Glibc
 
-struct FrontierCommand: AsyncParsableCommand {
+struct FrontierCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "frontier",
         abstract: "Benchmark the persistent frontier and deduplication.",
@@ -27,6 +27,7 @@ struct FrontierCommand: AsyncParsableCommand {
     var filled: String?
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         guard (1_000...1_000_000_000).contains(urls) else {
@@ -41,14 +42,16 @@ struct FrontierCommand: AsyncParsableCommand {
         }
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         try ProcessFacts.pin(to: core ?? min(1, ProcessFacts.coreCount - 1))
         if let filled {
-            return print(try await FrontierBench(path: filled, urls: urls, seconds: seconds).start().line)
+            print(try await FrontierBench(path: filled, urls: urls, seconds: seconds).start().line)
+            return Measurements(series: [])
         }
         let folder = try TemporaryFolder.make(in: directory)
         defer { TemporaryFolder.remove(folder) }
         let result = try await FrontierBench(path: folder + "/store", urls: urls, seconds: seconds).run()
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 }

@@ -74,6 +74,22 @@ struct FrontierResult {
         ].joined(separator: "\n")
     }
 
+    var series: [Series] {
+        let rates = zip(samples.dropFirst(), samples).filter { later, _ in later.seconds <= newSeconds }
+            .map { Double($0.urls - $1.urls) / ($0.seconds - $1.seconds) }
+        let peakMiB = ProcessFacts.mebibytes(max(start.residentBytesMax, fillResidentBytesMax))
+        let measures = [
+            Measure("new_per_second", "New URLs", "URLs/s", .higher, [newPerSecond], samples: [rates]),
+            Measure("cpu_us_per_new", "CPU per new URL", "µs", .lower, [cpuPerNew]),
+            Measure("recent_per_second", "Recently seen URLs", "lookups/s", .higher, [start.recentPerSecond]),
+            Measure("known_per_second", "URLs known on disk", "lookups/s", .higher, [start.knownPerSecond]),
+            Measure("start_seconds", "Start-up", "s", .lower, [start.seconds]),
+            Measure("disk_mib", "Store size", "MiB", nil, [ProcessFacts.mebibytes(bytesOnDisk)]),
+            CrawlMetric.peakMiB.measure(rounds: [peakMiB]),
+        ]
+        return [Series("frontier", measures)]
+    }
+
     var json: String {
         let samples = samples.map { sample in
             "{\"seconds\":\(round(sample.seconds, 2)),\"urls\":\(sample.urls)"

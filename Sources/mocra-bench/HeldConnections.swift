@@ -12,25 +12,22 @@ struct HeldConnections {
     static func measure(_ plan: FetchPlan) async throws -> HeldResult {
         var configuration = plan.configuration
         configuration.receiveBuffers = 256
-        let fetcher = try await plan.open(configuration)
+        var tally = FetchTally()
+        let fetcher = try await plan.open(configuration, tally: &tally)
         let loop = fetcher.loops[0]
-        let prepared = try loop.prepare(plan.request)
+        let prepared = try loop.prepare(plan.requests[0])
         let first = min(firstConnections, plan.connections / 2)
-        var failed = 0
-        var firstError: String?
         var resident: [Int] = []
         for count in [first, plan.connections] {
-            let wave = await FetchWave.run(count, of: prepared, on: loop)
-            failed += wave.failed
-            firstError = firstError ?? wave.firstError
+            tally = await FetchWave.run(count, of: prepared, on: loop, adding: tally)
             resident.append(try residentBytes())
         }
         let idle = await loop.statistics()?.connectionsIdle ?? 0
         await fetcher.shutdown()
         return HeldResult(
-            wanted: plan.connections, held: idle, beyond: plan.connections - first, failed: failed,
+            wanted: plan.connections, held: idle, beyond: plan.connections - first, failed: tally.failed,
             isSecure: plan.target.isSecure, residentBefore: resident[0], residentAfter: resident[1],
-            firstError: firstError)
+            firstError: tally.firstError)
     }
 
     private static func residentBytes() throws -> Int {
@@ -59,7 +56,7 @@ struct HeldResult {
     var residentAfter: Int
     var firstError: String?
 
-    var isWhole: Bool { failed == 0 && held == wanted }
+    private var isWhole: Bool { failed == 0 && held == wanted }
 
     private var bytesPerConnection: Int { (residentAfter - residentBefore) / max(beyond, 1) }
 
@@ -72,6 +69,13 @@ struct HeldResult {
         ]
         if let firstError { lines.append("first error     \(firstError)") }
         return lines.joined(separator: "\n")
+    }
+
+    var measurements: Measurements {
+        let memory = Measure(
+            "bytes_per_connection", "Memory per connection", "bytes", .lower, [Double(bytesPerConnection)])
+        let failure = "\(held) of \(wanted) connections were held, and \(failed) requests failed"
+        return Measurements(series: [Series("idle", [memory])], failures: isWhole ? [] : [failure])
     }
 
     var json: String {

@@ -2,7 +2,7 @@
 import ArgumentParser
 internal import Glibc
 
-struct HostsCommand: AsyncParsableCommand {
+struct HostsCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "hosts",
         abstract: "Measure politeness accuracy across many hosts.",
@@ -37,6 +37,7 @@ struct HostsCommand: AsyncParsableCommand {
     var mocra: String?
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         let ranges: [(name: String, value: Double, range: ClosedRange<Double>)] = [
@@ -52,7 +53,7 @@ struct HostsCommand: AsyncParsableCommand {
         }
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         // Taken over by the server too: it has a socket an address and a connection a host.
         ProcessFacts.raiseDescriptorLimit()
         try ProcessFacts.pin(to: core ?? min(1, ProcessFacts.coreCount - 1))
@@ -65,5 +66,6 @@ struct HostsCommand: AsyncParsableCommand {
             if slow > 0 { result.besideSlow.append(try await bench.crawl(slowShare: slow)) }
         }
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 }

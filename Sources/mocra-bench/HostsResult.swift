@@ -54,6 +54,18 @@ struct HostsResult {
         return lines.joined(separator: "\n")
     }
 
+    var series: [Series] {
+        let measures = [
+            Measure(
+                "cpu_us_per_request", "CPU per request", "µs", .lower,
+                plain.map { $0.cpuUs / Double($0.count) }),
+            Measure("late_ms_p99", "Lateness at p99", "ms", .lower, latest),
+            Measure("beside_slow", "Rate with slow hosts ÷ without", "", .higher, ratios),
+            CrawlMetric.earlyRequests.measure(rounds: [Double(earlyCount)]),
+        ]
+        return [Series("hosts", measures)]
+    }
+
     var json: String {
         let late = late
         let latest = latest

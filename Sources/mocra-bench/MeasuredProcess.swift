@@ -25,10 +25,23 @@ final class MeasuredProcess {
             ["env", "-C", folder, "taskset", "-c", cores] + command, output: outputPath)
     }
 
-    deinit {
+    /// Starts `command` without the help of other programs, and without this process's settings and proxies.
+    init(isolated command: [String], outputPath: String) throws {
+        self.outputPath = outputPath
+        memoryLimitMiB = .max
+        pid = try ChildProcess.start(
+            command, output: outputPath, environment: PrivateNetwork.minimalEnvironment)
+    }
+
+    deinit { stop() }
+
+    /// Kills the process, unless it has ended.
+    func stop() {
         guard exit == nil else { return }
         kill(pid, SIGKILL)
         while waitpid(pid, nil, 0) < 0, errno == EINTR {}
+        exit = Exit(
+            code: 128 + Int(SIGKILL), seconds: started.duration(to: .now) / .seconds(1), cpuSeconds: 0)
     }
 
     /// Standard output and standard error so far.
@@ -41,9 +54,7 @@ final class MeasuredProcess {
     /// Samples memory, and returns the exit once the process has ended.
     func poll() throws -> Exit? {
         if let exit { return exit }
-        let line = TemporaryFolder.read("/proc/\(pid)/status").split(separator: "\n")
-            .first { $0.hasPrefix("VmHWM:") }
-        peakMiB = max(peakMiB, (line.flatMap { Double($0.filter(\.isNumber)) } ?? 0) / 1024)
+        peakMiB = max(peakMiB, Self.peakMiB(of: pid))
         guard peakMiB <= Double(memoryLimitMiB) else {
             throw BenchFailure("killed at \(Int(peakMiB)) MiB, above --memory-limit")
         }
@@ -92,13 +103,20 @@ final class MeasuredProcess {
         return seconds
     }
 
+    /// The highest resident memory so far of a live process.
+    static func peakMiB(of pid: pid_t) -> Double {
+        let line = TemporaryFolder.read("/proc/\(pid)/status").split(separator: "\n")
+            .first { $0.hasPrefix("VmHWM:") }
+        return (line.flatMap { Double($0.filter(\.isNumber)) } ?? 0) / 1024
+    }
+
     /// The CPU time so far of a live process.
     static func cpuSeconds(of pid: pid_t?) -> Double {
         pid.map { cpuSeconds(stat: TemporaryFolder.read("/proc/\($0)/stat")) } ?? 0
     }
 
     /// utime and stime are the 12th and 13th fields after the name (proc(5)).
-    private static func cpuSeconds(stat: String) -> Double {
+    static func cpuSeconds(stat: String) -> Double {
         let fields = stat.split(separator: ")").last?.split(separator: " ") ?? []
         let ticks = fields.dropFirst(11).prefix(2).compactMap { Double($0) }.reduce(0, +)
         return ticks / Double(sysconf(Int32(_SC_CLK_TCK)))

@@ -28,6 +28,17 @@ struct MessageQueueResult {
         return (lines + [last]).joined(separator: "\n")
     }
 
+    var series: [Series] {
+        rows.map { row in
+            Series(
+                "\(row.inFlight) in flight, batch \(row.batch)",
+                [
+                    Measure("messages_per_second", "Throughput", "messages/s", .higher, [row.perSecond]),
+                    Measure("cpu_us_per_message", "CPU per message", "µs", .lower, [row.cpuUsPerMessage]),
+                ])
+        }
+    }
+
     var json: String {
         let rows = rows.map { row in
             "{\"in_flight\":\(row.inFlight),\"batch\":\(row.batch),\"messages\":\(row.messages)"

@@ -1,5 +1,3 @@
-// mocra-bench: the benchmarks as a user runs them. Arguments and output; what is measured is in the other
-// files.
 import ArgumentParser
 internal import Glibc
 
@@ -7,15 +5,36 @@ struct MocraBench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "mocra-bench",
         abstract: "Benchmark mocra on this machine.",
-        discussion: "Example: mocra-bench fetch --url http://127.0.0.1:8080/ --connections 64 --seconds 5",
-        subcommands: [
-            FetchCommand.self, CodecCommand.self, QueueCommand.self, ParseCommand.self, EngineCommand.self,
-            FrontierCommand.self, HostsCommand.self, RaftCommand.self, RaftMemberCommand.self,
-            BroadCommand.self, WebCommand.self, SiteCommand.self, RunsCommand.self, TasksCommand.self,
-            ClusterCommand.self,
-            OverheadCommand.self,
-            SelectorsCommand.self, RecrawlCommand.self, RevisitCommand.self, AllCommand.self,
-        ])
+        discussion: """
+            What can this machine crawl? Run mocra-bench without arguments.
+            Did a change help? Add --save to any benchmark, and compare the files.
+            How does the client do against your own server? Run fetch.
+
+            Examples:
+              mocra-bench --save before.json
+              mocra-bench compare before.json after.json
+              mocra-bench fetch --url http://127.0.0.1:8080/ --rate 1000 --seconds 30
+            """,
+        groupedSubcommands: [
+            CommandGroup(name: "Machine capacity", subcommands: [CapacityCommand.self, OriginCommand.self]),
+            CommandGroup(name: "Saved result", subcommands: [CompareCommand.self, ReportCommand.self]),
+            CommandGroup(name: "Load test", subcommands: [FetchCommand.self]),
+            CommandGroup(
+                name: "Crawl scenario",
+                subcommands: [
+                    WebCommand.self, BroadCommand.self, SiteCommand.self, RecrawlCommand.self,
+                    RunsCommand.self,
+                    TasksCommand.self, ClusterCommand.self, AllCommand.self,
+                ]),
+            CommandGroup(
+                name: "Component",
+                subcommands: [
+                    EngineCommand.self, FrontierCommand.self, HostsCommand.self, ParseCommand.self,
+                    SelectorsCommand.self, CodecCommand.self, QueueCommand.self, RaftCommand.self,
+                    RaftMemberCommand.self, RevisitCommand.self, OverheadCommand.self,
+                ]),
+        ],
+        defaultSubcommand: CapacityCommand.self)
 }
 
 /// A command ended in a way that the user must know of; the text is the message.

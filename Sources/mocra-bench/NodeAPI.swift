@@ -15,11 +15,14 @@ struct NodeAPI: Sendable {
     var port: Int = 8_080
 
     /// Runs `body` with a client that has this many connections to each node.
-    static func with<Value>(connections: Int, _ body: (NodeAPI) async throws -> Value) async throws -> Value {
+    static func with<Value>(
+        connections: Int, timeoutMs: Int = 300_000, _ body: (NodeAPI) async throws -> Value
+    ) async throws -> Value {
         var client = FetchConfiguration()
         client.addressPolicy = .any
         (client.poolSize, client.poolPerHost) = (connections, connections)
-        (client.timeoutMs, client.firstByteTimeoutMs) = (300_000, 300_000)
+        client.timeoutMs = timeoutMs
+        client.firstByteTimeoutMs = timeoutMs
         let fetcher = try Fetcher(client)
         do {
             let value = try await body(NodeAPI(fetcher: fetcher))

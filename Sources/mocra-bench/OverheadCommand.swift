@@ -1,7 +1,7 @@
 import ArgumentParser
 internal import MocraFastPath
 
-struct OverheadCommand: AsyncParsableCommand {
+struct OverheadCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "overhead",
         abstract: "Benchmark a queue that refuses messages, and a loop that is mostly idle.",
@@ -13,8 +13,9 @@ struct OverheadCommand: AsyncParsableCommand {
 
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         // In the first two, the shed elements would not fit. In the third, shedding all is not enough.
         let cases: [Refusal] = [
             Refusal(lane: 0, halves: 6, shedMax: 8), Refusal(lane: 1, halves: 1, shedMax: 8),
@@ -22,11 +23,19 @@ struct OverheadCommand: AsyncParsableCommand {
         ]
         let ratios = try cases.map { try $0.seconds(length: 200_000) / $0.seconds(length: 64) }
         let refusal = FetchResult.round(RoundFigures(ratios).high, 2)
-        let idle = FetchResult.round(try await Self.idleShare(), 3)
+        let share = try await Self.idleShare()
+        let idle = FetchResult.round(share, 3)
         print(
             json
                 ? "{\"refusal_ratio\":\(refusal),\"idle_share\":\(idle)}"
                 : "refusal: \(refusal) ×\nidle: \(idle) of a core")
+        let measures = [
+            Measure(
+                "refusal_ratio", "Refusal in a long queue ÷ a short one", "", .lower,
+                [RoundFigures(ratios).high]),
+            Measure("idle_share", "CPU of a mostly idle loop", "cores", .lower, [share]),
+        ]
+        return Measurements(series: [Series("overhead", measures)])
     }
 
     /// A message that a full queue of two lanes must refuse.

@@ -160,6 +160,17 @@ struct ParseResult {
         return lines.joined(separator: "\n")
     }
 
+    var series: Series {
+        Series(
+            page.name,
+            [
+                Measure("read_us", "Extract links", "µs", .lower, readUs),
+                Measure("whole_us", "Extract and resolve links", "µs", .lower, wholeUs),
+                Measure("asked_us", "Build a tree and select", "µs", .lower, askedUs),
+                Measure("libxml2_us", "Extract links with libxml2", "µs", nil, peerUs),
+            ])
+    }
+
     var json: String {
         var fields = [
             "\"page\":\(page.name.debugDescription)", "\"bytes\":\(page.bytes.count)", "\"links\":\(links)",

@@ -1,7 +1,7 @@
 // `mocra-bench parse`: links and title of a page, over and over.
 import ArgumentParser
 
-struct ParseCommand: ParsableCommand {
+struct ParseCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "parse",
         abstract: "Benchmark HTML parsing and link extraction.",
@@ -28,6 +28,7 @@ struct ParseCommand: ParsableCommand {
     var peerFolder: String?
     @Flag(help: "Print one JSON object per page.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         guard (1...1000).contains(rounds) else {
@@ -41,12 +42,15 @@ struct ParseCommand: ParsableCommand {
         }
     }
 
-    func run() throws {
+    func measure() throws -> Measurements {
         let peer = try against.map { _ in try CompiledPeer(.libxml2, in: peerFolder) }
         let pages = try files.isEmpty ? [ParsedPage.sample] : files.map(ParsedPage.init(path:))
+        var series: [Series] = []
         for page in pages {
             let result = try ParseBench(page: page, volume: volume).run(rounds: rounds, peer: peer)
             print(json ? result.json : result.text)
+            series.append(result.series)
         }
+        return Measurements(series: series)
     }
 }

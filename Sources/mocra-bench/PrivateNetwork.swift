@@ -7,6 +7,14 @@ enum PrivateNetwork {
     /// Runs nginx as one process whose CPU time is easy to read, and as the only user of a user namespace.
     static let nginxDirectives = "master_process off; user root root;"
 
+    /// Keeps proxies and MOCRA_ settings away from the clients. An empty OpenSSL configuration keeps the
+    /// machine's choice of key exchange out of the figures.
+    static var minimalEnvironment: [String] {
+        let names: [String] = ["PATH", "HOME", "TMPDIR", "LD_LIBRARY_PATH", "MOCRA_RING_DISABLE"]
+        return ["OPENSSL_CONF=/dev/null"]
+            + names.compactMap { name in variable(name).map { "\(name)=\($0)" } }
+    }
+
     /// Replaces this process with itself in a new namespace, and returns only there.
     static func enter() throws {
         // The process id survives exec, so an inherited variable does not match.
@@ -25,12 +33,8 @@ enum PrivateNetwork {
             throw BenchFailure(
                 "cannot create a network namespace; run as root or allow user namespaces: \(probe.output)")
         }
-        // An empty environment keeps proxies and MOCRA_ settings away from the clients, and an empty OpenSSL
-        // configuration keeps the machine's choice of key exchange out of the figures.
-        let names: [String] = ["PATH", "HOME", "TMPDIR", "LD_LIBRARY_PATH", "MOCRA_RING_DISABLE"]
-        let inherited = names.compactMap { name in variable(name).map { "\(name)=\($0)" } }
         let command =
-            unshare + ["env", "-i", "\(marker)=\(getpid())", "OPENSSL_CONF=/dev/null"] + inherited
+            unshare + ["env", "-i", "\(marker)=\(getpid())"] + minimalEnvironment
             + [ProcessFacts.programs + "/mocra-bench"] + CommandLine.arguments.dropFirst()
         var strings: [UnsafeMutablePointer<CChar>?] = unsafe command.map { unsafe strdup($0) }
         unsafe strings.append(nil)

@@ -4,7 +4,7 @@ internal import MocraBrokers
 internal import MocraEngine
 internal import MocraFastPath
 
-struct QueueCommand: AsyncParsableCommand {
+struct QueueCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "queue",
         abstract: "Benchmark the bounded queues, a task stream and the broker adapters.",
@@ -56,10 +56,9 @@ struct QueueCommand: AsyncParsableCommand {
     var peerFolder: String?
 
     @Option(
-        name: .customLong("messages"),
         help: ArgumentHelp(
             "Messages per round (default: 2000000, or 100000 with a broker).", valueName: "messages"))
-    var givenMessages: Int?
+    var messages: Int?
     @Option(
         help:
             "Batch sizes, comma-separated; 1 uses the single-message call (default: 1,64; brokers: 1000)."
@@ -71,16 +70,17 @@ struct QueueCommand: AsyncParsableCommand {
     var rounds = 9
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     private var brokerKind: BrokerKind? { BrokerKind(rawValue: backend.rawValue) }
-    private var messages: Int { givenMessages ?? (brokerKind == nil ? 2_000_000 : 100_000) }
+    private var messageCount: Int { messages ?? (brokerKind == nil ? 2_000_000 : 100_000) }
 
     func validate() throws {
         guard (brokerKind == nil) == (broker == nil) else {
             throw ValidationError("--backend kafka or nats and --broker ADDRESS require each other.")
         }
         let ranges: [(String, Int, ClosedRange<Int>)] = [
-            ("messages", messages, 1_000...1_000_000_000), ("capacity", capacity, 1...1_000_000),
+            ("messages", messageCount, 1_000...1_000_000_000), ("capacity", capacity, 1...1_000_000),
             ("rounds", rounds, 1...1_000),
         ]
         guard (0.1...3_600).contains(seconds) else {
@@ -110,15 +110,16 @@ struct QueueCommand: AsyncParsableCommand {
         }
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         if let brokerKind, let broker {
-            let result = try await BrokerBench(kind: brokerKind, address: broker, messages: messages)
+            let result = try await BrokerBench(kind: brokerKind, address: broker, messages: messageCount)
                 .run(batches: try batches(), rounds: rounds, peerFolder: peerFolder)
-            return print(json ? result.json : result.text)
+            print(json ? result.json : result.text)
+            return Measurements(series: result.series)
         }
         guard backend == .memory else { return try await runMessageQueue() }
         var rows: [QueueResult.Row] = []
-        let bench = try QueueBench(messages: messages, capacity: capacity)
+        let bench = try QueueBench(messages: messageCount, capacity: capacity)
         for form in QueueBench.Form.allCases {
             for batch in try batches() {
                 // The first round warms up: memory, caches, and whatever is made once.
@@ -131,11 +132,12 @@ struct QueueCommand: AsyncParsableCommand {
             }
         }
         await bench.shutdown()
-        let result = QueueResult(messages: messages, capacity: capacity, rounds: rounds, rows: rows)
+        let result = QueueResult(messages: messageCount, capacity: capacity, rounds: rounds, rows: rows)
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 
-    private func runMessageQueue() async throws {
+    private func runMessageQueue() async throws -> Measurements {
         var rows: [MessageQueueResult.Row] = []
         for inFlight in try numbers("in-flight", inFlight) {
             for batch in try batches() where batch <= inFlight {
@@ -150,5 +152,6 @@ struct QueueCommand: AsyncParsableCommand {
         }
         let result = MessageQueueResult(backend: backend.rawValue, syncMode: syncMode, rows: rows)
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 }

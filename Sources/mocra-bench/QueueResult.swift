@@ -35,6 +35,20 @@ struct QueueResult {
         return lines.joined(separator: "\n")
     }
 
+    var series: [Series] {
+        rows.map { row in
+            Series(
+                "\(row.form.rawValue), batch \(row.batch)",
+                [
+                    Measure(
+                        "ns_per_message", "Time per message", "ns", .lower, row.turns.map(\.nsPerMessage)),
+                    Measure(
+                        "cpu_ns_per_message", "CPU per message", "ns", .lower,
+                        row.turns.map(\.cpuNsPerMessage)),
+                ])
+        }
+    }
+
     var json: String {
         let rows = rows.map { row in
             let ns = row.spread(\.nsPerMessage)

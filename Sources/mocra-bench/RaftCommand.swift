@@ -1,7 +1,7 @@
 import ArgumentParser
 
 /// `mocra-bench raft`: writes, reads and failover of a three-member Raft group, beside etcd.
-struct RaftCommand: ParsableCommand {
+struct RaftCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "raft",
         abstract: "Benchmark Raft against etcd.",
@@ -33,6 +33,7 @@ struct RaftCommand: ParsableCommand {
     var skipEtcd = false
     @Flag(help: "Print one JSON object.")
     var json = false
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         guard (0.1...3_600).contains(seconds) else {
@@ -46,7 +47,7 @@ struct RaftCommand: ParsableCommand {
         }
     }
 
-    func run() throws {
+    func measure() throws -> Measurements {
         guard skipEtcd || ChildProcess.find("etcd") != nil else {
             throw BenchFailure("etcd is missing: install Debian's package etcd-server, or pass --skip-etcd")
         }
@@ -64,5 +65,6 @@ struct RaftCommand: ParsableCommand {
             }
         }
         print(json ? result.json : result.text)
+        return Measurements(series: result.series)
     }
 }

@@ -41,6 +41,28 @@ struct RaftResult {
         return lines.joined(separator: "\n")
     }
 
+    var series: [Series] {
+        systems.flatMap { system -> [Series] in
+            let turns = rounds[system, default: []]
+            func series(_ name: String, _ measures: [Measure]) -> Series {
+                Series("\(system.rawValue), \(name)", system == .mocra ? measures : measures.map(\.unjudged))
+            }
+            let loads = Self.workloads.enumerated().map { index, workload in
+                let loads = turns.map { $0.loads[index] }
+                return series(
+                    "\(workload.operation)s, \(workload.inFlight) in flight",
+                    [
+                        Measure("per_second", "Throughput", "operations/s", .higher, loads.map(\.perSecond)),
+                        Measure("p50_ms", "Latency p50", "ms", .lower, loads.map(\.p50Ms)),
+                        Measure("p99_ms", "Latency p99", "ms", .lower, loads.map(\.p99Ms)),
+                    ])
+            }
+            let pause = Measure(
+                "failover_ms", "Time to the next write", "ms", .lower, turns.map(\.failoverMs))
+            return loads + [series("leader killed", [pause])]
+        }
+    }
+
     var json: String {
         let rows = Self.workloads.enumerated().map { at, workload in
             var fields = ["\"operation\":\"\(workload.operation)\"", "\"in_flight\":\(workload.inFlight)"]

@@ -1,7 +1,7 @@
 import ArgumentParser
 internal import FoundationEssentials
 
-struct RecrawlCommand: ParsableCommand {
+struct RecrawlCommand: CrawlBenchmark {
     static let configuration = CommandConfiguration(
         commandName: "recrawl",
         abstract: "Compare a second pass of --changes over an unchanged site with the first.",
@@ -15,6 +15,7 @@ struct RecrawlCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Static site to serve, with an index.html.", valueName: "directory"))
     var root = "/usr/share/doc/openjdk-17-doc/api"
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
 
     private struct Summary: Decodable {
         var pages: Int
@@ -31,7 +32,7 @@ struct RecrawlCommand: ParsableCommand {
         }
     }
 
-    func run() throws {
+    func measure() throws -> Measurements {
         let site = CrawlBenchOptions.absolute(root)
         let nginx = try NginxProcess(core: options.serverCore, files: []) { port in
             """
@@ -40,6 +41,7 @@ struct RecrawlCommand: ParsableCommand {
         }
         defer { nginx.stop() }
         var ratios: [Double] = []
+        var passes: [(first: Double, second: Double)] = []
         for _ in 0..<options.rounds {
             let folder = try TemporaryFolder.make()
             defer { TemporaryFolder.remove(folder) }
@@ -54,10 +56,17 @@ struct RecrawlCommand: ParsableCommand {
                         + " \(second.summary.items) items")
             }
             ratios.append(second.cpuSeconds / first.cpuSeconds)
+            passes.append((first.cpuSeconds, second.cpuSeconds))
         }
         let median = ratios.sorted()[ratios.count / 2]
         print("second pass: \(Self.rounded(median)) times the CPU of the first, without items or bodies")
-        guard median <= 0.5 else { throw BenchFailure("the second pass needs more than half the CPU time") }
+        let measures = [
+            Measure("first_cpu_seconds", "CPU of the first pass", "s", .lower, passes.map(\.first)),
+            Measure("second_cpu_seconds", "CPU of the second pass", "s", .lower, passes.map(\.second)),
+        ]
+        return Measurements(
+            series: [Series("recrawl", measures)],
+            failures: median <= 0.5 ? [] : ["the second pass needs more than half the CPU time"])
     }
 
     private func pass(_ port: UInt16, in folder: String) throws -> (summary: Summary, cpuSeconds: Double) {

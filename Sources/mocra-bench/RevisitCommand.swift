@@ -2,7 +2,7 @@ import ArgumentParser
 internal import Glibc
 internal import MocraEngine
 
-struct RevisitCommand: ParsableCommand {
+struct RevisitCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "revisit",
         abstract: "Simulate a year of --revisit beside a daily full recrawl.",
@@ -19,13 +19,14 @@ struct RevisitCommand: ParsableCommand {
     var pages = 100_000
     @Option(help: ArgumentHelp("The range of intervals.", valueName: "min..max"))
     var revisit = "1h..30d"
+    @OptionGroup var saving: SaveOptions
 
     private static let dayMs = 86_400_000.0
     private static let measured = 60 * dayMs..<365 * dayMs
 
     func validate() throws { try CrawlBenchOptions.require("pages", pages, in: 100...10_000_000) }
 
-    func run() throws {
+    func measure() throws -> Measurements {
         guard let range = ChangeTracking.revisit(revisit) else {
             throw BenchFailure("--revisit: accepted: \(ChangeTracking.revisitAccepted)", isWrongUse: true)
         }
@@ -40,10 +41,14 @@ struct RevisitCommand: ParsableCommand {
             print("\(name): freshness \(percent) %, \(result.fetches) fetches")
         }
         print("fetches: \((ratio * 1_000).rounded() / 1_000) times those of the daily recrawl")
-        guard adaptive.freshness >= daily.freshness, ratio <= 0.4 else {
-            throw BenchFailure(
-                "the scheduler is less fresh than the daily recrawl, or needs too many fetches")
+        let series = [("daily recrawl", daily), ("revisit", adaptive)].map { name, result in
+            let freshness = Measure("freshness", "Freshness", "%", .higher, [result.freshness * 100])
+            return Series(
+                name, [freshness, Measure("fetches", "Fetches", "", .lower, [Double(result.fetches)])])
         }
+        let isBetter = adaptive.freshness >= daily.freshness && ratio <= 0.4
+        let failure = "the scheduler is less fresh than the daily recrawl, or needs too many fetches"
+        return Measurements(series: series, failures: isBetter ? [] : [failure])
     }
 
     /// Pages are independent, so each runs through its own year.

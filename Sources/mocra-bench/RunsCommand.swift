@@ -1,6 +1,6 @@
 import ArgumentParser
 
-struct RunsCommand: AsyncParsableCommand {
+struct RunsCommand: CrawlBenchmark {
     static let configuration = CommandConfiguration(
         commandName: "runs",
         abstract: "Benchmark one-page runs on a node.",
@@ -23,6 +23,7 @@ struct RunsCommand: AsyncParsableCommand {
     @Flag(help: "Also measure the same tasks through NATS, and 50 runs of 20 pages on 32 shards.")
     var nats = false
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("runs", runs, in: 1...10_000)
@@ -30,7 +31,7 @@ struct RunsCommand: AsyncParsableCommand {
         try CrawlBenchOptions.require("concurrent", concurrent, in: 0...15_000)
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         var workloads = [RunsBench(options: options, runs: runs, callers: callers).workload()]
         if concurrent > 0 {
             workloads.append(
@@ -41,6 +42,6 @@ struct RunsCommand: AsyncParsableCommand {
                 RunsBench(options: options, runs: runs, callers: callers, usesBroker: true).workload())
             workloads.append(ShardedRunsBench(options: options).workload)
         }
-        try await options.run(workloads)
+        return try await options.run(workloads)
     }
 }

@@ -4,7 +4,7 @@ internal import MocraEngine
 internal import MocraFastPath
 
 /// `mocra-bench selectors`: how the cost of extraction grows with the number of rows on a page.
-struct SelectorsCommand: AsyncParsableCommand {
+struct SelectorsCommand: Benchmark {
     static let configuration = CommandConfiguration(
         commandName: "selectors",
         abstract: "Measure how extraction scales with the rows of a page.",
@@ -21,6 +21,7 @@ struct SelectorsCommand: AsyncParsableCommand {
     var rounds = 3
     @Option(help: "Fail if any ratio is higher.")
     var ratioMax: Double?
+    @OptionGroup var saving: SaveOptions
 
     private struct Case {
         var each: String?
@@ -73,32 +74,42 @@ struct SelectorsCommand: AsyncParsableCommand {
         }
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         let (small, large) = (try Self.page(rows: rows), try Self.page(rows: 10 * rows))
         print("ms for \(rows) rows\tms for \(10 * rows) rows\tratio\tselector")
         let folder = try TemporaryFolder.make()
         defer { TemporaryFolder.remove(folder) }
         var highest = 0.0
+        var series: [Series] = []
         for one in Self.cases {
             try TemporaryFolder.write(one.module, to: folder + "/m.toml")
             let tester = try ModuleTester(try DeclaredModule.read(path: folder + "/m.toml")[0])
-            let (short, long) = (try await cpuMs(tester, small, one), try await cpuMs(tester, large, one))
+            let smallMs = try await cpuMs(tester, small, one)
+            let largeMs = try await cpuMs(tester, large, one)
+            let short = RoundFigures(smallMs).low
+            let long = RoundFigures(largeMs).low
+            let measures = [
+                Measure("small_ms", "CPU for the smaller page", "ms", .lower, smallMs),
+                Measure("large_ms", "CPU for the larger page", "ms", .lower, largeMs),
+            ]
+            series.append(Series(one.label, measures))
             highest = max(highest, long / short)
             let figures = [short, long, long / short].map { "\(($0 * 10).rounded() / 10)" }
             print((figures + [one.label]).joined(separator: "\t"))
         }
-        if let ratioMax, highest > ratioMax { throw BenchFailure("a ratio is above \(ratioMax)") }
+        guard let ratioMax, highest > ratioMax else { return Measurements(series: series) }
+        return Measurements(series: series, failures: ["a ratio is above \(ratioMax)"])
     }
 
-    private func cpuMs(_ tester: ModuleTester, _ page: FixturePage, _ one: Case) async throws -> Double {
-        var fastest = Double.infinity
+    private func cpuMs(_ tester: ModuleTester, _ page: FixturePage, _ one: Case) async throws -> [Double] {
+        var times: [Double] = []
         for _ in 0..<rounds {
             let start = clock()
             let output = try await tester.parse(page)
-            fastest = min(fastest, Double(max(1, clock() - start)) / 1_000)
+            times.append(Double(max(1, clock() - start)) / 1_000)
             guard !output.items.isEmpty else { throw BenchFailure("\(one.label) selected nothing") }
         }
-        return fastest
+        return times
     }
 
     private static func page(rows: Int) throws -> FixturePage {

@@ -69,7 +69,7 @@ final class SiteBench {
                 "wget2 is not installed and was left out: install Debian's package wget2.")
         }
         workload.clients.append(
-            CrawlWorkload.Client(name: "wget2") { [self] in
+            CrawlWorkload.Client(name: "wget2", isPeer: true) { [self] in
                 // Exit code 8 means that the site has a broken link.
                 try measure(mustBeComplete: false, codes: [0, 8], in: "/dev/shm") { seed, _ in
                     [
@@ -94,7 +94,7 @@ final class SiteBench {
                 "Scrapy stops after \(site.scrapySeconds) s, so it may cover part of the site.")
         }
         workload.clients.append(
-            CrawlWorkload.Client(name: "scrapy") { [self] in
+            CrawlWorkload.Client(name: "scrapy", isPeer: true) { [self] in
                 try measure(mustBeComplete: false, codes: [0]) { seed, folder in
                     try TemporaryFolder.write(Self.spider, to: folder + "/spider.py")
                     let command = ["runspider", "spider.py", "-a", "seed=\(seed)", "-O", "items.jsonl"]
@@ -126,7 +126,8 @@ final class SiteBench {
         let arguments = try command("http://127.0.1.1:\(origin.port)/index.html", folder)
         let crawler = try MeasuredProcess(
             arguments, in: folder, cores: options.crawlerCore, memoryLimitMiB: options.memoryLimit)
-        let exit = try crawler.wait(seconds: 3_900)
+        let sampler = CrawlSampler(pid: crawler.pid, itemsPath: folder + "/items.jsonl")
+        let exit = try crawler.wait(seconds: 3_900) { if mustBeComplete { sampler.poll() } }
         let originSeconds = MeasuredProcess.cpuSeconds(of: origin.server)
         origin.stop()
         let lines = TemporaryFolder.read(origin.folder + "/requests").split(separator: "\n")
@@ -136,7 +137,7 @@ final class SiteBench {
             throw crawler.failure("\(arguments[0]) exited with \(exit.code) after \(urls.count) pages")
         }
         let pages = Double(urls.count)
-        var sample = CrawlSample()
+        var sample = CrawlSample(samples: sampler.samples)
         sample.figures[.pages] = pages
         sample.figures[.pagesPerSecond] = pages / exit.seconds
         sample.figures[.cpuUsPerPage] = exit.cpuSeconds * 1e6 / pages

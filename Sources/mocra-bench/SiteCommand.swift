@@ -20,7 +20,7 @@ struct SiteOptions: ParsableArguments {
     }
 }
 
-struct SiteCommand: AsyncParsableCommand {
+struct SiteCommand: CrawlBenchmark {
     static let configuration = CommandConfiguration(
         commandName: "site",
         abstract: "Benchmark a crawl of a real site beside wget2 and Scrapy.",
@@ -36,9 +36,12 @@ struct SiteCommand: AsyncParsableCommand {
 
     @OptionGroup var site: SiteOptions
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         let bench = try SiteBench(site, options)
-        try await options.run([bench.workload(isPersistent: false), bench.workload(isPersistent: true)])
+        return try await options.run([
+            bench.workload(isPersistent: false), bench.workload(isPersistent: true),
+        ])
     }
 }

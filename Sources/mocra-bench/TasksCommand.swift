@@ -1,6 +1,6 @@
 import ArgumentParser
 
-struct TasksCommand: AsyncParsableCommand {
+struct TasksCommand: CrawlBenchmark {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "tasks",
         abstract: "Benchmark a task stream on a node.",
@@ -30,6 +30,7 @@ struct TasksCommand: AsyncParsableCommand {
     @Option(help: "Also measure three nodes with this many shards beside a standalone node, all on one core.")
     var shards: Int?
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("tasks", tasks, in: 1...100_000_000)
@@ -39,7 +40,7 @@ struct TasksCommand: AsyncParsableCommand {
         try CrawlBenchOptions.require("retention", retention, in: 1...31_536_000)
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         let stream = TasksBench(options: options, count: tasks, batch: batch, retentionSeconds: retention)
         var workloads = (nats ? [false, true] : [false]).map { usesBroker in
             var bench = stream
@@ -65,6 +66,6 @@ struct TasksCommand: AsyncParsableCommand {
             }
             workloads.append(CrawlWorkload(name: "tasks-sharded", clients: clients))
         }
-        try await options.run(workloads)
+        return try await options.run(workloads)
     }
 }

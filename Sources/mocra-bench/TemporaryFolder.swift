@@ -1,4 +1,5 @@
 // Folders and small files that a benchmark makes and takes away again.
+internal import FoundationEssentials
 internal import Glibc
 
 enum TemporaryFolder {
@@ -15,7 +16,13 @@ enum TemporaryFolder {
 
     /// The folder and all that is in it. What cannot be removed is left: the figures are there by then.
     static func remove(_ folder: String) {
-        _ = try? ChildProcess.run(["rm", "-rf", "--", folder])
+        try? FileManager.default.removeItem(atPath: folder)
+    }
+
+    /// In bytes. A missing file, a pipe and a device have 0.
+    static func size(of path: String) -> Int {
+        var status = stat()
+        return unsafe stat(path, &status) == 0 ? Int(status.st_size) : 0
     }
 
     static func write(_ text: String, to path: String) throws {

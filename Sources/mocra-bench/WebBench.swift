@@ -38,7 +38,8 @@ struct WebBench {
         let originBefore = MeasuredProcess.cpuSeconds(of: origin.server)
         let crawler = try MeasuredProcess(
             command, in: folder, cores: options.crawlerCore, memoryLimitMiB: options.memoryLimit)
-        let exit = try crawler.wait(seconds: (seconds ?? 0) + 300 + seeds / 10)
+        let sampler = CrawlSampler(pid: crawler.pid, itemsPath: folder + "/items.jsonl")
+        let exit = try crawler.wait(seconds: (seconds ?? 0) + 300 + seeds / 10, sample: sampler.poll)
         let originSeconds = MeasuredProcess.cpuSeconds(of: origin.server) - originBefore
         origin.stop()
         // Exit code 3 means dead letters, and 4 the time limit.
@@ -46,6 +47,7 @@ struct WebBench {
             throw crawler.failure("mocra crawl exited with \(exit.code)")
         }
         var (sample, activeSeconds) = try audit(folder)
+        sample.samples = sampler.samples
         let pages = sample.figures[.pages] ?? 1
         sample.figures[.pagesPerSecond] = pages / activeSeconds
         sample.figures[.cpuUsPerPage] = exit.cpuSeconds * 1e6 / pages

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-struct WebCommand: AsyncParsableCommand {
+struct WebCommand: CrawlBenchmark {
     enum Workload: String, CaseIterable, ExpressibleByArgument {
         case homepages, broad
     }
@@ -28,6 +28,7 @@ struct WebCommand: AsyncParsableCommand {
     @Option(help: "Duration of the broad crawl.")
     var seconds: Int = 60
     @OptionGroup var options: CrawlBenchOptions
+    @OptionGroup var saving: SaveOptions
     @Argument(parsing: .postTerminator, help: "Further arguments for mocra crawl, after --.")
     var arguments: [String] = []
 
@@ -37,10 +38,10 @@ struct WebCommand: AsyncParsableCommand {
         try CrawlBenchOptions.require("seconds", seconds, in: 2...86_400)
     }
 
-    func run() async throws {
+    func measure() async throws -> Measurements {
         try BroadOrigin.requireLua()
         let web = BroadWeb(realisticDomains: max(seeds, domains))
-        try await options.run(
+        return try await options.run(
             (only.map { [$0] } ?? Workload.allCases).map {
                 WebBench(
                     options: options, web: web, seeds: seeds, seconds: $0 == .broad ? seconds : nil,

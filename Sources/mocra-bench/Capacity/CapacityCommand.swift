@@ -1,0 +1,141 @@
+import ArgumentParser
+internal import FoundationEssentials
+internal import Glibc
+internal import MocraEngine
+internal import MocraFastPath
+
+struct CapacityCommand: Benchmark {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "capacity",
+        abstract: "Measure what this machine can crawl, in under three minutes.",
+        discussion: """
+            Runs persistent crawls of a built-in origin that write titles, WARC and Markdown, with one core \
+            for each loop. Prints committed pages/s, CPU, memory, bandwidth and disk use, names the limit, \
+            and estimates a job. Needs no root and no program other than mocra.
+
+            Examples:
+              mocra-bench
+              mocra-bench --pages 50000000 --page-kib 300 --save machine.json
+              mocra-bench --only markdown --loops 4 --loops 8 --seconds 20
+              mocra-bench --origin origin.example.org:8080
+            """)
+
+    /// The default run's warm-ups and windows together. Starting the crawlers takes the rest.
+    private static let budgetSeconds: Double = 140
+
+    @Option(help: ArgumentHelp("Estimate a job of this many pages.", valueName: "count"))
+    var pages: Int = 10_000_000
+    @Option(help: ArgumentHelp("Size of a page before compression (default: 100).", valueName: "KiB"))
+    var pageKib: Int?
+    @Option(help: ArgumentHelp("Run only this workload. Repeatable.", valueName: "workload"))
+    var only: [CapacityTurn.Workload] = []
+    @Option(
+        help: ArgumentHelp(
+            "Number of loops and cores. Repeatable (default: one, half of the cores, and all).",
+            valueName: "count"))
+    var loops: [Int] = []
+    @Option(help: "Length of each window, after a warm-up of a quarter as long (default: 4 to 10).")
+    var seconds: Double?
+    @Option(help: "Number of interleaved rounds.")
+    var rounds: Int = 3
+    @Option(help: ArgumentHelp("Crawl the `mocra-bench origin` at this address.", valueName: "host:port"))
+    var origin: OriginAddress?
+    @Option(help: "Directory on the disk to measure (default: TMPDIR or /var/tmp).")
+    var directory: String?
+    @Option(help: ArgumentHelp("The mocra to measure (default: beside mocra-bench).", valueName: "path"))
+    var mocra: String?
+    @Flag(help: "Print one JSON object, in the format of --save.")
+    var json: Bool = false
+    @OptionGroup var saving: SaveOptions
+
+    var measuredProgram: String? { program }
+    var printsResult: Bool { json }
+
+    private var program: String { CrawlBenchOptions.absolute(mocra ?? ProcessFacts.programs + "/mocra") }
+    private var workloads: [CapacityTurn.Workload] {
+        only.isEmpty ? CapacityTurn.Workload.allCases : only.distinct
+    }
+
+    private var loopCounts: [Int] {
+        let cores = ProcessorCount.available
+        return (loops.isEmpty ? [1, max(1, cores / 2), cores] : loops).distinct.sorted()
+    }
+
+    func validate() throws {
+        try CrawlBenchOptions.require("pages", pages, in: 1...1_000_000_000_000)
+        try CrawlBenchOptions.require("rounds", rounds, in: 1...99)
+        if let pageKib { try CrawlBenchOptions.require("page-kib", pageKib, in: OriginCommand.pageKiBRange) }
+        for count in loops { try CrawlBenchOptions.require("loops", count, in: 1...ProcessorCount.available) }
+        if let seconds, !(0.1...3_600).contains(seconds) {
+            throw ValidationError("--seconds is \(seconds); expected 0.1 to 3600.")
+        }
+        guard origin == nil || pageKib == nil else {
+            throw ValidationError("--origin serves its own pages: pass --page-kib to mocra-bench origin.")
+        }
+    }
+
+    func measure() async throws -> Measurements {
+        Interruption.install()
+        let server =
+            try origin == nil
+            ? OriginServer(
+                OriginAddress(host: "127.0.0.1", port: 0), pageKiB: pageKib ?? OriginCommand.defaultPageKiB)
+            : nil
+        let address = origin ?? OriginAddress(host: "127.0.0.1", port: server?.port ?? 0)
+        let resolved = try address.resolve()
+        let resolver = try BroadResolver { _ in resolved }
+        defer { withExtendedLifetime(resolver) {} }
+        return try await NodeAPI.with(connections: 1, timeoutMs: 30_000) { api in
+            let origin = CapacityOrigin(
+                fetcher: api.fetcher, address: resolved, port: address.port, isLocal: server != nil)
+            return try await measure(origin, dnsPort: resolver.port)
+        }
+    }
+
+    private func measure(_ origin: CapacityOrigin, dnsPort: UInt16) async throws -> Measurements {
+        let pageKiB = try await origin.status().pageKib
+        let turns = workloads.count * loopCounts.count * rounds
+        let window = seconds ?? min(10, max(4, (Self.budgetSeconds / Double(turns) * 0.8).rounded(.down)))
+        let parent =
+            directory ?? ProcessInfo.processInfo.environment["TMPDIR"].flatMap { $0.isEmpty ? nil : $0 }
+        let bench = CapacityBench(
+            program: program, directory: CrawlBenchOptions.absolute(parent ?? "/var/tmp"), origin: origin,
+            dnsPort: dnsPort, warmupSeconds: window / 4, seconds: window)
+        let machine = Hardware.current.summary
+        Display.status(
+            "\(machine): \(Display.count(turns, "crawl")) of \(Display.number(window)) s, with warm-ups"
+        )
+        let report = CapacityReport(
+            rows: try await bench.run(workloads, loops: loopCounts, rounds: rounds), pageKiB: pageKiB,
+            isOriginLocal: origin.isLocal, jobPages: pages)
+        var remarks = [report.assumptions]
+        if Self.isInMemory(bench.directory) {
+            remarks.append(
+                "The directory is in memory, so no disk was measured. Choose one with --directory.")
+        }
+        if !json {
+            let legend = "\(rounds > 1 ? "Medians of \(rounds) rounds" : "One round") on \(machine)."
+            let blocks = [report.table, [legend] + report.limits, report.estimates, remarks]
+            print(blocks.map { $0.joined(separator: "\n") }.joined(separator: "\n\n"))
+        }
+        return Measurements(
+            series: report.rows.map(\.series), notes: report.limits + report.estimates + remarks,
+            wasCrowded: report.rows.contains { $0.limit == .otherPrograms })
+    }
+
+    /// Whether the innermost mount above the directory is a tmpfs.
+    private static func isInMemory(_ directory: String) -> Bool {
+        let path = URL(filePath: directory).resolvingSymlinksInPath().path + "/"
+        var innermost: (length: Int, type: Substring) = (0, "")
+        for line in TemporaryFolder.read("/proc/self/mounts").split(separator: "\n") {
+            let fields: [Substring] = line.split(separator: " ")
+            guard fields.count > 2, fields[1].count >= innermost.length else { continue }
+            if fields[1] == "/" || path.hasPrefix("\(fields[1])/") {
+                innermost = (fields[1].count, fields[2])
+            }
+        }
+        return innermost.type == "tmpfs"
+    }
+}
+
+extension CapacityTurn.Workload: ExpressibleByArgument {}

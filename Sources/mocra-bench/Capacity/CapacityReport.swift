@@ -1,0 +1,84 @@
+/// All rounds of one workload at one number of loops.
+struct CapacityRow {
+    let workload: CapacityTurn.Workload
+    let loops: Int
+    var outcomes: [CapacityTurn.Outcome] = []
+
+    var name: String { "\(workload.title), \(Display.count(loops, "loop"))" }
+    var series: Series { Series(name, CrawlSample.measures(of: outcomes.map(\.sample))) }
+
+    /// The limit of most rounds.
+    var limit: Bottleneck {
+        let limits = outcomes.map(\.limit)
+        return limits.max { one, other in limits.count { $0 == one } < limits.count { $0 == other } }
+            ?? .unknown
+    }
+
+    func figures(_ metric: CrawlMetric) -> RoundFigures {
+        RoundFigures(outcomes.compactMap { $0.sample.figures[metric] })
+    }
+}
+
+/// The table of the capacity benchmark, with its limits and the estimate for a job.
+struct CapacityReport {
+    private static let columns: [(title: String, metric: CrawlMetric)] = [
+        ("CPU µs/page", .cpuUsPerPage), ("Cores used", .cpuCores), ("Peak MiB", .peakMiB),
+        ("Mbit/s", .networkMbit), ("Disk MiB/s", .diskMiBPerSecond),
+    ]
+
+    let rows: [CapacityRow]
+    let pageKiB: Int
+    let isOriginLocal: Bool
+    /// The size of the job to estimate.
+    let jobPages: Int
+
+    var table: [String] {
+        let header = ["Workload", "Loops", "Pages/s"] + Self.columns.map(\.title) + ["Limit"]
+        let lines = rows.map { row -> [String] in
+            let cells = Self.columns.map { Display.number(row.figures($0.metric).median) }
+            let rate = Display.spread(row.figures(.pagesPerSecond))
+            return [row.workload.title, "\(row.loops)", rate] + cells + [row.limit.name]
+        }
+        return Display.table([header] + lines)
+    }
+
+    var limits: [String] {
+        rows.map(\.limit).distinct.map { limit in
+            let names = rows.filter { $0.limit == limit }.map(\.name)
+            let scope = names.count == rows.count ? "" : " (\(names.joined(separator: "; ")))"
+            return "Limit: \(limit.name)\(scope). \(limit.explanation(isOriginLocal: isOriginLocal))"
+        }
+    }
+
+    /// One line for each workload, at its fastest number of loops.
+    var estimates: [String] {
+        let pages = Double(jobPages)
+        return rows.map(\.workload).distinct.compactMap { workload in
+            let best = rows.filter { $0.workload == workload }
+                .max { $0.figures(.pagesPerSecond).median < $1.figures(.pagesPerSecond).median }
+            guard let best else { return nil }
+            let rate = best.figures(.pagesPerSecond).median
+            return "\(best.name): \(Display.count(jobPages, "page")) take \(Self.duration(pages / rate)),"
+                + " download \(Self.size(kibibytes: pages * best.figures(.wireKiBPerPage).median)) and write"
+                + " \(Self.size(kibibytes: pages * best.figures(.outputKiBPerPage).median))."
+                + " At the default delay, that needs \(Display.number(rate.rounded(.up))) hosts at once."
+        }
+    }
+
+    var assumptions: String {
+        "Pages have \(pageKiB) KiB and 100 links, and come in gzip over plain HTTP. TLS, new hosts and a"
+            + " growing queue make a real crawl slower."
+    }
+
+    private static func duration(_ seconds: Double) -> String {
+        let units: [(name: String, size: Double)] = [("days", 86_400), ("hours", 3_600), ("minutes", 60)]
+        let unit = units.first { seconds >= 2 * $0.size } ?? ("seconds", 1)
+        return "\(Display.number(seconds / unit.size)) \(unit.name)"
+    }
+
+    private static func size(kibibytes: Double) -> String {
+        let units: [(name: String, size: Double)] = [("TiB", 0x1p30), ("GiB", 0x1p20), ("MiB", 0x1p10)]
+        let unit = units.first { kibibytes >= $0.size } ?? ("KiB", 1)
+        return "\(Display.number(kibibytes / unit.size)) \(unit.name)"
+    }
+}

@@ -1,0 +1,92 @@
+internal import MocraFastPath
+
+/// The responses of the built-in origin, each of which costs one copy.
+///
+/// WARC output stores equal bodies only once, so each page starts with a comment that holds a serial number.
+/// In gzip, that comment is an uncompressed block before the prepared ones (RFC 1951, 3.2.4). A CRC is
+/// linear, so each bit of the number changes the page's checksum by a fixed term (RFC 1952, 8).
+struct OriginPages: Sendable {
+    /// A complete HTTP response with the serial number 0.
+    private struct Template {
+        var bytes: [UInt8]
+        /// Where the comment starts.
+        var offset: Int
+        /// Nil for a response without compression.
+        var checksum: UInt32?
+    }
+
+    private static let variantCount: Int = 16
+    private static let serialBits: Int = 32
+    private static let opening: String = "<!--"
+    private static let comment: [UInt8] = Array(
+        (opening + String(repeating: "0", count: serialBits) + "-->").utf8)
+
+    private var plain: [Template] = []
+    private var compressed: [Template] = []
+    private var checksumTerms: [UInt32] = []
+
+    init(kibibytes: Int) throws {
+        let size = kibibytes << 10
+        let zeros = [UInt8](repeating: 0, count: size)
+        let base = try Self.checksum(of: zeros)
+        for bit in 0..<Self.serialBits {
+            var changed = zeros
+            changed[Self.opening.utf8.count + bit] = 1
+            checksumTerms.append(try Self.checksum(of: changed) ^ base)
+        }
+        var writer = PageWriter()
+        let type = "text/html; charset=utf-8"
+        for _ in 0..<Self.variantCount {
+            let page = Array(writer.page(bytes: size - Self.comment.count).utf8)
+            let whole = Self.comment + page
+            let response = Self.response(whole, type: type)
+            plain.append(Template(bytes: response, offset: response.count - size))
+
+            // A gzip member has a header of 10 bytes, and ends with 8 bytes of checksum and length.
+            let member = try Self.gzip(page)
+            let length = UInt8(Self.comment.count)
+            let start: [UInt8] = Array(member.prefix(10)) + [0, length, 0, ~length, 0xFF]
+            var rest: [UInt8] = Self.comment
+            rest += member.dropFirst(10).dropLast(8)
+            rest += try Self.gzip(whole).suffix(8)
+            let bytes = Self.response(start + rest, type: type, headers: "Content-Encoding: gzip\r\n")
+            compressed.append(
+                Template(
+                    bytes: bytes, offset: bytes.count - rest.count, checksum: try Self.checksum(of: whole)))
+        }
+    }
+
+    func response(serial: Int, isCompressed: Bool) -> [UInt8] {
+        let template = (isCompressed ? compressed : plain)[serial % Self.variantCount]
+        let digits = template.offset + Self.opening.utf8.count
+        var bytes = template.bytes
+        var change: UInt32 = 0
+        for bit in 0..<Self.serialBits where serial >> bit & 1 == 1 {
+            bytes[digits + bit] = UInt8(ascii: "1")
+            change ^= checksumTerms[bit]
+        }
+        guard let checksum = template.checksum else { return bytes }
+        for index in 0..<4 {
+            bytes[bytes.count - 8 + index] = UInt8(truncatingIfNeeded: (checksum ^ change) >> (8 * index))
+        }
+        return bytes
+    }
+
+    static func response(_ body: [UInt8], type: String, headers: String = "") -> [UInt8] {
+        let head = "HTTP/1.1 200 OK\r\nContent-Type: \(type)\r\nContent-Length: \(body.count)\r\n"
+        return Array((head + headers + "\r\n").utf8) + body
+    }
+
+    private static func checksum(of bytes: [UInt8]) throws -> UInt32 {
+        let trailer: [UInt8] = Array(try gzip(bytes, level: 0).suffix(8))
+        return trailer[..<4].reversed().reduce(0) { $0 << 8 | UInt32($1) }
+    }
+
+    private static func gzip(_ bytes: [UInt8], level: Int32? = nil) throws -> [UInt8] {
+        let failure = BenchFailure("there is no memory to compress the origin's pages")
+        guard var packer = FramePacker(.gzip, level: level) else { throw failure }
+        var member: [UInt8] = []
+        guard packer.pack(bytes.span, into: &member) else { throw failure }
+        return member
+    }
+}

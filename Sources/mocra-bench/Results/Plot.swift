@@ -1,0 +1,77 @@
+internal import Glibc
+
+/// The report's charts. Every axis starts at zero, so that sizes can be compared by eye.
+enum Plot {
+    /// One result's values of a measure.
+    struct Trace {
+        var color: Int
+        var label: String
+        var measure: Measure
+    }
+
+    /// The style sheet has a class for each.
+    static let colorCount: Int = 8
+
+    /// For each series, a bar per result at the median, with a whisker from the lowest round to the highest.
+    static func bars(_ heading: String, groups: [(name: String, traces: [Trace])]) -> Markup {
+        let top = groups.flatMap(\.traces).map(\.measure.figures.high).max() ?? 0
+        func percent(_ value: Double) -> Double { top > 0 ? max(0, value) / top * 100 : 0 }
+        let rows = groups.map { group -> Markup in
+            let bars = group.traces.map { trace -> Markup in
+                let figures = trace.measure.figures
+                return """
+                    <svg class="bar c\(trace.color)"><title>\(trace.label): \(Display.spread(figures))</title>
+                    <rect width="\(percent(figures.median))%" height="100%"/>
+                    <line x1="\(percent(figures.low))%" x2="\(percent(figures.high))%" y1="50%" y2="50%"/>
+                    </svg><span class="value">\(Display.number(figures.median))</span>
+                    """
+            }
+            return """
+                <span class="name" style="grid-row: span \(bars.count)">\(group.name)</span>
+                \(each: bars)
+                """
+        }
+        return "<figure><figcaption>\(heading)</figcaption><div class=\"bars\">\(each: rows)</div></figure>"
+    }
+
+    /// The per-second samples, with a line for each round of each result.
+    static func timeline(_ heading: String, traces: [Trace]) -> Markup {
+        let rounds = traces.flatMap { $0.measure.samples ?? [] }
+        let seconds = max(2, rounds.map(\.count).max() ?? 0)
+        let top = axisEnd(above: rounds.joined().max() ?? 0)
+        func x(_ second: Int) -> Double { 62 + 288 * Double(second - 1) / Double(seconds - 1) }
+        func y(_ value: Double) -> Double { 120 - 110 * max(0, value) / top }
+        let grid = [0, top / 2, top].map { value -> Markup in
+            """
+            <line x1="62" x2="350" y1="\(y(value))" y2="\(y(value))"/>
+            <text x="56" y="\(y(value) + 4)" text-anchor="end">\(Display.number(value))</text>
+            """
+        }
+        let ticks = [1, (seconds + 1) / 2, seconds].distinct.map { second -> Markup in
+            "<text x=\"\(x(second))\" y=\"137\" text-anchor=\"middle\">\(second) s</text>"
+        }
+        let lines = traces.flatMap { trace in
+            (trace.measure.samples ?? []).filter { !$0.isEmpty }.enumerated().map { round, values -> Markup in
+                let points = values.enumerated().map { index, value -> Markup in "\(x(index + 1)),\(y(value))"
+                }
+                // The first point is repeated, so that a round of one sample shows as a dot.
+                return """
+                    <polyline class="c\(trace.color)" points="\(each: [points[0]] + points)">
+                    <title>\(trace.label), round \(round + 1)</title></polyline>
+                    """
+            }
+        }
+        return """
+            <figure><figcaption>\(heading)</figcaption>
+            <svg class="timeline" viewBox="0 0 372 142" role="img" aria-label="\(heading)">
+            \(each: grid + ticks + lines)</svg></figure>
+            """
+    }
+
+    private static func axisEnd(above value: Double) -> Double {
+        guard value > 1e-9 else { return 1 }
+        let scale = pow(10, floor(log10(value)))
+        let steps: [Double] = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8]
+        return scale * (steps.first { $0 * scale >= value } ?? 10)
+    }
+}

@@ -1,0 +1,135 @@
+/// Two results of one benchmark, measure by measure.
+struct ResultComparison {
+    /// The raw value is the exit code of `compare`.
+    enum Outcome: Int32 {
+        case passed = 0
+        case regressed = 1
+        case undecided = 3
+    }
+
+    struct Row {
+        var series: String
+        var measure: Measure
+        var change: MeasureChange
+    }
+
+    static let defaultThresholdPercent: Double = 10
+
+    let baseline: SavedResult
+    let candidate: SavedResult
+    let thresholdPercent: Double
+    private(set) var rows: [Row] = []
+    /// Measures that only one side has.
+    private var unmatched: [String] = []
+
+    init(_ baseline: SavedResult, _ candidate: SavedResult, thresholdPercent: Double) {
+        self.baseline = baseline
+        self.candidate = candidate
+        self.thresholdPercent = thresholdPercent
+        for series in baseline.series {
+            guard let other = candidate.series.first(where: { $0.name == series.name }) else {
+                unmatched.append(series.name)
+                continue
+            }
+            for measure in series.measures {
+                guard let better = measure.better else { continue }
+                guard let new = other[measure.name] else {
+                    unmatched.append("\(series.name): \(measure.title)")
+                    continue
+                }
+                let change = MeasureChange(
+                    from: measure, to: new, better: better, threshold: thresholdPercent / 100)
+                rows.append(Row(series: series.name, measure: measure, change: change))
+            }
+        }
+        unmatched += candidate.series.map(\.name).filter { name in
+            !baseline.series.contains { $0.name == name }
+        }
+    }
+
+    var conclusion: (outcome: Outcome, text: String) {
+        if let failure = candidate.failures.first {
+            return (.regressed, "\(candidate.label) failed: \(failure)")
+        }
+        if let failure = baseline.failures.first {
+            return (.undecided, "Not comparable: \(baseline.label) failed: \(failure)")
+        }
+        guard baseline.machine.isLike(candidate.machine) else {
+            return (
+                .undecided, "Not comparable: the machines differ, so the ratios compare the machines too."
+            )
+        }
+        if let disturbed = [baseline, candidate].first(where: { $0.disturbed == true }) {
+            return (.undecided, "Not comparable: other programs slowed \(disturbed.label) down.")
+        }
+        guard !rows.isEmpty else { return (.undecided, "Not comparable: the results share no measure.") }
+        guard count(.unknown) < rows.count else {
+            return (
+                .undecided,
+                "Not comparable: one round has no spread. Add rounds, or compare directories of runs."
+            )
+        }
+        let verdicts: [MeasureChange.Verdict] = [.worse, .better, .equal, .noise, .unknown]
+        let counts = verdicts.filter { count($0) > 0 }.map { "\(count($0)) \($0.rawValue)" }
+        let lead = count(.worse) > 0 ? "Regression" : count(.better) > 0 ? "Improvement" : "No change found"
+        return (count(.worse) > 0 ? .regressed : .passed, "\(lead): \(counts.joined(separator: ", ")).")
+    }
+
+    /// The first row is the header, and the last column is the verdict.
+    var table: [[String]] {
+        var previous: String?
+        let header = [
+            "Series", "Measure", baseline.label, candidate.label, "Ratio (95% interval)", "Verdict",
+        ]
+        return [header]
+            + rows.map { row in
+                defer { previous = row.series }
+                let change = row.change
+                let interval = change.interval.map { range in
+                    let ends = [range.lowerBound, range.upperBound].map { Display.fixed($0, digits: 2) }
+                    return " (\(ends[0])–\(ends[1]))"
+                }
+                return [
+                    row.series == previous ? "" : row.series, row.measure.heading,
+                    Display.number(change.before), Display.number(change.after),
+                    (change.ratio.map { Display.fixed($0, digits: 2) } ?? "") + (interval ?? ""),
+                    change.verdict.rawValue,
+                ]
+            }
+    }
+
+    /// The differences, and the reasons to distrust either result.
+    var notes: [String] {
+        differences
+            + [baseline, candidate].flatMap { result in result.caveats.map { "\(result.label): \($0)" } }
+    }
+
+    /// What else differs between the two runs.
+    var differences: [String] {
+        var notes: [String] = []
+        if !baseline.machine.isLike(candidate.machine) {
+            notes.append("Machine: \(baseline.machine.summary) → \(candidate.machine.summary)")
+        }
+        let conditions = [baseline, candidate].map { result in
+            result.parameters.merging(result.versions) { $1 }
+                .merging(["kernel": result.machine.kernel, "system": result.machine.system]) { $1 }
+        }
+        for key in Set(conditions[0].keys).union(conditions[1].keys).sorted()
+        where conditions[0][key] != conditions[1][key] {
+            notes.append("Changed \(key): \(conditions[0][key] ?? "none") → \(conditions[1][key] ?? "none")")
+        }
+        if !unmatched.isEmpty { notes.append("Only in one result: \(unmatched.joined(separator: "; "))") }
+        if count(.noise) > 0 {
+            notes.append("A difference marked as noise is within the spread. More rounds can decide it.")
+        }
+        return notes
+    }
+
+    var legend: String {
+        "Figures are means. A difference of up to \(Display.number(thresholdPercent))% counts as equal."
+    }
+
+    private func count(_ verdict: MeasureChange.Verdict) -> Int {
+        rows.count { $0.change.verdict == verdict }
+    }
+}
