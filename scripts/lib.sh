@@ -298,7 +298,7 @@ start_process_tests() {
         Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
         Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
         Python/{commands,parity,failures} ScrapeAPI/{quick,reports} Accounts/{quick,isolation,regions} \
-        Content/{archives,content,bodies,documents,links,files,modules}; do
+        Bench/{capacity,fetch,results} Content/{archives,content,bodies,documents,links,files,modules}; do
         start_suite "$suite.py"
     done
     start_suite Cluster/node_faults.py --only lost_the_broker

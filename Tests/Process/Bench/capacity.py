@@ -1,0 +1,153 @@
+"""The default run of mocra-bench, and its origin: capacity.py PATH_OF_MOCRA [--only REGEX]."""
+
+import gzip
+import http.client
+import json
+import os
+import re
+import signal
+import subprocess
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+from support import Lab, bench, free_port, main, measures, program, saved, wait_until
+
+SHORT = ("--loops", 1, "--rounds", 1, "--directory", ".")
+
+
+def start_origin(lab: Lab) -> str:
+    command = [program(lab), "origin", "--listen", "127.0.0.2:0", "--page-kib", "16"]
+    origin = lab.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
+    lab.callback(origin.kill)
+    return origin.stdout.readline().strip()
+
+
+def get(url: str, path: str, **headers: str) -> bytes:
+    connection = http.client.HTTPConnection(url.split("/")[2], timeout=60)
+    connection.request(
+        "GET", path, headers={name.replace("_", "-"): value for name, value in headers.items()}
+    )
+    return connection.getresponse().read()
+
+
+def saturated_origin(lab: Lab, status: int) -> str:
+    """A stand-in for an origin that reports its only core as more than fully used."""
+
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        wbufsize = -1
+
+        def do_GET(self) -> None:
+            totals = {
+                "cpu_seconds": 4 * time.monotonic(),
+                "cores": 1,
+                "page_kib": 1,
+                "pages": 1,
+                "bytes": 1024,
+            }
+            is_page = self.path.endswith("/")
+            body = "<a href=0/>0</a><a href=1/>1</a>" if is_page else json.dumps(totals)
+            self.send_response(status if is_page else 200)
+            self.send_header("Content-Type", "text/html")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body.encode())
+
+        def log_message(self, *_: Any) -> None:
+            pass
+
+    class Server(ThreadingHTTPServer):
+        request_queue_size = 256
+
+        def handle_error(self, *_: Any) -> None:
+            """The crawler is killed with requests in flight."""
+
+    server = Server(("127.0.0.1", 0), Handler)
+    threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+    lab.callback(server.server_close)
+    lab.callback(server.shutdown)
+    return f"127.0.0.1:{server.server_port}"
+
+
+def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -> None:
+    environment = {
+        "PATH": "/nonexistent",
+        "MOCRA_FRONTIER__MAX_PAGES": "1",
+        "http_proxy": "http://127.0.0.1:1",
+    }
+    options = ("--seconds", 1, "--page-kib", 16, "--pages", 2**20, "--save", "a.json")
+    done = bench(lab, *SHORT, *options, env=environment)
+    assert re.findall(r"^\[(\d)/3\] (\w+)", done.stderr, re.M) == [
+        ("1", "Titles"),
+        ("2", "WARC"),
+        ("3", "Markdown"),
+    ]
+    assert "Limit: " in done.stdout
+    assert [path.name for path in lab.directory.iterdir()] == ["a.json"]
+    result = saved(lab, "a.json")
+    assert result["versions"]["mocra"] in lab.mocra("--version").stdout
+    titles, warc, markdown = (
+        {name: each["rounds"][0] for name, each in measures(result, index).items()} for index in range(3)
+    )
+    for index, figures in enumerate((titles, warc, markdown)):
+        assert figures["pages_per_second"] > 0 and figures["peak_mib"] > 1
+        assert 1 < figures["wire_kib_per_page"] < 8, "the pages were not compressed"
+        assert measures(result, index)["pages_per_second"]["samples"][0]
+    assert (
+        titles["output_kib_per_page"] < 1 < min(warc["output_kib_per_page"], markdown["output_kib_per_page"])
+    )
+    assert warc["output_kib_per_page"] > warc["wire_kib_per_page"] / 2, "the archive skipped equal bodies"
+    # 2²⁰ pages of N KiB are N GiB.
+    estimate = re.search(
+        r"Titles, 1 loop: 1,048,576 pages take ([\d.]+) (\w+), download ([\d.]+) GiB", done.stdout
+    )
+    seconds = float(estimate[1]) * {"seconds": 1, "minutes": 60, "hours": 3600, "days": 86400}[estimate[2]]
+    assert abs(seconds * titles["pages_per_second"] / 2**20 - 1) < 0.01
+    assert abs(float(estimate[3]) - titles["wire_kib_per_page"]) < 0.01
+
+
+def test_origin_serves_another_process(lab: Lab) -> None:
+    url = start_origin(lab)
+    pages = [get(url, "/"), *(gzip.decompress(get(url, "/0/", Accept_Encoding="gzip")) for _ in range(40))]
+    assert {len(page) for page in pages} == {16 << 10} and len(set(pages)) == len(pages)
+    done = bench(lab, *SHORT, "--only", "titles", "--seconds", 0.3, "--origin", url, "--json")
+    result = json.loads(done.stdout)
+    assert any("Pages have 16 KiB" in note for note in result["notes"])
+    committed = measures(result)["pages_per_second"]["rounds"][0] * 0.3
+    assert 0 < committed <= json.loads(get(url, "/_status"))["pages"]
+
+
+def test_a_saturated_origin_is_named_as_the_limit(lab: Lab) -> None:
+    done = bench(lab, *SHORT, "--only", "titles", "--seconds", 1, "--origin", saturated_origin(lab, 200))
+    assert "Limit: origin. The origin's CPU was saturated" in done.stdout, done.stdout
+
+
+def test_failures_give_no_figures(lab: Lab) -> None:
+    cases = [
+        (("--origin", saturated_origin(lab, 404)), 1, "failed"),
+        (("--origin", f"127.0.0.1:{free_port()}"), 1, "mocra-bench origin --listen"),
+        (("--origin", "127.0.0.1"), 2, "--origin"),
+        (("--mocra", "/bin/false", "--page-kib", 16), 1, "exited with 1"),
+        (("--loops", 100_000), 2, "--loops is 100000"),
+    ]
+    for options, code, mention in cases:
+        done = bench(lab, *SHORT, "--seconds", 0.2, *options, code=code)
+        assert mention in done.stderr and not done.stdout, done.stderr
+
+
+def test_the_crawler_is_confined_and_a_signal_leaves_nothing_behind(lab: Lab) -> None:
+    command = [program(lab), *map(str, SHORT), "--seconds", "600", "--page-kib", "16"]
+    run = subprocess.Popen(command, cwd=lab.directory, stderr=subprocess.DEVNULL)
+    lab.callback(run.kill)
+    wait_until("the crawl", lambda: list(lab.directory.glob("*/items.jsonl")))
+    crawler = int(subprocess.check_output(["pgrep", "--parent", str(run.pid)]))
+    assert len(os.sched_getaffinity(crawler)) == 1
+    run.send_signal(signal.SIGTERM)
+    assert run.wait(60) == 143
+    assert not list(lab.directory.iterdir()) and not os.path.exists(f"/proc/{crawler}")
+
+
+if __name__ == "__main__":
+    main([test for name, test in globals().items() if name.startswith("test_")])
