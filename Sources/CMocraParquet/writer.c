@@ -174,7 +174,9 @@ mocra_parquet_limits mocra_parquet_default_limits(void) {
         .sample_bytes = 8 << 20, .group_bytes = 32 << 20, .page_bytes = 1 << 20, .line_bytes_max = 256 << 20};
 }
 
-void mocra_parquet_set_runner(mocra_parquet *writer, mocra_parquet_runner runner) { writer->runner = runner; }
+void mocra_parquet_set_runner(mocra_parquet *writer, mocra_parquet_runner runner) {
+    writer->runner = runner;
+}
 
 mocra_parquet *mocra_parquet_new(int descriptor, mocra_parquet_limits limits) {
     mocra_parquet *writer = allocated(calloc(1, sizeof(*writer)));

@@ -207,7 +207,9 @@ public struct Download: ~Copyable, Sendable {
         guard bodyBytes > 0 else { return nil }
         let declared = header("content-type").flatMap(ContentType.parse)?.essence
         return withBody { body in
-            if unsafe body.withUnsafeBytes({ unsafe $0.starts(with: "%PDF-".utf8) }) { return "application/pdf" }
+            if unsafe body.withUnsafeBytes({ unsafe $0.starts(with: "%PDF-".utf8) }) {
+                return "application/pdf"
+            }
             if let declared, declared != "application/octet-stream" { return declared }
             return ContentType.sniffsAsHTML(body) ? "text/html" : "application/octet-stream"
         }

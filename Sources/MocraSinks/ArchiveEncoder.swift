@@ -36,7 +36,8 @@ package final class ArchiveEncoder: Sendable {
     func confirm(_ encoded: EncodedPage) -> EncodedPage {
         let earlier = bodies.withLock { $0[encoded.payload] }
         let current =
-            earlier?.id == encoded.refersTo ? encoded : encode(encoded.page, encoded.payload, earlier: earlier)
+            earlier?.id == encoded.refersTo
+            ? encoded : encode(encoded.page, encoded.payload, earlier: earlier)
         if let original = current.original { bodies.withLock { $0.insert(current.payload, original) } }
         return current
     }
@@ -59,7 +60,8 @@ package final class ArchiveEncoder: Sendable {
         // Below this size, the record's headers are worth compressing.
         let isPacked = page.coding != nil && earlier == nil && page.body.count >= 8 << 10
         let others = records.others.compactMap { bytes(of: $0) }
-        let answer = others.count == records.others.count ? bytes(of: records.answer, isPacked: isPacked) : nil
+        let answer =
+            others.count == records.others.count ? bytes(of: records.answer, isPacked: isPacked) : nil
         return EncodedPage(
             page: page, payload: payload, refersTo: earlier?.id,
             bytes: answer.map { ($0, others.reduce([], +)) }, indexEntry: WARCIndex.Entry(records.answer),

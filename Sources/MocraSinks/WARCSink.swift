@@ -15,7 +15,8 @@ package protocol ArchiveSink: Sink {
 /// Shape: `pages.warc.gz` compresses each record as its own gzip member, and `pages.warc` is plain. A
 /// repeated body is stored as a `revisit` record. `pages.cdxj` is the index, which is sorted when the crawl
 /// ends. Unless `download_config.warc_bodies` is `received`, bodies are stored decoded, and their original
-/// coding headers are renamed, as in `X-Crawler-Content-Encoding`. Request headers are stored as sent, including secrets.
+/// coding headers are renamed, as in `X-Crawler-Content-Encoding`. Request headers are stored as sent,
+/// including secrets.
 ///
 /// A page is done only once its response is archived, so a crash can duplicate a page but never lose one.
 /// Items are ignored.

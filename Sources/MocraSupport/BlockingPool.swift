@@ -5,7 +5,8 @@ package final class BlockingPool: Sendable {
     /// For writing and syncing files.
     package static let disk = BlockingPool(name: "mocra-disk", threadsMax: 4)
     /// For hashing and compression. Its jobs must not wait for each other.
-    static let encoding: BlockingPool = BlockingPool(name: "mocra-encode", threadsMax: ProcessorCount.available)
+    static let encoding: BlockingPool = BlockingPool(
+        name: "mocra-encode", threadsMax: ProcessorCount.available)
 
     typealias Job = @Sendable () -> Void
 

@@ -2,8 +2,8 @@ import CMocraIO
 import Glibc
 import TestSupport
 
-/// An endless list of sites behind one link, on virtual time. It counts fetches by their stage, so a window of
-/// 100,000 costs no more than one of 10.
+/// An endless list of sites behind one link, on virtual time. It counts fetches by their stage, so a window
+/// of 100,000 costs no more than one of 10.
 struct LinkModel {
     var mbitPerS = 10_000.0
     var roundTripS = 0.05

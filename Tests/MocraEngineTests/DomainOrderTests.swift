@@ -58,7 +58,8 @@ struct DomainOrderTests {
         for step in 0..<120 {
             now = now.advanced(byMs: 500)
             for _ in 0..<32 {
-                machine.responded(firstByteMs: step < 2 ? 50 : responseMs(inFlight), inFlight: inFlight, at: now)
+                machine.responded(
+                    firstByteMs: step < 2 ? 50 : responseMs(inFlight), inFlight: inFlight, at: now)
             }
             inFlight = (1...1_000).first { machine.closedUntil(inFlight: $0, at: now) != nil } ?? 1_000
         }

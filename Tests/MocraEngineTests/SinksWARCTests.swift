@@ -151,7 +151,9 @@ struct SinksWARCTests {
         var random = SeededRandom(seed: 5)
         let directory = try TemporaryDirectory()
         let unsorted = (0..<500).map { _ in
-            String(repeating: "\(Int.random(in: 0..<99, using: &random))", count: .random(in: 1...40, using: &random))
+            String(
+                repeating: "\(Int.random(in: 0..<99, using: &random))",
+                count: .random(in: 1...40, using: &random))
         }
         let path = try directory.write("a.cdxj", unsorted.joined(separator: "\n"))
         try LineSorter(runBytes: runBytes).sort(path)

@@ -5,12 +5,15 @@ import Testing
 
 @Suite("Hosts in a stream")
 struct StreamHostTests {
-    @Test(arguments: [false, true]) func `an abandoned host gets a trial for a later task`(isStream: Bool) throws {
+    @Test(arguments: [false, true]) func `an abandoned host gets a trial for a later task`(isStream: Bool)
+        throws
+    {
         let limits = FrontierLimits(delayMs: 0, obeysRobots: false, reopensHosts: isStream)
         var frontier = FrontierMachine<Int>(limits)
         let (url, now) = (try WebURL("http://a.test/"), LoopInstant(nanoseconds: 1))
         let host = frontier.hostIndex(of: url)
-        frontier.hosts[host].politeness.abandon(FetchFailure(kind: .connect, message: "", isRetryable: true), at: now)
+        frontier.hosts[host].politeness.abandon(
+            FetchFailure(kind: .connect, message: "", isRetryable: true), at: now)
         _ = frontier.discover(FrontierCandidate(url: url, identity: nil, depth: 0, priority: 0, payload: 0))
         let action = frontier.next(at: now.advanced(byMs: 10_000))
         #expect((action == .fetch(RequestID(slot: 0, generation: 0))) == isStream)

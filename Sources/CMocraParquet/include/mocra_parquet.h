@@ -47,7 +47,8 @@ mocra_parquet_limits mocra_parquet_default_limits(void);
 // The caller owns the descriptor, a regular file. Next, call one of start, reopen and restore.
 mocra_parquet *mocra_parquet_new(int descriptor, mocra_parquet_limits limits);
 
-// Calls `job(context, index)` for each index below `count`, on any threads, and returns when all have returned.
+// Calls `job(context, index)` for each index below `count`, on any threads, and returns when all have
+// returned.
 typedef void (*mocra_parquet_runner)(size_t count, void (*job)(void *context, size_t index), void *context);
 
 // Lets the writer compress pages concurrently. The file's bytes do not depend on it.

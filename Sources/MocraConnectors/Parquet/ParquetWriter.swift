@@ -43,7 +43,7 @@ internal import Synchronization
         unsafe mocra_parquet_set_runner(encoder) { count, job, context in
             let jobs = OrderedJobs<Void>()
             // Each job has its own page, and all return before the runner does.
-            let address = unsafe UInt(bitPattern: context)
+            let address = UInt(bitPattern: context)
             for index in 0..<count {
                 jobs.submit { unsafe job?(UnsafeMutableRawPointer(bitPattern: address), index) }
             }

@@ -17,7 +17,8 @@ enum FrontierAction: Sendable, Equatable {
     case fetchRobots(RobotsTicket)
     /// Refuse this leased request.
     case skip(RequestID, SkipReason)
-    /// Set this leased request aside: it stays queued for a later process, or with `awaitsDemotion` for later.
+    /// Set this leased request aside: it stays queued for a later process, or with `awaitsDemotion` for
+    /// later.
     case setAside(RequestID)
     /// Fail this leased request. `wasTried` is as in `HostMachine.Step`.
     case fail(RequestID, FetchFailure, wasTried: Bool)

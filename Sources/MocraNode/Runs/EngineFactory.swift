@@ -133,7 +133,9 @@ final class EngineFactory: Sendable {
         if record.isStream == true {
             let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
             options.standing = StandingRun(idleMs: NodeStreams.idleMs, pagesMax: account?.pagesMax)
-            options.standing?.isSlotWanted = { [weak self] in self?.isSlotWanted.load(ordering: .relaxed) ?? false }
+            options.standing?.isSlotWanted = { [weak self] in
+                self?.isSlotWanted.load(ordering: .relaxed) ?? false
+            }
         }
         options.history = HistoryOptions(
             account: record.account, confirmsRemovals: record.meta["confirm_removals"] == "true")

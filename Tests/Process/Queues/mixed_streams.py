@@ -17,7 +17,10 @@ def test_started_tasks_finish_before_new_ones_begin(lab):
 
 
 def test_one_hosts_bad_pages_fail_alone(lab):
-    config = {"modules": [stream_module() | {"options": {"max_errors": 2}}], "limits": {"breaker_open_ms": 600_000}}
+    config = {
+        "modules": [stream_module() | {"options": {"max_errors": 2}}],
+        "limits": {"breaker_open_ms": 600_000},
+    }
     origin, node = lab.origin(), ready(stream_node(lab, config))
     urls = [origin.url(1, "site", 1, n) for n in range(10)]
     origin.broken.update(urls)
@@ -50,10 +53,18 @@ def test_a_result_follows_its_items_and_names_a_refusal(lab):
 
     class Hook(BaseHTTPRequestHandler):
         def do_POST(self):
-            rows = [json.loads(line) for line in self.rfile.read(int(self.headers["Content-Length"])).splitlines()]
+            rows = [
+                json.loads(line) for line in self.rfile.read(int(self.headers["Content-Length"])).splitlines()
+            ]
             status = 200
             if self.path == "/items" and rows:
-                status = outages.pop() if outages else 413 if any(row["task_id"] == "large" for row in rows) else 200
+                status = (
+                    outages.pop()
+                    if outages
+                    else 413
+                    if any(row["task_id"] == "large" for row in rows)
+                    else 200
+                )
             accepted.extend((self.path, row) for row in rows if status == 200)
             self.send_response(status)
             self.send_header("Content-Length", "0")

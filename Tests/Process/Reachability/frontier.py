@@ -21,7 +21,11 @@ class Web:
                 reply = serve(host, self.path) or Reply(status=404)
                 self.send_response(reply.status)
                 body = reply.body.encode() if isinstance(reply.body, str) else reply.body
-                for name, value in {"Content-Type": reply.type, "Content-Length": len(body), **reply.headers}.items():
+                for name, value in {
+                    "Content-Type": reply.type,
+                    "Content-Length": len(body),
+                    **reply.headers,
+                }.items():
                     self.send_header(name, value)
                 self.end_headers()
                 self.wfile.write(body)
@@ -52,7 +56,9 @@ def page(title, targets=(), head=""):
 
 def flat(count):
     """Sites whose pages all link to the same `count` pages."""
-    return lambda host, path: None if path == "/robots.txt" else page(host + path, map("/{}".format, range(count)))
+    return lambda host, path: (
+        None if path == "/robots.txt" else page(host + path, map("/{}".format, range(count)))
+    )
 
 
 def warning(summary, code):
@@ -63,7 +69,9 @@ def test_a_block_list_covers_subdomains_and_seeds_until_it_is_lifted(lab):
     names = ["good.test", "bad.test", "a.b.bad.test", "notbad.test", "ads.test"]
     web = Web(lab, names, flat(3))
     blocked = lab.directory / "blocked hosts.txt"
-    blocked.write_bytes(b"\xef\xbb\xbf# mine\r\nBAD.test.\r\n\r\n0.0.0.0\tads.test # banners\r\n::1 localhost")
+    blocked.write_bytes(
+        b"\xef\xbb\xbf# mine\r\nBAD.test.\r\n\r\n0.0.0.0\tads.test # banners\r\n::1 localhost"
+    )
     summary = web.crawl(*map(web.url, names), "--state", "state", "--block-list", blocked)
     assert {host for host, _ in web.requests} == {"good.test", "notbad.test"}
     assert summary["skipped"]["withdrawn"] == 3, summary
@@ -93,8 +101,23 @@ def test_a_running_crawl_obeys_changes_to_its_block_list(lab):
     web, blocked = Web(lab, ["busy.test", "slow.test"], serve), lab.directory / "blocked"
     blocked.write_text("")
     flags = (*web.flags, "--delay", "40")
-    patient = ["--set", "download_config.first_byte_timeout_ms=120000", "--set", "download_config.timeout=120"]
-    crawl = Crawl(lab, web.url("busy.test"), web.url("slow.test"), *flags, *patient, "--state", "state", "--block-list", blocked)
+    patient = [
+        "--set",
+        "download_config.first_byte_timeout_ms=120000",
+        "--set",
+        "download_config.timeout=120",
+    ]
+    crawl = Crawl(
+        lab,
+        web.url("busy.test"),
+        web.url("slow.test"),
+        *flags,
+        *patient,
+        "--state",
+        "state",
+        "--block-list",
+        blocked,
+    )
     wait_until("the first pages", lambda: len(web.pages("busy.test")) > 2)
     blocked.write_text("busy.test\n")
 
@@ -125,7 +148,9 @@ def test_a_resume_applies_exclusions_and_budgets_to_the_queue(lab):
 def test_subdomains_cannot_multiply_a_budget_with_robots_files(lab):
     names = [f"s{n}.farm.test" for n in range(100)]
     web = Web(lab, names, lambda host, path: page(host, map(web.url, names)) if path == "/" else None)
-    web.crawl(web.url(names[0]), "--allow-host", "*", "--no-state", "--set", "frontier.max_pages_per_domain=5")
+    web.crawl(
+        web.url(names[0]), "--allow-host", "*", "--no-state", "--set", "frontier.max_pages_per_domain=5"
+    )
     assert len(web.pages()) >= 5 and len(web.requests) <= 20, web.requests
 
 

@@ -46,7 +46,7 @@ def outcomes(lab):
 
 
 def shape_link(port, mbit):
-    """Gives what the server sends a router's queue. On the sending side, the kernel would report each drop."""
+    """Queues the server's packets as a router does. A queue at the sender would report each drop to it."""
     if subprocess.run("ip link add router up type ifb".split()).returncode:
         raise Skip("the kernel has no ifb device")
     shell(f"""ip link set lo mtu 1500 gso_max_segs 1
@@ -84,7 +84,9 @@ def test_a_full_nat_table_fails_no_site(lab):
         yield b"page"
 
     server, flags = serve_sites(lab, 300, Reply(slowly, length=4))
-    sets = "set mappings { type ipv4_addr . inet_service; flags dynamic, timeout; size 30; gc-interval 100ms; }"
+    sets = (
+        "set mappings { type ipv4_addr . inet_service; flags dynamic, timeout; size 30; gc-interval 100ms; }"
+    )
     ours, key = f"tcp dport {server.server_port}", "{ ip daddr . tcp sport }"
     rules = f"""{ours} tcp flags syn add @mappings {key} accept
         {ours} tcp flags syn drop
@@ -102,10 +104,14 @@ def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
     firewall("ip daddr 127.1.0.1-127.1.0.100 meta l4proto tcp counter reject with tcp reset")
 
     def refusals():
-        return int(subprocess.check_output(["nft", "list", "ruleset"], text=True).split("packets ")[1].split()[0])
+        return int(
+            subprocess.check_output(["nft", "list", "ruleset"], text=True).split("packets ")[1].split()[0]
+        )
 
     crawl = Crawl(lab, *flags, "--state", "state", "--robots", "ignore")
-    wait_until("five attempts each", lambda: refusals() >= 500 or crawl.process.poll() is not None, timeout=120)
+    wait_until(
+        "five attempts each", lambda: refusals() >= 500 or crawl.process.poll() is not None, timeout=120
+    )
     crawl.process.kill()
     crawl.process.wait()
     firewall("")

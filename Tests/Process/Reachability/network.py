@@ -160,7 +160,15 @@ def isolated(test):
         namespaces = ["unshare", "--net", "--mount"]
         if subprocess.run([*namespaces, "true"]).returncode:
             raise Skip("it needs a network namespace")
-        command = [*namespaces, sys.executable, sys.argv[0], lab.binary, "--full", "--only", test.__name__ + "$"]
+        command = [
+            *namespaces,
+            sys.executable,
+            sys.argv[0],
+            lab.binary,
+            "--full",
+            "--only",
+            test.__name__ + "$",
+        ]
         environment = os.environ | {"MOCRA_TEST_ISOLATED": "1"}
         done = subprocess.run(command, env=environment, capture_output=True, text=True)
         if "1 skipped" in done.stdout:

@@ -78,7 +78,9 @@ final class PartUploader: Sendable {
 
     var warnings: [CrawlWarning] {
         guard context.incarnation != nil, !context.isSharded else { return [] }
-        if context.isStream { return [.outputRestored(name, remedy: "read all parts, and deduplicate on task_id")] }
+        if context.isStream {
+            return [.outputRestored(name, remedy: "read all parts, and deduplicate on task_id")]
+        }
         let remedy = context.isInCluster ? "deduplicate on _mocra_id" : "skip the manifest's superseded parts"
         return [.outputRestored(name, remedy: remedy)]
     }

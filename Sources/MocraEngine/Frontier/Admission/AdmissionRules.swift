@@ -33,7 +33,8 @@ struct AdmissionRules: Sendable {
     /// Whether the URL patterns rule it out.
     @inline(__always)
     func excludes<Payload>(_ candidate: FrontierCandidate<Payload>) -> Bool {
-        candidate.isLink && !filter.isEmpty && !filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
+        candidate.isLink && !filter.isEmpty
+            && !filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
     }
 
     /// Pairs each candidate with its `refusal`.

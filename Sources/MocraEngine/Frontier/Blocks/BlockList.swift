@@ -30,14 +30,17 @@ struct BlockList: Sendable {
                 guard add(line: chunk[start..<end]) else {
                     let text = String(decoding: chunk[start..<end].prefix(80), as: UTF8.self)
                     throw Failure(
-                        description: "\(path), line \(number + 1): \(text.debugDescription) is neither a domain"
+                        description:
+                            "\(path), line \(number + 1): \(text.debugDescription) is neither a domain"
                             + " such as example.org nor a hosts entry such as 0.0.0.0 example.org")
                 }
                 if end < chunk.count, chunk[end] == 0x0A { number += 1 }
                 start = end + 1
             }
             if isLast { break }
-            guard start > 0 else { throw Failure(description: "\(path), line \(number + 1): longer than 1 MiB") }
+            guard start > 0 else {
+                throw Failure(description: "\(path), line \(number + 1): longer than 1 MiB")
+            }
             offset += start
         }
         hashes.sort()
@@ -80,8 +83,11 @@ struct BlockList: Sendable {
             return true
         }
         // Capitals, international names and IPv6 addresses take the form that they have in URLs.
-        guard name.allSatisfy({ isPlain($0 | 0x20) && $0 > 0x20 || isPlain($0) || $0 >= 0x80 }) || name.first == 0x5B,
-            let url = try? WebURL("http://\(String(decoding: name, as: UTF8.self))/"), url.port == nil, url.path == "/"
+        guard
+            name.allSatisfy({ isPlain($0 | 0x20) && $0 > 0x20 || isPlain($0) || $0 >= 0x80 })
+                || name.first == 0x5B,
+            let url = try? WebURL("http://\(String(decoding: name, as: UTF8.self))/"), url.port == nil,
+            url.path == "/"
         else { return false }
         hashes.append(url.host.stableHash)
         return true
@@ -109,7 +115,8 @@ struct BlockList: Sendable {
 }
 
 extension Substring {
-    /// A host's name without a final dot, and each domain that it is in: `a.example.org`, `example.org`, `org`.
+    /// A host's name without a final dot, and each domain that it is in: `a.example.org`, `example.org`,
+    /// `org`.
     var domainSuffixes: some Sequence<Substring> {
         sequence(first: utf8.last == 0x2E ? dropLast() : self) { name in
             name.utf8.firstIndex(of: 0x2E).map { name[name.utf8.index(after: $0)...] }

@@ -41,7 +41,8 @@ final class BlockLists: Sendable {
         var files: [File] = []
         for path in paths {
             let stamp = Self.stamp(of: path)
-            files.append(File(path: path, list: try BlockList(path: path), readStamp: stamp, lastStamp: stamp))
+            files.append(
+                File(path: path, list: try BlockList(path: path), readStamp: stamp, lastStamp: stamp))
         }
         self.files = Mutex(files)
     }
@@ -84,6 +85,9 @@ final class BlockLists: Sendable {
     private static func stamp(of path: String) -> [Int] {
         var status = stat()
         guard unsafe stat(path, &status) == 0 else { return [] }
-        return [Int(truncatingIfNeeded: status.st_ino), status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec]
+        return [
+            Int(truncatingIfNeeded: status.st_ino), status.st_size, status.st_mtim.tv_sec,
+            status.st_mtim.tv_nsec,
+        ]
     }
 }

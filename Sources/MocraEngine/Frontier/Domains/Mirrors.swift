@@ -3,8 +3,8 @@ import Synchronization
 
 /// Finds the sites that serve the same pages with and without `www`, and sends their links to one name.
 ///
-/// The proof is equal bodies at several equal paths, and no unequal ones. Canonical links only choose the name
-/// that stays, because many of them are wrong.
+/// The proof is equal bodies at several equal paths, and no unequal ones. Canonical links only choose the
+/// name that stays, because many of them are wrong.
 ///
 /// Isolation: any thread.
 final class Mirrors: Sendable {

@@ -69,7 +69,8 @@ struct WasteMachine: Sendable {
         let words = names.isEmpty ? [namespace(of: url)?.dropLast() ?? ""] : names
         let isPlain = { (byte: UInt8) in ASCII.isLetter(byte) || ASCII.isDigit(byte) || byte == 0x5F }
         guard words.allSatisfy({ !$0.isEmpty && $0.utf8.allSatisfy(isPlain) }) else { return nil }
-        return names.isEmpty ? "/\(words[0]):" : "[?]" + names.map { "\($0)=[^&]*" }.joined(separator: "&") + "$"
+        return names.isEmpty
+            ? "/\(words[0]):" : "[?]" + names.map { "\($0)=[^&]*" }.joined(separator: "&") + "$"
     }
 
     private static func pattern(of url: WebURL) -> UInt64? {

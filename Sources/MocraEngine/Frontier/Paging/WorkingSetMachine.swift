@@ -3,9 +3,9 @@ import MocraFastPath
 /// Limits a lane to as few hosts as keep it busy, so that each host's connection is reused for many pages.
 ///
 /// A member of the working set is on a *visit*. The other hosts wait in arrival order, or in an open
-/// crawl by their domain's rank. The frontier admits one only when a worker is free and no member is ready, so a slow or paused member keeps nobody out. A
-/// visit ends only if another host waits. The set can only delay a request; `HostPoliteness` decides the
-/// earliest time.
+/// crawl by their domain's rank. The frontier admits one only when a worker is free and no member is ready,
+/// so a slow or paused member keeps nobody out. A visit ends only if another host waits. The set can only
+/// delay a request; `HostPoliteness` decides the earliest time.
 struct WorkingSetMachine: Sendable {
     private enum State: Sendable {
         /// It has no requests in memory.
@@ -114,7 +114,11 @@ struct WorkingSetMachine: Sendable {
 
     /// Registers a host under the next index, or under that of an idle host that was evicted.
     mutating func register(_ host: Int, domain: UInt64 = 0) {
-        if host == hosts.count { hosts.append(Host(domain: domain)) } else { hosts[host] = Host(domain: domain) }
+        if host == hosts.count {
+            hosts.append(Host(domain: domain))
+        } else {
+            hosts[host] = Host(domain: domain)
+        }
     }
 
     /// The key that was registered for the host.

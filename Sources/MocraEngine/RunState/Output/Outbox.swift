@@ -427,7 +427,8 @@ final class Outbox: Sendable {
             let last = entries.last(where: { !$0.items.isEmpty })?.sequence
         else { return entries }
         let others = names.indices.filter { $0 != index }.map { names[$0] }
-        while state.withLock({ state in others.contains { state.position.sinks[$0]?.sequence ?? 0 < last } }) {
+        while state.withLock({ state in others.contains { state.position.sinks[$0]?.sequence ?? 0 < last } })
+        {
             // The drain is cancelled some time after another sink has failed.
             guard (try? await Task.sleep(for: .milliseconds(10))) != nil else {
                 throw .sink(.closed(path: names[index]))

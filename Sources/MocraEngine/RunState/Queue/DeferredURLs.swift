@@ -52,7 +52,9 @@ package struct DeferredURLs {
             var chosen: [Row] = []
             for row in rows where try isWanted(row.row.request.url) { chosen.append(row) }
             guard !chosen.isEmpty else { continue }
-            try await writer.commit { [self, chosen] batch throws(StoreError) in _ = try requeue(chosen, &batch) }
+            try await writer.commit { [self, chosen] batch throws(StoreError) in
+                _ = try requeue(chosen, &batch)
+            }
         }
     }
 

@@ -163,7 +163,8 @@ struct FrontierPager {
         }
         var candidate = row.candidate
         if let (builder, rules) = exclusions {
-            candidate.isExcluded = rules.excludes(builder.candidate(candidate.payload, depth: candidate.depth))
+            candidate.isExcluded = rules.excludes(
+                builder.candidate(candidate.payload, depth: candidate.depth))
         }
         // An excluded URL must not cause a request for robots.txt either.
         candidate.obeysRobots = !candidate.isExcluded && politeness.obeysRobots(candidate.payload)

@@ -90,7 +90,8 @@ import MocraFastPath
         requestBuilder = FetchRequestBuilder(context, stages: pipeline.headers)
         frontier = FrontierMachine(
             limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
-            places: politeness.addressPlaces, domains: politeness.domains, weights: politeness.weights, lane: index,
+            places: politeness.addressPlaces, domains: politeness.domains, weights: politeness.weights,
+            lane: index,
             idleBytesMax: limits.idleHostBytes)
         frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
         frontier.rateGroups = politeness.rateGroups
@@ -203,7 +204,9 @@ import MocraFastPath
     }
 
     private func isBelowQueueLimit() -> Bool {
-        guard let end = sharedQueue.closedUntil(inFlight: statistics.inFlight, at: .now()) else { return true }
+        guard let end = sharedQueue.closedUntil(inFlight: statistics.inFlight, at: .now()) else {
+            return true
+        }
         hostAlarm.set(at: end)
         return false
     }
@@ -278,7 +281,9 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        guard mayStartJobs, isBelowQueueLimit(), workers.isWithinLoadLimit(), window.allowsJob() else { return nil }
+        guard mayStartJobs, isBelowQueueLimit(), workers.isWithinLoadLimit(), window.allowsJob() else {
+            return nil
+        }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
@@ -317,7 +322,11 @@ import MocraFastPath
             case .setAside(let id):
                 let entry = frontier.entry(id)
                 frontier.setAside(id)
-                if entry.awaitsDemotion { commitPath.demote(entry, &frontier) } else { setAside(entry.payload) }
+                if entry.awaitsDemotion {
+                    commitPath.demote(entry, &frontier)
+                } else {
+                    setAside(entry.payload)
+                }
             case .fetchRobots(let ticket): return .robots(ticket)
             case .skip(let id, let reason): end(attempt(id), .filter(reason))
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)

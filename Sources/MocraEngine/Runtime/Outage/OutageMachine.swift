@@ -68,7 +68,8 @@ struct OutageMachine: Sendable {
 
     /// Judges a fetch that began at `startedAt` and failed at `failedAt`.
     mutating func verdict(
-        startedAt: LoopInstant, failedAt: LoopInstant, at now: LoopInstant, aftermathMs: Int = Self.aftermathMs
+        startedAt: LoopInstant, failedAt: LoopInstant, at now: LoopInstant,
+        aftermathMs: Int = Self.aftermathMs
     ) -> Verdict {
         if downSince != nil { return .ours }
         if let recoveredAt, startedAt < recoveredAt.advanced(byMs: aftermathMs) { return .ours }

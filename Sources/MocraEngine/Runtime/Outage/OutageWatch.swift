@@ -76,7 +76,8 @@ final class OutageWatch: Sendable {
         let aftermathMs = isLookup ? OutageMachine.resolverAftermathMs : OutageMachine.aftermathMs
         while true {
             let verdict = update(failure.path) {
-                $0.machine.verdict(startedAt: startedAt, failedAt: failedAt, at: .now(), aftermathMs: aftermathMs)
+                $0.machine.verdict(
+                    startedAt: startedAt, failedAt: failedAt, at: .now(), aftermathMs: aftermathMs)
             }
             switch verdict {
             case .ours: return true

@@ -62,7 +62,9 @@ struct PageProcessor: Sendable {
         var verdict = lane.review(
             attempt.writes.isEmpty ? verdict : await afterWrites(attempt, verdict, on: lane), attempt)
         // The verdict phase may have added more.
-        if !attempt.writes.isEmpty, case .commit = verdict { verdict = await afterWrites(attempt, verdict, on: lane) }
+        if !attempt.writes.isEmpty, case .commit = verdict {
+            verdict = await afterWrites(attempt, verdict, on: lane)
+        }
         guard case .commit = verdict else { return lane.settle(attempt, verdict) }
         lane.statistics.count(attempt.gaps)
         if let failure = await lane.commitPath.commit(attempt, on: lane) {
@@ -77,7 +79,9 @@ struct PageProcessor: Sendable {
     }
 
     @inline(never)
-    private func afterWrites(_ attempt: Attempt, _ verdict: Verdict, on lane: isolated CrawlLane) async -> Verdict {
+    private func afterWrites(_ attempt: Attempt, _ verdict: Verdict, on lane: isolated CrawlLane) async
+        -> Verdict
+    {
         // A host's backoff must begin at once, and the page will have another response.
         if case .retry(_, .target, _) = verdict { return verdict }
         lane.sinkGate.beginWait()

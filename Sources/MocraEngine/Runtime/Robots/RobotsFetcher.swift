@@ -75,9 +75,9 @@ struct RobotsFetcher: Sendable {
 
     @inline(never)
     private func received(
-        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant, on lane: isolated CrawlLane
-    ) -> RobotsCache.Response?
-    {
+        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant,
+        on lane: isolated CrawlLane
+    ) -> RobotsCache.Response? {
         lane.statistics.inFlight -= 1
         // No page waits for these writes.
         _ = lane.pipeline.received(download, for: fetchRequest(ticket, on: lane))

@@ -13,7 +13,9 @@ struct DeferralReview {
         let filter = URLFilter(include: settings.include, exclude: settings.exclude)
         try await deferred(.excluded).requeue(writer) { filter.allows($0) }
         var rules = HostRules(lists: plan.blockLists?.current ?? [])
-        for (name, order) in orders where order.droppedFor != nil { rules.set(FrontierOrder(isDropped: true), for: name) }
+        for (name, order) in orders where order.droppedFor != nil {
+            rules.set(FrontierOrder(isDropped: true), for: name)
+        }
         try await deferred(.blocked).requeue(writer) { !rules.order(for: $0.host).isDropped }
         try await requeueWithinBudgets(writer)
     }

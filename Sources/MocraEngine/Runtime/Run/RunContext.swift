@@ -93,7 +93,8 @@ final class RunContext: Sendable {
             configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
             failsHostsEarly: !listOverrides.isEmpty,
-            demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks), isStanding: plan.isStanding)
+            demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks),
+            isStanding: plan.isStanding)
         let itemSinks = plan.itemSinks
         let storage: RunStorage =
             state.map {

@@ -49,7 +49,8 @@ final class RunPlan: Sendable {
         } catch {
             throw .fetcher(
                 FetchError(
-                    kind: .config, code: "BLOCK_LIST", message: "frontier.block_lists: \(error)", isRetryable: false))
+                    kind: .config, code: "BLOCK_LIST", message: "frontier.block_lists: \(error)",
+                    isRetryable: false))
         }
         itemSinks = parts.sinks.filter { !($0 is any ArchiveSink) }
         fetchRouter = FetchRouter(

@@ -51,7 +51,8 @@ final class RunPoliteness: Sendable {
         self.robotsCache = robotsCache
         domains = configuration.frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) }
         let isOpen = modules.contains { $0.listsPages && !$0.isList && $0.scope.isOpen }
-        weights = isOpen && options.standing == nil && configuration.frontier.maxDepth != 0 ? DomainWeights() : nil
+        weights =
+            isOpen && options.standing == nil && configuration.frontier.maxDepth != 0 ? DomainWeights() : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
         sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
         sharedDelayMs = options.sharedDelayMs

@@ -168,8 +168,10 @@ struct RunStateOpener {
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
             if !opening.isNew {
-                try await DeferralReview(plan: plan, orders: options.hostOrders?.all ?? [:], frontier: frontier)
-                    .run(writer)
+                try await DeferralReview(
+                    plan: plan, orders: options.hostOrders?.all ?? [:], frontier: frontier
+                )
+                .run(writer)
             }
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)

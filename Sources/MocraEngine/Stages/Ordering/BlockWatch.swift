@@ -36,7 +36,8 @@ final class BlockWatch: Feature {
         for failure in lists.failures {
             progress.counters.warnings.add(
                 CrawlWarning(
-                    code: "block_list_unreadable", cause: "\(failure); the list's earlier entries still apply",
+                    code: "block_list_unreadable",
+                    cause: "\(failure); the list's earlier entries still apply",
                     remedy: "correct the file"))
         }
     }

@@ -39,7 +39,9 @@ final class PageValueStage: Feature, ResponseStage {
     }
 
     func report(to progress: inout RunProgress) {
-        if let warning = context.politeness.weights?.dominanceWarning { progress.counters.warnings.add(warning) }
+        if let warning = context.politeness.weights?.dominanceWarning {
+            progress.counters.warnings.add(warning)
+        }
     }
 }
 
@@ -65,7 +67,8 @@ extension CrawlWarning {
             remedy: "to fetch both, crawl again with --set frontier.merge_mirrors=false")
     }
 
-    fileprivate static func unindexedPattern(_ expression: String, _ url: WebURL, count: Int) -> CrawlWarning {
+    fileprivate static func unindexedPattern(_ expression: String, _ url: WebURL, count: Int) -> CrawlWarning
+    {
         CrawlWarning(
             code: "noindex_pattern", subject: "\(url.host) \(expression)", count: count, example: url.href,
             cause: "every page with such a URL has a noindex directive, and gave no item",

@@ -54,7 +54,9 @@ final class TaskRefusals: Sendable {
     /// A `TaskResult`'s JSON with the warning, and `incomplete` in place of `completed`.
     static func amended(_ result: [UInt8]) -> [UInt8] {
         // Only `task_meta` can contain such text too, and it comes before these members.
-        guard let start = result.ranges(of: Array(#","state":""#.utf8)).last?.lowerBound else { return result }
+        guard let start = result.ranges(of: Array(#","state":""#.utf8)).last?.lowerBound else {
+            return result
+        }
         var rest = String(decoding: result[start...], as: UTF8.self)
         guard rest.contains(#","accepted_at":"#), !rest.contains("\"\(code)\"") else { return result }
         rest.replace(#","state":"completed""#, with: #","state":"incomplete""#)

@@ -38,7 +38,9 @@ public struct ArchiveReplay: Sendable {
 
         fileprivate mutating func add(_ other: Summary) {
             (pages, items, dropped) = (pages + other.pages, items + other.items, dropped + other.dropped)
-            (missing, failed, damaged) = (missing + other.missing, failed + other.failed, damaged + other.damaged)
+            (missing, failed, damaged) = (
+                missing + other.missing, failed + other.failed, damaged + other.damaged
+            )
             for notice in other.notices { note(notice) }
             warningTable.add(contentsOf: other.warnings)
         }
