@@ -2,6 +2,7 @@ import Logging
 import MocraCluster
 import MocraEngine
 import MocraFastPath
+import Synchronization
 
 /// Accepts, starts and ends a node's runs as `RunTableMachine` decides, and stores a record for each change.
 ///

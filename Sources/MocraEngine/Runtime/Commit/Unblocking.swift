@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// Queues the deferred URLs of a running lane whose hosts are no longer blocked.
 struct Unblocking: Sendable {
     let durable: DurableRun

@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// What a stream has made of one task.
 package enum TaskVerdict: Sendable, Equatable {

@@ -1,3 +1,4 @@
+import MocraFastPath
 import Synchronization
 
 /// Marks the results of tasks whose items a sink has refused.
