@@ -42,7 +42,7 @@ def test_waiting_tasks_begin_at_a_renamed_step(lab):
     origin, node = lab.origin(), ready(stream_node(lab, {"politeness": {"delay_ms": 200}}))
     verdicts(node, [{"url": origin.url(1, "site", 1, n)} for n in range(15)])
     module = stream_module()
-    module["nodes"] = [{"key": "renamed", "fields": {"name": "css:title"}}]
+    module["nodes"] = [{"key": "renamed", "fields": {"name": "css:h1::text"}}]
     reload(node, module)
     assert {each["state"] for each in wait_for_results(lab, 15)} == {"completed"}
     assert "name" in lines(lab, "items")[-1]

@@ -38,7 +38,7 @@ class Web:
         return f"http://{host}:{self.port}{path}"
 
     def crawl(self, *arguments, code=0):
-        return json.loads(run(self.lab, "crawl", *arguments, *self.flags, "--json", code=code).stdout)
+        return json.loads(run(self.lab, "crawl", *self.flags, *arguments, "--json", code=code).stdout)
 
     def resume(self, *arguments, code=0):
         return self.crawl("--resume", "state", *arguments, code=code)
