@@ -152,6 +152,15 @@ static bool was_useless(const mocra_window *window, int signal, double load, dou
            strength >= 0.7 * episode->strength && window->rate <= 0.7 * episode->rate;
 }
 
+static bool undo_if_useless(mocra_window *window, int signal, double load, double strength, uint64_t now) {
+    mocra_window_episode *episode = &window->episodes[signal];
+    if (episode->began_ns == 0 || !was_useless(window, signal, load, strength, now)) return false;
+    window->tolerance[signal] = fmin(tolerances_max[signal], 2.5 * strength / thresholds[signal]);
+    window->size = fmax(window->size, episode->size);
+    window->near_ns = window->scarce_ns = episode->began_ns = 0;
+    return true;
+}
+
 // Lost SYNs or failures on a link without a queue show a limit on the number of connections.
 static void note_scarcity(mocra_window *window, double load, bool is_onset, uint64_t now) {
     if (is_onset || now >= window->scarce_ns) window->ceiling = fmax(MOCRA_WINDOW_MIN, 0.6 * load);
@@ -173,12 +182,7 @@ static void relieve(mocra_window *window, int signal, const reading *read, const
         *episode = (mocra_window_episode){
             .began_ns = now, .size = window->size, .load = load, .strength = strength, .rate = window->rate};
     episode->high_ns = now;
-    if (was_useless(window, signal, load, strength, now)) {
-        window->tolerance[signal] = fmin(tolerances_max[signal], 2.5 * strength / thresholds[signal]);
-        window->size = fmax(window->size, episode->size);
-        window->near_ns = window->scarce_ns = episode->began_ns = 0;
-        return;
-    }
+    if (undo_if_useless(window, signal, load, strength, now)) return;
     if (counts_transfers) {
         // The other fetches wait for a server, and take nothing from the link yet.
         window->size = fmin(window->size, (double)sample->in_flight - sample->transfers + read->target);
@@ -250,13 +254,18 @@ void mocra_window_step(mocra_window *window, const mocra_window_sample *sample, 
     measure(window, sample, now);
     reading read = read_signals(window, sample);
     if (read.is_link_full) window->busy_ns = now;
-    if (read.levels[MOCRA_SIGNAL_TRANSFERS] >= LEVEL_HOLD / 2) note_limit(window, MOCRA_LIMIT_LINK, now);
+    if (read.levels[MOCRA_SIGNAL_TRANSFERS] >= (now < window->scarce_ns ? LEVEL_HOLD : LEVEL_HOLD / 2))
+        note_limit(window, MOCRA_LIMIT_LINK, now);
     double level = 0;
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++) level = fmax(level, read.levels[signal]);
     if (level >= LEVEL_HOLD || read.levels[MOCRA_SIGNAL_TRANSFERS] >= LEVEL_HOLD / 2 || sample->debt_ns > 0)
         window->near_ns = now;
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++)
         if (read.levels[signal] > 1) relieve(window, signal, &read, sample, now);
+    // A small window has too few failures for a signal, although their share may be as high as before.
+    if (read.levels[MOCRA_SIGNAL_FAILURES] >= LEVEL_HOLD)
+        undo_if_useless(window, MOCRA_SIGNAL_FAILURES, fmin(window->size, sample->in_flight),
+                        read.strengths[MOCRA_SIGNAL_FAILURES], now);
     // Connection attempts from before a reduction go on competing until they time out.
     uint64_t lost_ns = window->episodes[MOCRA_SIGNAL_CONNECTS].high_ns;
     if (read.levels[MOCRA_SIGNAL_TRANSFERS] > 1.5 || read.levels[MOCRA_SIGNAL_DELAY] > 2 ||

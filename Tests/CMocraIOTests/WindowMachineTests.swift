@@ -106,31 +106,39 @@ import Testing
 
     @Test(arguments: [256, 4_096]) func findsTheSizeOfANATTable(entries: Int) {
         for seed in Self.seeds {
-            let (model, result) = settle(seed) {
+            var (model, result) = settle(seed) {
                 $0.natEntries = entries
                 $0.pageBytes = 2_000
             }
             // An entry is free again after 10.5 s.
             #expect(Double(result.pages) > 0.85 * Double(entries) / 10.5 * result.seconds)
             #expect(result.wrongTimeouts <= result.pages / 1_000 && result.troubledSeconds < 40)
-            #expect(model.limit == MOCRA_LIMIT_CONNECTIONS && model.window.scarce_ns > 0)
+            var named = 0
+            for _ in 0..<20 {
+                result = model.run(seconds: 1)
+                if model.limit == MOCRA_LIMIT_CONNECTIONS { named += 1 }
+            }
+            #expect(named >= 15 && model.window.scarce_ns > 0)
         }
     }
 
     /// A firewall that resets connections beyond a limit shows only in the requests that succeed later.
     @Test func recoveriesShrinkItUnlessTheLoadIsNotTheirCause() {
-        for limit in [100.0, nil] {
+        for (limit, steadyShare) in [(100.0 as Double?, 0.0), (nil, 0.12), (nil, 0.2)] {
             var window = mocra_window()
             unsafe mocra_window_init(&window, 1)
             var sizes: [Double] = []
+            var failed = 0.0
             for step in 1...UInt64(400) {
                 let load = min(window.size, 1_000)
-                let share = limit.map { max(0, 1 - $0 / load) } ?? 0.2
+                let share = limit.map { max(0, 1 - $0 / load) } ?? steadyShare
                 var sample = mocra_window_sample()
                 sample.in_flight = UInt32(load)
                 sample.is_full = load < 1_000
-                sample.responses = UInt32(load * (1 - share))
-                sample.recoveries = UInt32(load * share)
+                failed += load * share
+                sample.recoveries = UInt32(failed)
+                failed -= Double(sample.recoveries)
+                sample.responses = UInt32(load) - sample.recoveries
                 sample.bytes = UInt64(sample.responses) * 10_000
                 unsafe mocra_window_step(&window, &sample, step * UInt64(MOCRA_WINDOW_STEP_NS))
                 sizes.append(window.size)

@@ -46,6 +46,9 @@ struct ConfigurationTests {
             ("frontier.max_url_length", "2048", "bytes"), ("crawler.request_max_retries", "3", nil),
             ("crawler.outage_max_secs", "900", "s"), ("download_config.max_file_size", "-", "bytes"),
             ("download_config.max_bandwidth", "-", "bytes/s"),
+            ("download_config.warc_bodies", "decoded", nil),
+            ("frontier.block_lists", "-", nil), ("frontier.follow_nofollow", "true", nil),
+            ("frontier.merge_mirrors", "true", nil),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
             ("crawler.module_locker_ttl", "60", "s"),
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),
@@ -82,7 +85,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 182)
+        #expect(names.count == 187)
     }
 
     @Test func `the defaults are valid`() {

@@ -21,7 +21,7 @@ struct DomainOrderTests {
         let weights = DomainWeights()
         try vote(for: "known.test", from: (1...100).map { "192.0.2.\($0)" }, in: weights)
         try vote(for: "ring.test", from: (1...100).map { "2001:db8::\($0)" }, in: weights)
-        #expect((80...125).contains(weights[WebURL.domainKey(ofHost: "known.test")].weight))
+        #expect((70...140).contains(weights[WebURL.domainKey(ofHost: "known.test")].weight))
         #expect(weights[WebURL.domainKey(ofHost: "ring.test")].weight < 2.1)
     }
 

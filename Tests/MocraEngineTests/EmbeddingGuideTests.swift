@@ -47,6 +47,12 @@ struct EmbeddingGuideTests {
         while let envelope = await queue.receive() { handle(envelope) }  // nil when closed and empty
     }
 
+    private func bulk() -> FetchConfiguration {
+        var configuration = FetchConfiguration()
+        configuration.window = FetchWindow(maxBytesPerS: nil, bodyBytesMax: 256 << 20)
+        return configuration
+    }
+
     private func filter(_ engine: Engine) throws {
         struct OnlyWithPrice: Middleware {
             func item(_ item: JSONNode, _ place: MiddlewarePlace) async throws -> ItemVerdict {

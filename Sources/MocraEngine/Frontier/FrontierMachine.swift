@@ -253,28 +253,32 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             }
             reschedule(host)
             ready.yield(host)
-            switch step {
-            case .fetch(let id):
-                if table[id].isJudged {
-                    table[id].isTextWanted =
-                        hosts[host].traps?.started(table[id].url, depth: table[id].depth) ?? false
-                }
-                table[id].starts += 1
-                table[id].startedAt = now
-                if hosts[host].session.isExclusive(table[id].sessionUse) {
-                    (table[id].holdsSession, hosts[host].session.isTaken) = (true, true)
-                }
-                lease(id)
-                return .fetch(id)
-            case .skip(let id, let reason):
-                lease(id)
-                return .skip(id, reason)
-            case .fail(let id, let failure, let wasTried):
-                lease(id)
-                return .fail(id, failure, wasTried: wasTried)
-            case nil:
-                continue
+            if let step { return begin(step, of: host, at: now) }
+        }
+    }
+
+    /// Leases the request of a host's step.
+    private mutating func begin(_ step: HostMachine.Step, of host: Int, at now: LoopInstant) -> FrontierAction
+    {
+        switch step {
+        case .fetch(let id):
+            if table[id].isJudged {
+                table[id].isTextWanted =
+                    hosts[host].traps?.started(table[id].url, depth: table[id].depth) ?? false
             }
+            table[id].starts += 1
+            table[id].startedAt = now
+            if hosts[host].session.isExclusive(table[id].sessionUse) {
+                (table[id].holdsSession, hosts[host].session.isTaken) = (true, true)
+            }
+            lease(id)
+            return .fetch(id)
+        case .skip(let id, let reason):
+            lease(id)
+            return .skip(id, reason)
+        case .fail(let id, let failure, let wasTried):
+            lease(id)
+            return .fail(id, failure, wasTried: wasTried)
         }
     }
 

@@ -10,7 +10,7 @@ final class BottleneckWatch {
 
     /// Its action must call `sample`.
     var alarm: LaneAlarm
-    private(set) var history: BottleneckHistory = BottleneckHistory()
+    private(set) var samples: BottleneckHistory = BottleneckHistory()
 
     private let loop: RingLoop?
     private var jobs: Int = 0
@@ -30,7 +30,7 @@ final class BottleneckWatch {
     func sample(on lane: isolated CrawlLane) {
         alarm.fired()
         let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
-        history.record(hasWork ? find(on: lane) : nil, jobs: jobs)
+        samples.record(hasWork ? find(on: lane) : nil, jobs: jobs)
         jobs = 0
         if hasWork { beginInterval() }
     }

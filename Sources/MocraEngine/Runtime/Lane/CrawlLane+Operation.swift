@@ -8,7 +8,7 @@ extension CrawlLane {
         var progress = statistics.progress(frontier, context)
         if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
         progress.outage = reachability.outage
-        progress.bottlenecks = bottlenecks.history
+        progress.bottlenecks = bottlenecks.samples
         commitPath.report(to: &progress)
         return progress
     }
