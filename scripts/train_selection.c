@@ -123,7 +123,7 @@ size_t page_text(const page *page, float *probabilities, uint8_t *out, size_t ca
     uint8_t *keep = calloc(page->tree.count, 1);
     mocra_content_options options = {.format = MOCRA_CONTENT_TEXT, .keep = keep};
     mocra_content_output text;
-    require(keep != NULL && mocra_select_choose(&page->layout, probabilities, keep) == 0 &&
+    require(keep != NULL && mocra_select_choose(&page->layout, probabilities, keep) >= 0 &&
             mocra_content_write(&page->tree, &options, &text) == 0);
     size_t length = text.length < capacity ? text.length : capacity;
     if (length > 0) memcpy(out, text.data, length);

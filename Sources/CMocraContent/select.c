@@ -1,5 +1,5 @@
 // See mocra_content_select.h. The page becomes an outline of blocks, a model gives each block a
-// probability, and rules turn those into whole structures.
+// probability, and the likely blocks locate a region that is kept apart from its inserts.
 #include "mocra_content_select.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
-// The choice of blocks, as the rules refine it. The rules cover what a score on words does not value: whole
-// tables, lists and sections, and pages too plain for the model.
+// The choice of blocks. The model's choice locates the content, and rules on the page's structure then decide
+// what belongs to it.
 #ifndef MOCRA_SELECT_CHOICE_H
 #define MOCRA_SELECT_CHOICE_H
 
@@ -15,13 +15,17 @@
 typedef struct select_box_state {
     // In the site's frame: navigation, banner, sidebar or footer.
     bool is_frame;
+    // In such a part that stands directly in the page, and not in any part of its content.
+    bool is_page_frame;
     bool is_in_main;
-    // In a box of running text or nearly all content, with nothing like an insert on the way down.
-    bool is_in_body;
-    // If so, the outermost box of that body.
-    uint32_t body;
-    // In the main part of a manual, where all is content but navigation.
-    bool is_in_document;
+    // In a note, a warning or the like.
+    bool is_in_notice;
+    // In a part that interrupts the content, such as a row of links, a form or a landmark.
+    bool is_insert;
+    // The post of a forum or the comment that it is in, or 0.
+    uint32_t post;
+    // A code block or a table of data, or a part of one.
+    bool is_data;
     // A question or tab name, or the collapsed part that it opens.
     bool is_disclosure;
     bool is_in_disclosure_control;
@@ -29,15 +33,14 @@ typedef struct select_box_state {
     bool has_tabs;
     // In a hidden box that no such control opens.
     bool is_concealed;
-    // The paragraphs of prose directly in it.
-    uint32_t paragraphs;
-    uint32_t chosen_paragraphs;
     // These describe the descendants. The sizes are of unlinked running text, and of code and tables of data.
     uint32_t text_size;
     uint32_t data_size;
-    bool has_frame;
+    uint32_t sentences;
+    bool has_code;
     bool has_table;
     bool has_header_cell;
+    uint32_t rows;
     uint32_t cells;
     uint32_t items;
 } select_box_state;
@@ -70,6 +73,22 @@ static inline bool select_is_chosen(const select_choice *choice, uint32_t block)
     return block < choice->outline->block_count && choice->chosen[block];
 }
 
+static inline bool select_is_insert(const select_choice *choice, uint32_t block) {
+    return choice->states[choice->outline->blocks[block].box].is_insert;
+}
+
+// Whether a block is a heading.
+static inline bool select_is_title(const select_choice *choice, uint32_t block) {
+    return choice->layout->blocks[block].heading == block;
+}
+
+// Prose, or a shorter text that ends as a sentence does.
+static inline bool select_is_sentence(const select_block *block) {
+    const select_text *text = &block->text;
+    bool is_closed = (text->last == '.' && !text->ends_in_ellipsis) || text->last == '!' || text->last == '?';
+    return select_is_prose(block) || (is_closed && block->link_size < text->size);
+}
+
 // A data table or a plain list. Those that lay out a page or its posts have much in each cell or item.
 static inline bool select_is_unit(const select_box *box, const select_box_state *state) {
     const select_totals *totals = &box->totals;
@@ -89,20 +108,29 @@ void mocra_select_find_disclosures(select_choice *choice);
 // Whether a box holds mostly running text, code or tables, and nothing that marks a widget or teaser.
 bool mocra_select_is_authored(const select_choice *choice, uint32_t box);
 
-// Whether a box is marked as a note, a warning or the like.
-bool mocra_select_is_notice(const select_choice *choice, uint32_t box);
-
 // Adds the price and the specifications to a product's description.
 void mocra_select_complete_product(select_choice *choice);
 
-// Finds the body around the chosen blocks, and adds what is in it.
-void mocra_select_keep_body(select_choice *choice);
+// Sets `is_insert` in the states. `bulk` is the box that has the bulk of the chosen text.
+void mocra_select_find_inserts(select_choice *choice, uint32_t bulk);
+
+// Finds the region that spans the chosen blocks, and chooses all of it but its inserts.
+void mocra_select_keep_region(select_choice *choice);
+
+// Adds the text under each chosen heading or term, without its inserts.
+void mocra_select_keep_sections(select_choice *choice);
+
+// Adds the notes that the chosen text refers to. Returns 0 or -ENOMEM.
+int mocra_select_add_footnotes(select_choice *choice);
+
+// Whether code or much unlinked text was left out.
+bool mocra_select_is_doubtful(const select_choice *choice);
 
 // Chooses blocks by their probabilities, which it smooths in place, and marks their nodes in a zeroed `keep`.
-// Returns 0 or -ENOMEM.
+// Returns as `mocra_content_select` does.
 int mocra_select_choose(const select_layout *layout, float *probabilities, uint8_t *keep);
 
-// Drops copies, makes tables and lists whole and adds headings.
+// Adds headings and their text, drops copies, and makes tables and lists whole.
 void mocra_select_complete(select_choice *choice);
 
 // Marks the chosen blocks' nodes, the images among them and their ancestors. Returns 0 or -ENOMEM.

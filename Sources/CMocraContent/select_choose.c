@@ -2,10 +2,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mocra_content_select.h"
 #include "select_choice.h"
 
 // Sizes, in letters.
 enum { SMALL_PAGE_MAX = 500, NOTICE_MAX = 300, INDEX_PROSE_MAX = 100 };
+
+// A `nav` with more pictures lists products or stories.
+enum { MENU_IMAGES_MAX = 3 };
 
 // Blocks with the same markup tend to have the same role, so each is drawn towards the mean of its kind.
 static int blend_alike(select_choice *choice) {
@@ -59,21 +63,27 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     if (choice->states[index].is_disclosure) tags &= ~MOCRA_HINT(CONTROL);
     if (strengths[HINT_QUOTE] != 0) tags &= ~MOCRA_HINT(FOOTER);
     // In the page's own part, a class name is not enough.
-    if (choice->outline->is_manual) names &= ~(MOCRA_HINT(ADVERT) | MOCRA_HINT(SHARE));
     bool is_inside = is_in_main || strengths[HINT_ARTICLE] != 0;
     if (is_inside && mocra_select_is_authored(choice, index)) names = 0;
-    // The anchor of an entry in a reference repeats its name, as in "method.next".
-    if (choice->outline->is_manual && is_in_main && totals->headings == 1 && totals->blocks <= 2) names = 0;
     // A card or a post has a header of its own.
     const select_box_layout *places = choice->layout->boxes;
     bool is_in_card = places[places[box->parent].item].twins >= SELECT_CARDS_MIN &&
                       box->first_block > choice->layout->headline;
-    if (!is_in_main && !is_in_card && (!choice->outline->is_manual || box->first_block == 0))
+    bool is_subheading = box->element != MOCRA_HTML_H1 && select_is_heading(box->element);
+    if (!is_in_main && !is_in_card && !is_subheading)
         names |= box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
     // A class name on a box with the headline or most of the prose describes the layout.
     bool is_wrapper = (select_box_has(box, choice->layout->headline) && totals->link_size < totals->size) ||
                       totals->prose_size > choice->outline->boxes[0].totals.prose_size / 2 + 200;
     return tags != 0 || (names != 0 && !is_wrapper);
+}
+
+// Whether a box stands directly in the page, and is not a section of plain text.
+static bool borders_page(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    return choice->outline->boxes[box->outer].totals.blocks == choice->outline->block_count &&
+           !choice->states[index].is_in_main &&
+           (box->totals.links > 0 || box->totals.headings == 0 || box->hints & MOCRA_FRAME_TAGS);
 }
 
 static void find_frame(select_choice *choice) {
@@ -83,6 +93,23 @@ static void find_frame(select_choice *choice) {
         bool is_main = (box->hints & MOCRA_HINT(MAIN)) != 0;
         state->is_in_main = is_main || parent->is_in_main;
         state->is_frame = !is_main && (parent->is_frame || is_frame(choice, index, parent->is_in_main));
+        if (state->is_frame)
+            state->is_page_frame = parent->is_frame ? parent->is_page_frame : borders_page(choice, index);
+    }
+}
+
+// The model can mistake a menu for the content if it is many times as long.
+static void drop_menus(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    for (uint32_t index = 1, end = 0; index < outline->box_count; index++) {
+        const select_box *box = &outline->boxes[index];
+        if ((box->hints & MOCRA_HINT(NAV)) == 0 || box->totals.blocks == 0 || box->first_block < end)
+            continue;
+        if (box->totals.link_size <= box->totals.size / 2 || box->totals.prose_size > NOTICE_MAX ||
+            box->totals.images > MENU_IMAGES_MAX)
+            continue;
+        end = box->first_block + box->totals.blocks;
+        for (uint32_t block = box->first_block; block < end; block++) choice->chosen[block] = false;
     }
 }
 
@@ -153,12 +180,15 @@ int mocra_select_choose(const select_layout *layout, float *probabilities, uint8
         mocra_select_measure(&choice);
         mocra_select_find_disclosures(&choice);
         find_frame(&choice);
+        drop_menus(&choice);
         choose_on_plain_page(&choice);
-        mocra_select_keep_body(&choice);
+        mocra_select_keep_region(&choice);
         mocra_select_complete_product(&choice);
         mocra_select_complete(&choice);
-        result = mocra_select_mark(&choice, keep);
+        result = mocra_select_add_footnotes(&choice);
     }
+    if (result == 0) result = mocra_select_mark(&choice, keep);
+    if (result == 0 && mocra_select_is_doubtful(&choice)) result = MOCRA_CONTENT_DOUBTFUL;
     free(choice.chosen);
     free(choice.states);
     free(choice.chosen_before);

@@ -2,7 +2,7 @@
 #include "select_bytes.h"
 #include "select_choice.h"
 
-enum { COPY_SIZE_MIN = 30, LONG_COPY_SIZE_MIN = 60, HEADLINE_DISTANCE_MAX = 30, TITLE_BLOCKS_MAX = 8 };
+enum { COPY_SIZE_MIN = 30, LONG_COPY_SIZE_MIN = 60, HEADLINE_DISTANCE_MAX = 30 };
 enum { CONTROL_WORDS_MAX = 2 };
 
 // A quotation of an earlier post, or a paragraph of a box that only repeats. A refrain stands beside its
@@ -13,9 +13,10 @@ static bool is_stray_copy(const select_choice *choice, const select_block *copy,
     uint32_t outer = boxes[copy->box].outer;
     if (copy->text.size < LONG_COPY_SIZE_MIN || outer == boxes[first->box].outer) return false;
     if (strengths[HINT_TABLE] + strengths[HINT_DEFINITIONS] + strengths[HINT_TECHNICAL] != 0) return false;
-    if (mocra_select_is_notice(choice, copy->container) || mocra_select_is_notice(choice, outer))
-        return false;
-    return strengths[HINT_QUOTE] != 0 ||
+    if (strengths[HINT_QUOTE] != 0) return true;
+    const select_block_layout *blocks = choice->layout->blocks;
+    return blocks[copy - choice->outline->blocks].heading ==
+               blocks[first - choice->outline->blocks].heading &&
            boxes[outer].totals.repeated_words > boxes[outer].totals.words * 0.7f;
 }
 
@@ -29,13 +30,13 @@ static bool is_variant(const select_choice *choice, uint32_t index) {
     const uint8_t *other = select_strengths(choice->layout, choice->outline->blocks[first].box);
     if (first == index || !choice->chosen[first] || block->text.size < COPY_SIZE_MIN ||
         block->text.size != choice->outline->blocks[first].text.size || own[HINT_CODE] != 0 ||
-        choice->states[block->box].is_in_document)
+        block->inline_hints & MOCRA_HINT(CODE) || block->links > 1 || choice->states[block->box].is_data ||
+        choice->states[block->box].is_in_notice)
         return false;
-    // In a body, a notice may well apply to several sections.
+    // The same words may well apply to several sections.
     const select_block_layout *blocks = choice->layout->blocks;
-    if (choice->states[block->box].is_in_body && blocks[index].heading != blocks[first].heading &&
-        blocks[blocks[index].heading].first_copy == blocks[index].heading &&
-        own[HINT_HIDDEN] == other[HINT_HIDDEN])
+    if (blocks[index].heading != blocks[first].heading && own[HINT_HIDDEN] == other[HINT_HIDDEN] &&
+        (blocks[blocks[index].heading].first_copy == blocks[index].heading || choice->states[0].has_code))
         return false;
     for (size_t at = 0; at < sizeof variants / sizeof *variants; at++)
         if (own[variants[at]] != other[variants[at]]) return true;
@@ -67,14 +68,7 @@ static bool is_control(const select_choice *choice, uint32_t index) {
            mocra_html_tree_attribute(choice->outline->tree, section, "open", strlen("open"), &value);
 }
 
-// A list or table without a class name, between two chosen blocks of its parent, is the author's own.
-static bool is_embedded(const select_choice *choice, const select_box *box) {
-    const select_box *parent = &choice->outline->boxes[box->parent];
-    uint32_t previous = box->first_block - 1, next = box->first_block + box->totals.blocks;
-    return box->signature == box->element && select_box_has(parent, previous) &&
-           select_box_has(parent, next) && choice->chosen[previous] && choice->chosen[next];
-}
-
+// A table or list that the region cuts through, or that lies beyond it, is kept whole.
 static void complete_structures(select_choice *choice) {
     select_sum_chosen(choice);
     uint32_t end = 0;
@@ -82,74 +76,31 @@ static void complete_structures(select_choice *choice) {
         const select_box *box = &choice->outline->boxes[index];
         if (!select_is_unit(box, &choice->states[index]) || box->first_block < end) continue;
         end = box->first_block + box->totals.blocks;
-        bool is_chosen = (float)select_chosen_size(choice, box) >= 0.35f * (float)box->totals.size ||
-                         is_embedded(choice, box);
-        for (uint32_t block = box->first_block; block < end; block++) choice->chosen[block] = is_chosen;
+        if ((float)select_chosen_size(choice, box) < 0.35f * (float)box->totals.size) continue;
+        for (uint32_t block = box->first_block; block < end; block++) choice->chosen[block] = true;
     }
 }
 
-// The largest box around a headline that ends before the main landmark begins, or 0.
-static uint32_t find_introduction(const select_choice *choice, uint32_t headline) {
-    const select_box *boxes = choice->outline->boxes;
-    uint32_t count = choice->outline->block_count, landmark = boxes[headline].first_block;
-    while (landmark < count && !choice->states[choice->outline->blocks[landmark].box].is_in_main) landmark++;
-    if (landmark == count || select_box_has(&boxes[headline], landmark)) return 0;
-    uint32_t index = headline;
-    while (!select_box_has(&boxes[boxes[index].parent], landmark)) index = boxes[index].parent;
-    return index;
-}
-
-static bool is_rendered(const mocra_html_tree *tree) {
-    static const char name[] = "data-mocra-dom";
-    mocra_html_range value;
-    uint32_t root = tree->nodes[0].last_child;
-    return root != 0 && !tree->nodes[root].is_text &&
-           mocra_html_tree_attribute(tree, root, name, sizeof name - 1, &value);
-}
-
-// Some applications begin their main landmark after the headline and its description, as Swagger UI does. In
-// other pages, that place more often has the site's own header. A manual puts its summary into the title's
-// box.
-static void add_introduction(select_choice *choice) {
+// A heading goes if all that stands under it does. A linked heading is itself an entry.
+static void drop_bare_headings(select_choice *choice) {
     const select_outline *outline = choice->outline;
-    if (choice->layout->headline == MOCRA_SELECT_NONE) return;
-    uint32_t headline = outline->blocks[choice->layout->headline].container;
-    const select_box *heading = &outline->boxes[headline];
-    // A headline that is a link names the site.
-    if (heading->element != MOCRA_HTML_H1 || heading->totals.link_size > 0) return;
-    uint32_t index = is_rendered(outline->tree) ? find_introduction(choice, headline) : 0;
-    if (index == 0 && outline->is_manual && outline->boxes[heading->outer].totals.blocks <= TITLE_BLOCKS_MAX)
-        index = heading->outer;
-    if (index == 0 || choice->states[headline].is_frame) return;
-    uint32_t block = heading->first_block + heading->totals.blocks;
-    for (; select_box_has(&outline->boxes[index], block); block++) {
-        const select_box_state *state = &choice->states[outline->blocks[block].box];
-        choice->chosen[block] |= state->text_size > 0 && !state->is_frame && !state->is_concealed;
-    }
-}
-
-// Outside a body, a heading with only links under it goes if they do. A linked heading is itself an entry.
-static void drop_link_headings(select_choice *choice) {
-    const select_outline *outline = choice->outline;
-    uint32_t size = 0, link_size = 0;
+    bool has_text = false;
     // Whether nothing is chosen up to the next heading, and the tag of the next chosen heading.
     bool is_empty = true;
     uint8_t next = MOCRA_HTML_H1;
     for (uint32_t index = outline->block_count; index-- > 0;) {
         const select_block *block = &outline->blocks[index];
         if (choice->layout->blocks[index].heading != index) {
-            size += block->text.size;
-            link_size += block->link_size;
+            has_text = true;
             is_empty &= !choice->chosen[index];
             continue;
         }
-        const select_box_state *state = &choice->states[block->box];
         uint8_t element = outline->boxes[block->container].element;
-        bool is_own = state->is_in_body || state->is_in_document || index == choice->layout->headline;
-        if (is_empty && next <= element && link_size > size - size / 5 && block->link_size == 0 && !is_own)
+        if (is_empty && next <= element && has_text && block->link_size == 0 &&
+            index != choice->layout->headline)
             choice->chosen[index] = false;
         if (choice->chosen[index]) next = element;
-        size = link_size = 0;
+        has_text = false;
         is_empty = true;
     }
 }
@@ -178,11 +129,11 @@ static void add_headings(select_choice *choice) {
 }
 
 void mocra_select_complete(select_choice *choice) {
-    add_introduction(choice);
+    add_headings(choice);
+    mocra_select_keep_sections(choice);
     for (uint32_t index = 0; index < choice->outline->block_count; index++)
         choice->chosen[index] =
             choice->chosen[index] && !is_variant(choice, index) && !is_control(choice, index);
     complete_structures(choice);
-    drop_link_headings(choice);
-    add_headings(choice);
+    drop_bare_headings(choice);
 }

@@ -28,16 +28,6 @@ static void add_type(head *head, byte_span type) {
     kinds[PAGE_DISCUSSION] |= span_is(type, "discussionforumposting") || span_is(type, "qapage");
 }
 
-static bool writes_manuals(byte_span generator) {
-    static const char *const names[] = {"antora",  "asciidoc", "docbook", "docusaurus", "docutils",
-                                        "doxygen", "exdoc",    "gtk-doc", "javadoc",    "makeinfo",
-                                        "mkdocs",  "pandoc",   "rustdoc", "sphinx",     "starlight",
-                                        "texi2",   "vitepress"};
-    for (size_t index = 0; index < sizeof names / sizeof *names; index++)
-        if (span_contains(generator, names[index])) return true;
-    return false;
-}
-
 // Removes the next JSON string from `json` and returns it undecoded. At the end, `json` becomes empty.
 static byte_span take_string(byte_span *json) {
     const uint8_t *quote = memchr(json->data, '"', json->length);
@@ -88,8 +78,6 @@ void mocra_select_read_head(select_outline *outline, select_vocabulary *vocabula
             if (name.length == 0) name = span_of_attribute(tree, node, "name");
             if (span_is(name, "description") || span_is(name, "og:description"))
                 add_description(&head, span_of_attribute(tree, node, "content"));
-            if (span_is(name, "generator"))
-                outline->is_manual |= writes_manuals(span_of_attribute(tree, node, "content"));
             if (span_is(name, "og:url") && !outline->address.is_known)
                 outline->address = mocra_select_read_address(span_of_attribute(tree, node, "content"));
             if (span_is(name, "og:type")) add_type(&head, span_of_attribute(tree, node, "content"));

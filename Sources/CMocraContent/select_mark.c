@@ -61,6 +61,12 @@ static bool is_formula(const mocra_html_tree *tree, const select_box *box) {
            span_starts(span_of_attribute(tree, box->node, "type"), "math/tex");
 }
 
+// A writer links to what these play.
+static bool is_player(const mocra_html_tree *tree, const select_box *box) {
+    byte_span name = span_of(tree, tree->nodes[box->node].content);
+    return box->element == MOCRA_HTML_IFRAME || span_is(name, "video") || span_is(name, "audio");
+}
+
 // Visits the elements in the order in which the outline numbered their boxes.
 static void mark_elements(const marker *marker) {
     const select_outline *outline = marker->outline;
@@ -80,7 +86,8 @@ static void mark_elements(const marker *marker) {
         const select_box *box = &outline->boxes[++index];
         marker->is_amid_content[index] = is_amid_content(marker, index, previous);
         if (marker->is_amid_content[index] && box->totals.blocks == 0 &&
-            (!box->is_opaque || box->element == MOCRA_HTML_SVG || is_formula(tree, box)))
+            (!box->is_opaque || box->element == MOCRA_HTML_SVG || is_formula(tree, box) ||
+             is_player(tree, box)))
             keep_with_ancestors(marker, node);
         uint32_t size_min = marker->choice->states[index].is_disclosure ? 1 : HIDDEN_SIZE_MIN;
         // A rendered page has hidden="css" on what the browser found to be no tab or collapsed section.

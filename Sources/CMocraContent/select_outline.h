@@ -123,8 +123,6 @@ typedef struct select_outline {
     select_address address;
     // A bit for each genre in the classes of `body`.
     uint8_t body_genres;
-    // A documentation generator wrote it.
-    bool is_manual;
 } select_outline;
 
 // Returns 0, or -ENOMEM with nothing to free.

@@ -45,8 +45,8 @@ internal import Synchronization
     package let queryEncoding: URLQueryEncoding
     let faults: ExtractionFaults
     package let isXML: Bool
-    /// The result of `mainContentMask`, which both the content and a recrawl's comparison need.
-    let mainContent = Mutex<[UInt8]?>(nil)
+    /// The result of `contentSelection`, which both the content and a recrawl's comparison need.
+    let mainContent = Mutex<ContentSelection?>(nil)
 
     /// - Parameters:
     ///   - charset: As Content-Type names it.

@@ -48,6 +48,10 @@ struct ScrapeCommand: AsyncParsableCommand {
             (frontMatter ? page.withFrontMatter(url: place, title: response.title) : page.body).utf8)
         if bytes.last != UInt8(ascii: "\n") { bytes.append(UInt8(ascii: "\n")) }
         try StandardOutput.write(bytes)
+        if page.isDoubtful {
+            Terminal.printError(
+                "mocra: warning: the main content leaves out code or much text; to keep it, use --whole-page")
+        }
         if response.isTruncated || page.isTruncated {
             throw Ending(
                 Ending.limited, "\(place.href): the page is truncated or too large, so its end is missing")

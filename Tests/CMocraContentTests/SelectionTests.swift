@@ -57,12 +57,11 @@ private func expect(
     @Test func aHeadlineBeforeTheMainLandmarkKeepsItsDescription() {
         let html = """
             <header><p>Frame motto of the site, in a sentence.</p></header>
-            <div><h1>Tides</h1><a href=/t.json>Frame source</a><div><p>Predicts the water.</p></div></div>
+            <div><h1>Tides</h1><div><p>Predicts the water.</p></div></div>
             <main><h2>Harbour</h2>\(paragraphs(0..<2))</main>
             """
-        let rendered = SelectedPage("<html data-mocra-dom><head></head><body>\(html)</body></html>")
-        #expect(rendered.has("Predicts the water.") && rendered.has(tides[0]))
-        #expect(!SelectedPage(html).has("Predicts the water."))
+        let page = SelectedPage(html)
+        #expect(page.has("Predicts the water.") && page.has(tides[0]) && !page.has("Frame"))
     }
 
     @Test func textThatABrowserFoundHiddenStaysHidden() {

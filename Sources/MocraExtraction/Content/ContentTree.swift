@@ -4,24 +4,34 @@ internal import Glibc
 import MocraFastPath
 internal import Synchronization
 
+/// The main content of a page.
+struct ContentSelection: Sendable {
+    /// One byte for each node, which is 0 unless the node is main content or an ancestor of it.
+    let mask: [UInt8]
+    /// Whether it leaves out code or much unlinked text.
+    let isDoubtful: Bool
+}
+
 extension HTMLDocument {
     /// Complexity: linear in the page.
     package func content(as format: ContentFormat, wholePage: Bool, tags: TagFilter = TagFilter())
         -> PageContent
     {
-        withExtendedLifetime(self) {
-            ContentTree(self).content(as: format, keep: mainContentMask(), wholePage: wholePage) {
+        let selection = contentSelection()
+        var content = withExtendedLifetime(self) {
+            ContentTree(self).content(as: format, keep: selection.mask, wholePage: wholePage) {
                 tags.apply(to: &$0, in: self)
             }
         }
+        content.isDoubtful = !wholePage && selection.isDoubtful
+        return content
     }
 
-    /// One byte for each node, which is 0 unless the node is main content or an ancestor of it.
-    func mainContentMask() -> [UInt8] {
+    func contentSelection() -> ContentSelection {
         if let known = mainContent.withLock({ $0 }) { return known }
-        let mask = withExtendedLifetime(self) { ContentTree(self).selection() }
-        mainContent.withLock { $0 = mask }
-        return mask
+        let selection = withExtendedLifetime(self) { ContentTree(self).selection() }
+        mainContent.withLock { $0 = selection }
+        return selection
     }
 }
 
@@ -49,10 +59,11 @@ extension ExtractionFaults {
         resolver = LinkResolver(base: document.baseURL, queryEncoding: document.queryEncoding)
     }
 
-    func selection() -> [UInt8] {
+    func selection() -> ContentSelection {
         var keep = [UInt8](repeating: 0, count: unsafe Int(tree.pointee.count))
-        Self.require(unsafe mocra_content_select(tree, &keep))
-        return keep
+        let result = unsafe mocra_content_select(tree, &keep)
+        Self.require(result)
+        return ContentSelection(mask: keep, isDoubtful: result == MOCRA_CONTENT_DOUBTFUL)
     }
 
     func content(
@@ -106,6 +117,6 @@ extension ExtractionFaults {
     }
 
     private static func require(_ result: Int32) {
-        precondition(result == 0, "no memory for the content of a page")
+        precondition(result >= 0, "no memory for the content of a page")
     }
 }

@@ -7,12 +7,13 @@ extension HTMLDocument {
     ///
     /// Complexity: linear in the page.
     package func filteredHTML(wholePage: Bool, tags: TagFilter) -> PageContent {
-        var keep = wholePage ? [UInt8](repeating: 1, count: nodeCount) : mainContentMask()
+        var keep = wholePage ? [UInt8](repeating: 1, count: nodeCount) : contentSelection().mask
         tags.apply(to: &keep, in: self)
         var writer = MarkupWriter(document: self, keep: keep)
         writer.write()
         var content = PageContent(body: String(decoding: writer.bytes, as: UTF8.self))
         content.isTruncated = unsafe writer.bytes.count >= textBytesMax || tree.pointee.is_cut
+        content.isDoubtful = !wholePage && contentSelection().isDoubtful
         return content
     }
 }

@@ -53,6 +53,8 @@ public struct PageContent: Sendable, Equatable {
     public var metadata = PageMetadata()
     /// Whether a limit of the parser or the writer left out the end.
     public var isTruncated = false
+    /// Whether the selection of main content left out code or much unlinked text.
+    package var isDoubtful = false
     /// Of a PDF.
     var pageCount = 0
     var textlessPageCount = 0
@@ -141,10 +143,12 @@ extension PageContent {
                 cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages",
                 remedy: "if they are scanned and not blank, download it and run OCR on it")
         }
-        guard body.isEmpty else { return nil }
+        guard body.isEmpty || isDoubtful else { return nil }
         return CrawlWarning(
-            code: "no_content", example: url.href, cause: "pages have no main content",
-            remedy: "to keep all of their text, use --whole-page (in a module: whole_page = true)")
+            code: body.isEmpty ? "no_content" : "content_left_out", example: url.href,
+            cause: body.isEmpty
+                ? "pages have no main content" : "the main content leaves out code or much text",
+            remedy: "to keep all of the text, use --whole-page (in a module: whole_page = true)")
     }
 }
 

@@ -116,7 +116,11 @@ struct ScrapeDocument: JSONRepresentable {
         _ options: DocumentOptions
     ) -> String? {
         if content.isTruncated { return "the end of the \(format) is missing: it is too long" }
-        guard content.body.isEmpty else { return content.warning(for: response.url)?.cause }
+        guard content.body.isEmpty else {
+            let cause = content.warning(for: response.url)?.cause
+            return content.isDoubtful
+                ? cause.map { "\($0); to keep it, set onlyMainContent to false" } : cause
+        }
         guard response.isSuccess else { return nil }
         if response.bodyBytes == 0 { return "the response is empty" }
         return options.tags.includes ? "no text matches includeTags" : "the page has no text"

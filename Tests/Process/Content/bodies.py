@@ -115,7 +115,7 @@ def test_a_title_needs_no_heading(lab: Lab) -> None:
 def test_a_manual_keeps_the_summary_under_its_title(lab: Lab) -> None:
     title = "<div id=header><h1>ferry(1)</h1><h2>NAME</h2><p>ferry - cross the sound</p></div>"
     text = f"<div id=content><h2>DESCRIPTION</h2>{PROSE}{REFRAIN * 5}</div>"
-    markdown = convert_page(lab, f"<meta name=generator content=Asciidoctor><body>{title}{text}")
+    markdown = convert_page(lab, f"<body>{title}{text}")
     assert "## NAME\n\nferry - cross the sound" in markdown, markdown
 
 
@@ -131,8 +131,8 @@ def test_the_titles_of_other_stories_do_not_end_an_article(lab: Lab) -> None:
 
 
 def test_a_biography_does_not_end_an_article(lab: Lab) -> None:
-    text = "<p class=author><a href=/ann>Ann</a></p><p class=bio>Follow Ann on Twitter for more.</p>"
-    assert "Follow" not in article_ending_in(lab, f"<div class=box>{text}</div>")
+    text = "<img src=/ann.jpg><p><a href=/ann>Ann</a></p><p>Follow Ann on Twitter for more.</p>"
+    assert "Follow" not in article_ending_in(lab, f"<div class=author>{text}</div>")
 
 
 def test_steps_and_downloads_may_end_an_article(lab: Lab) -> None:
@@ -163,7 +163,7 @@ def test_a_section_with_code_stays_whatever_its_wording(lab: Lab) -> None:
 
 
 def convert_manual(lab: Lab, text: str) -> str:
-    return convert_page(lab, f"<meta name=generator content=rustdoc><main><h1>Ferry</h1>{text}</main>")
+    return convert_page(lab, f"<main><h1>Ferry</h1>{text}</main>")
 
 
 def test_a_manual_loses_its_controls(lab: Lab) -> None:

@@ -117,6 +117,16 @@ def test_pages_without_content_are_counted(lab: Lab) -> None:
     assert warnings(summary) == {"no_content": 1}
 
 
+def test_code_that_is_left_out_brings_an_advisory_warning(lab: Lab) -> None:
+    site = Site(lab, {"/": Reply(f"{article('bees').body}<footer><pre>hive --open</pre></footer>")})
+    items, summary = crawl(lab, site, "--content", "text", "--no-state")
+    assert "hive --open" not in items["/"]["text"] and warnings(summary) == {"content_left_out": 1}
+    assert "--whole-page" in summary["warnings"][0]["remedy"]
+    assert "--whole-page" in run(lab, "scrape", site.url, "--allow-private").stderr
+    items, summary = crawl(lab, site, "--content", "text", "--no-state", "--whole-page")
+    assert "hive --open" in items["/"]["text"] and warnings(summary) == {}
+
+
 def test_duplicates_are_dropped_across_a_kill(lab: Lab) -> None:
     released = threading.Event()
 

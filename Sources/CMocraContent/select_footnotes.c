@@ -1,0 +1,142 @@
+// Keeps the notes that the content refers to, wherever the page puts them.
+#include <errno.h>
+#include <stdlib.h>
+
+#include "select_bytes.h"
+#include "select_choice.h"
+
+// A reference is a number or a sign, and a few elements may wrap it.
+enum { MARK_BYTES_MAX = 16, MARK_DEPTH_MAX = 3 };
+
+// A fragment's hash and the first block that refers to it. The hash of an empty slot is 0.
+typedef struct reference {
+    uint64_t hash;
+    uint32_t block;
+} reference;
+
+typedef struct reference_table {
+    reference *slots;
+    size_t mask;
+    size_t count;
+} reference_table;
+
+// Fragments that collide too often are not found, which bounds the time.
+static reference *slot_of(const reference_table *table, uint64_t hash) {
+    enum { PROBES_MAX = 64 };
+    for (size_t probe = 0; probe < PROBES_MAX; probe++) {
+        reference *slot = &table->slots[((hash >> 32) + probe) & table->mask];
+        if (slot->hash == 0 || slot->hash == hash) return slot;
+    }
+    return NULL;
+}
+
+static uint64_t hash_of(byte_span name) {
+    uint64_t hash = 0;
+    for (size_t at = 0; at < name.length; at++) hash = (hash + name.data[at]) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash | 1;
+}
+
+// The link around a text that is raised, in brackets or declared to be a note's mark; else 0.
+static uint32_t reference_around(const mocra_html_tree *tree, uint32_t text) {
+    byte_span mark = span_of(tree, tree->nodes[text].content);
+    if (mark.length > MARK_BYTES_MAX) return 0;
+    bool is_mark =
+        span_starts(mark, "[") || span_starts(mark, "(") || span_starts(mark, "*") || span_starts(mark, "†");
+    uint32_t link = 0, node = tree->nodes[text].parent;
+    for (unsigned depth = 0; depth < MARK_DEPTH_MAX && node != 0; depth++, node = tree->nodes[node].parent) {
+        is_mark |= tree->nodes[node].element == MOCRA_HTML_SUP;
+        if (tree->nodes[node].element == MOCRA_HTML_A) link = node;
+    }
+    enum { TAG_BYTES_MAX = 512 };
+    byte_span tag = span_of(tree, tree->nodes[link].attributes);
+    if (link == 0 || tag.length > TAG_BYTES_MAX) return 0;
+    bool is_number = mark.length > 0 && mark.data[0] >= '0' && mark.data[0] <= '9';
+    return is_mark || (is_number && (span_contains(tag, "note") || span_contains(tag, "#fn"))) ? link : 0;
+}
+
+static void collect_references(const select_choice *choice, reference_table *table) {
+    const select_outline *outline = choice->outline;
+    for (uint32_t node = 1; node < outline->tree->count; node++) {
+        uint32_t block = outline->block_of[node];
+        if (!select_is_chosen(choice, block) || outline->blocks[block].fragment_links == 0) continue;
+        uint32_t link = reference_around(outline->tree, node);
+        byte_span target = link != 0 ? span_of_attribute(outline->tree, link, "href") : (byte_span){0};
+        if (target.length < 2 || target.data[0] != '#') continue;
+        uint64_t hash = hash_of(span_from(target, 1));
+        reference *slot = slot_of(table, hash);
+        if (slot == NULL || slot->hash != 0) continue;
+        *slot = (reference){hash, block};
+        table->count++;
+    }
+}
+
+// Whether a block before this one refers to the element. A link back from a note has a later source.
+static bool is_target(const mocra_html_tree *tree, const reference_table *table, uint32_t node,
+                      uint32_t block) {
+    byte_span name = span_of_attribute(tree, node, "id");
+    if (name.length == 0 && tree->nodes[node].element == MOCRA_HTML_A)
+        name = span_of_attribute(tree, node, "name");
+    const reference *slot = name.length > 0 ? slot_of(table, hash_of(name)) : NULL;
+    return slot != NULL && slot->hash != 0 && slot->block < block;
+}
+
+// The end of the note that begins with a block. A block that is only the note's number is followed by its
+// text.
+static uint32_t note_end(const select_choice *choice, uint32_t first, const select_box *target) {
+    enum { NUMBER_SIZE_MAX = 4 };
+    const select_outline *outline = choice->outline;
+    if (target != NULL && target->totals.blocks > 1) return first + target->totals.blocks;
+    const select_block *block = &outline->blocks[first];
+    const select_box *container = &outline->boxes[block->container];
+    if (container->element == MOCRA_HTML_LI && container->first_block == first)
+        return first + container->totals.blocks;
+    if (block->text.size > NUMBER_SIZE_MAX) return first + 1;
+    const select_box *outer =
+        &outline->boxes[container->totals.blocks > 1 ? block->container : container->outer];
+    return outer->first_block + outer->totals.blocks;
+}
+
+static void keep_targets(select_choice *choice, const reference_table *table) {
+    const select_outline *outline = choice->outline;
+    const mocra_html_tree *tree = outline->tree;
+    // The block that the next new text begins, the end of the latest note, and the latest box.
+    uint32_t next = 0, end = 0, box = 0;
+    for (uint32_t node = 0;
+         (node = mocra_html_tree_next(tree, node, 0)) != 0 && next < outline->block_count;) {
+        if (outline->block_of[node] != MOCRA_SELECT_NONE) next = outline->block_of[node] + 1;
+        if (tree->nodes[node].is_text) continue;
+        bool has_box = box + 1 < outline->box_count && outline->boxes[box + 1].node == node;
+        box += has_box;
+        bool is_settled =
+            next < end || (select_is_chosen(choice, next) && select_is_chosen(choice, next + 1));
+        if (!has_box || is_settled || !is_target(tree, table, node, next)) continue;
+        const select_box *target = &outline->boxes[box];
+        if (target->totals.blocks > 0 && target->first_block != next) continue;
+        end = note_end(choice, next, target);
+        // The notes may be in a footer, but they do not run on into one.
+        for (uint32_t block = next; block < end; block++)
+            if (select_is_insert(choice, next) || !select_is_insert(choice, block))
+                choice->chosen[block] |= !choice->states[outline->blocks[block].box].is_concealed;
+        if (next > 0 && select_is_title(choice, next - 1)) choice->chosen[next - 1] = true;
+    }
+}
+
+int mocra_select_add_footnotes(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    size_t links = 0, capacity = 16;
+    bool has_later_gap = false;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        if (choice->chosen[index])
+            links += outline->blocks[index].fragment_links;
+        else
+            has_later_gap |= links > 0;
+    }
+    if (!has_later_gap) return 0;
+    while (capacity < 2 * links) capacity *= 2;
+    reference_table table = {.slots = calloc(capacity, sizeof *table.slots), .mask = capacity - 1};
+    if (table.slots == NULL) return -ENOMEM;
+    collect_references(choice, &table);
+    if (table.count > 0) keep_targets(choice, &table);
+    free(table.slots);
+    return 0;
+}

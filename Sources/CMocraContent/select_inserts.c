@@ -1,0 +1,226 @@
+// Finds the inserts: the parts amid the content that are not content. Each takes structural evidence. A class
+// name or the model's verdict can add to that evidence, but never replaces it.
+#include "select_choice.h"
+
+// The titles of other stories are longer than the names in a "See also" list.
+enum { STORY_TITLE_WORDS_MIN = 4 };
+
+enum { LABEL_SIZE_MAX = 60, TITLE_BLOCKS_MAX = 4, MENU_LINKS_MIN = 8 };
+
+// A label that occurs this often is part of a template.
+enum { LABEL_COPIES_MIN = 3 };
+
+// Elements that interrupt running text without being part of it.
+static const uint64_t INSERT_TAGS = MOCRA_FRAME_TAGS | MOCRA_HINT(FORM) | MOCRA_HINT(HIDDEN) |
+                                    MOCRA_HINT(ARIA_HIDDEN) | MOCRA_HINT(NOSCRIPT) | MOCRA_HINT(HEADER);
+
+// Class names that inserts often have.
+static const uint64_t INSERT_NAMES = MOCRA_FRAME_NAMES | MOCRA_HINT(RELATED) | MOCRA_HINT(SUBSCRIBE) |
+                                     MOCRA_HINT(BYLINE) | MOCRA_HINT(AUTHOR) | MOCRA_HINT(TAGS) |
+                                     MOCRA_HINT(COMMENT) | MOCRA_HINT(ACTION) | MOCRA_HINT(WIDGET) |
+                                     MOCRA_HINT(CARD) | MOCRA_HINT(CAROUSEL) | MOCRA_HINT(PRODUCT) |
+                                     MOCRA_HINT(REVIEW) | MOCRA_HINT(INVISIBLE) | MOCRA_HINT(LEGAL);
+
+// A landmark, a form, a control or a hidden element.
+static bool is_marked_up(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_totals *totals = &box->totals;
+    const select_box_state *state = &choice->states[index];
+    uint64_t tags = box->hints & INSERT_TAGS;
+    if (tags == 0 || state->is_disclosure) return false;
+    if (box->is_inline && !(tags & (MOCRA_HINT(HIDDEN) | MOCRA_HINT(CONTROL)))) return false;
+    if (state->has_tabs && totals->prose_size == 0) return (tags & MOCRA_HINT(HIDDEN)) != 0;
+    // A footer names the source of a quotation.
+    uint8_t parent = choice->outline->boxes[box->parent].element;
+    if (parent == MOCRA_HTML_BLOCKQUOTE || parent == MOCRA_HTML_FIGURE) tags &= ~MOCRA_HINT(FOOTER);
+    // From the headline on, a header holds the title of the page or of a section, unless it holds a menu.
+    bool is_late = state->is_in_main || box->first_block + totals->blocks > choice->layout->headline;
+    if (is_late && (totals->link_size <= totals->size / 2 || totals->blocks <= TITLE_BLOCKS_MAX))
+        tags &= ~MOCRA_HINT(HEADER);
+    // An aside of running text is the author's remark.
+    bool is_remark = mocra_select_is_authored(choice, index) && totals->images == 0 && !state->is_page_frame;
+    if (is_remark || state->is_in_notice) tags &= ~MOCRA_HINT(ASIDE);
+    if (state->has_code || (state->data_size > totals->size / 2 && totals->link_size <= totals->size / 2))
+        tags &= ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(FORM) | MOCRA_HINT(HEADER));
+    return tags != 0;
+}
+
+// The parts of a list, a glossary or a plain table mean something only together.
+static bool is_member(const select_choice *choice, const select_box *box) {
+    uint8_t element = box->element;
+    if (element == MOCRA_HTML_LI) return box->totals.blocks <= 2 && box->totals.images == 0;
+    return select_is_heading(element) || element == MOCRA_HTML_DT || element == MOCRA_HTML_DD ||
+           (box->totals.blocks == 1 && select_is_title(choice, box->first_block));
+}
+
+// Buttons or fields, with at most an invitation to use them.
+static bool is_widget(const select_box *box, const select_box_state *state) {
+    if (box->totals.controls == 0 || state->items > 0) return false;
+    if (box->inner_hints & MOCRA_HINT(FORM)) return box->totals.headings <= 1 && state->sentences <= 2;
+    // A listing that is no `pre` element may have a button to copy it.
+    return state->text_size == 0 && !((box->hints | box->inner_hints) & MOCRA_HINT(TECHNICAL)) &&
+           box->totals.size - box->totals.link_size <= (uint64_t)LABEL_SIZE_MAX * box->totals.controls;
+}
+
+// A table, one of its rows, or a line in one of its cells.
+static bool is_tabular(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    return mocra_html_traits[box->element] & MOCRA_HTML_TABLE_PART ||
+           (box->totals.blocks <= 2 && select_strengths(choice->layout, index)[HINT_TABLE] != 0);
+}
+
+// Links to other pages, each with a picture.
+static bool is_teaser(const select_choice *choice, uint32_t index) {
+    const select_totals *totals = &choice->outline->boxes[index].totals;
+    if (totals->teasers > 1 && totals->images > 1 && totals->link_size > totals->size / 5) return true;
+    return totals->images > 0 && totals->link_size > totals->size / 5 &&
+           choice->states[index].sentences == 0 && choice->layout->boxes[index].twins > 1 &&
+           !is_tabular(choice, index);
+}
+
+// The heading that begins a box or stands directly before it, unless that is the headline.
+static uint32_t title_of(const select_choice *choice, const select_box *box) {
+    uint32_t heading = choice->layout->blocks[box->first_block].heading;
+    return heading != choice->layout->headline && box->first_block - heading <= 1 ? heading
+                                                                                  : MOCRA_SELECT_NONE;
+}
+
+static bool lists_stories(const select_totals *totals) {
+    return totals->blocks > totals->headings + 1 && totals->links > 1 &&
+           totals->words >= STORY_TITLE_WORDS_MIN * totals->links;
+}
+
+// Whether an ancestor has chosen text both before and after a box.
+static bool is_amid_text(const select_choice *choice, const select_box *box, uint32_t ancestor) {
+    const select_box *outer = &choice->outline->boxes[ancestor];
+    const uint32_t *before = choice->chosen_before;
+    return before[outer->first_block] < before[box->first_block] &&
+           before[box->first_block + box->totals.blocks] < before[outer->first_block + outer->totals.blocks];
+}
+
+// Links and next to nothing else. An author sets links in a paragraph, a list or a table, or under a heading.
+static bool is_link_row(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_totals *totals = &box->totals;
+    if (totals->link_size <= totals->size - totals->size / 4 || totals->links < 2 || box->is_inline)
+        return false;
+    uint32_t title = title_of(choice, box);
+    if (title != MOCRA_SELECT_NONE)
+        return choice->layout->blocks[title].appendix == title && lists_stories(totals);
+    if (box->signature == box->element || is_tabular(choice, index) || box->element == MOCRA_HTML_P ||
+        box->element == MOCRA_HTML_DL)
+        return false;
+    // In a declaration, most names or all of them are links.
+    if (totals->blocks <= 2 && (totals->link_size < totals->size || is_amid_text(choice, box, box->outer)))
+        return false;
+    if (box->first_block > 0 && choice->outline->blocks[box->first_block - 1].text.last == ':') return false;
+    if (lists_stories(totals)) return !is_amid_text(choice, box, box->outer);
+    return choice->states[index].items + totals->headings == 0 &&
+           !(box->inner_hints & MOCRA_HINT(DEFINITIONS));
+}
+
+static bool is_repeated(const select_choice *choice, const select_box *box) {
+    const select_block_layout *blocks = choice->layout->blocks;
+    return blocks[blocks[box->first_block].first_copy].copy_count >= LABEL_COPIES_MIN;
+}
+
+// One of several like boxes with links and two of these: a date, an author's portrait and a telling name.
+static bool is_post(const select_choice *choice, uint32_t index) {
+    static const uint64_t names =
+        MOCRA_HINT(POST) | MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY) | MOCRA_HINT(THREAD);
+    const select_box *box = &choice->outline->boxes[index];
+    const select_totals *totals = &box->totals;
+    if (choice->layout->boxes[index].item != index || totals->links == 0) return false;
+    if (select_box_has(box, choice->layout->headline)) return false;
+    bool has_portrait = totals->images > 0 && box->inner_hints & MOCRA_HINT(AUTHOR);
+    return (totals->dates > 0) + has_portrait + (((box->hints | box->inner_hints) & names) != 0) >= 2;
+}
+
+// The profile, the date line or the signature at either end of a post.
+static bool surrounds_message(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_state *state = &choice->states[index];
+    uint32_t post = choice->states[box->parent].post;
+    // A list or a heading is judged as a whole, with its wrapper.
+    if (box->outer != box->parent || box->element == MOCRA_HTML_LI || select_is_heading(box->element))
+        return false;
+    if (post == 0 || is_amid_text(choice, box, post) || select_chosen_size(choice, box) > 0) return false;
+    if (select_chosen_size(choice, &choice->outline->boxes[post]) == 0 && box->totals.links == 0)
+        return false;
+    // A message may begin or end with a list.
+    bool is_list = state->items > 0 && box->totals.links == 0;
+    if (is_list && select_chosen_size(choice, &choice->outline->boxes[box->outer]) > 0 &&
+        !is_repeated(choice, box))
+        return false;
+    return state->sentences == 0 || is_repeated(choice, box);
+}
+
+// Whether the shape of a box bears out a class name such as "share", "byline" or "comment".
+static bool fits_name(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_totals *totals = &box->totals;
+    const select_box_state *state = &choice->states[index];
+    bool is_text = state->text_size > totals->size / 2;
+    if (is_text && totals->controls == 0 &&
+        ((state->items > 1 && totals->link_size <= totals->size / 4) ||
+         is_amid_text(choice, box, box->outer)))
+        return false;
+    // Comments, offers and biographies have links or buttons, and with them dates, prices or portraits.
+    if (totals->controls > 0 || (totals->links > 0 && totals->prices + totals->images > 0)) return true;
+    // Names such as "item" and "module" are common, so only teasers and posts bear them out.
+    uint64_t names = box->hints & INSERT_NAMES;
+    if (names != 0 && (names & ~(MOCRA_HINT(CARD) | MOCRA_HINT(WIDGET))) == 0)
+        return (totals->dates > 0 && (totals->teasers > 0 || state->post != 0)) ||
+               (lists_stories(totals) && totals->link_size > totals->size - totals->size / 4);
+    if (totals->links > 0 && totals->dates > 0) return true;
+    // A reference lists related names under a heading.
+    bool is_titled = title_of(choice, box) != MOCRA_SELECT_NONE;
+    if (is_titled && (totals->links < 2 || (!state->is_frame && !lists_stories(totals)))) return false;
+    if (totals->link_size > totals->size / 2 && (state->sentences == 0 || totals->links > 1)) return true;
+    return totals->links > 2 && totals->link_size > totals->size / 4 && !is_text;
+}
+
+// Links in a box that is named as a menu are one, even if tables arrange them.
+static bool is_menu(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    return box->hints & MOCRA_HINT(MENU) && box->totals.links >= MENU_LINKS_MIN &&
+           !choice->states[index].has_code && !choice->states[index].has_tabs &&
+           box->totals.link_size > box->totals.size - box->totals.size / 4;
+}
+
+static bool is_furniture(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_state *state = &choice->states[index];
+    bool has_code = (box->hints | box->inner_hints) & MOCRA_HINT(CODE) &&
+                    box->totals.link_size < box->totals.size - box->totals.size / 10;
+    if (is_menu(choice, index)) return true;
+    if (state->is_data || state->data_size > 0 || has_code) return false;
+    if (surrounds_message(choice, index)) return true;
+    if (state->is_in_notice || state->has_tabs || state->is_in_disclosure_control || is_member(choice, box))
+        return false;
+    // Outside a post, a signature is that of a function.
+    uint64_t names = INSERT_NAMES | (state->post != 0 ? MOCRA_HINT(SIGNATURE) : 0);
+    bool is_named = (box->hints & names) != 0 || state->is_frame > choice->states[box->parent].is_frame;
+    // A part of a sentence goes with it.
+    if (box->is_inline && box->totals.blocks == 1 && !is_named) return false;
+    return is_widget(box, state) || is_teaser(choice, index) || is_link_row(choice, index) ||
+           (is_named && fits_name(choice, index));
+}
+
+void mocra_select_find_inserts(select_choice *choice, uint32_t bulk) {
+    const select_outline *outline = choice->outline;
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &outline->boxes[index];
+        select_box_state *state = &choice->states[index];
+        // Whatever encloses the content is no insert.
+        if (box->totals.blocks == 0 ||
+            (index <= bulk && select_box_has(box, outline->boxes[bulk].first_block)))
+            continue;
+        state->post = is_post(choice, index) ? index : choice->states[box->parent].post;
+        // Markup is stronger evidence than shape, so it outweighs more of the model's choice.
+        uint32_t chosen_size = select_chosen_size(choice, box);
+        state->is_insert = choice->states[box->parent].is_insert ||
+                           (chosen_size <= box->totals.size / 2 && is_marked_up(choice, index)) ||
+                           (chosen_size <= box->totals.size / 4 && is_furniture(choice, index));
+    }
+}

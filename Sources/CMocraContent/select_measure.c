@@ -1,0 +1,107 @@
+// Measures what each box holds: running text, code and tables of data.
+#include "select_bytes.h"
+#include "select_choice.h"
+#include "tag_cache.h"
+
+enum { PAGER_BLOCKS_MAX = 8 };
+
+static bool is_text_element(uint8_t element) {
+    return element == MOCRA_HTML_P || element == MOCRA_HTML_LI || element == MOCRA_HTML_DT ||
+           element == MOCRA_HTML_DD || element == MOCRA_HTML_PRE || element == MOCRA_HTML_BLOCKQUOTE ||
+           element == MOCRA_HTML_CAPTION || element == MOCRA_HTML_TD || element == MOCRA_HTML_TH ||
+           element == MOCRA_HTML_UL || element == MOCRA_HTML_SUMMARY || select_is_heading(element);
+}
+
+// Some manuals begin and end each page with a small table of links to its neighbours.
+static bool is_pager(const select_choice *choice, uint32_t index) {
+    const select_box *table = &choice->outline->boxes[index];
+    const select_totals *totals = &table->totals;
+    if (totals->links < 2 || totals->blocks > PAGER_BLOCKS_MAX) return false;
+    if (table->first_block == 0 || table->first_block + totals->blocks == choice->outline->block_count)
+        return true;
+    uint64_t names = table->hints | choice->outline->boxes[table->parent].hints;
+    return names & (MOCRA_HINT(MENU) | MOCRA_HINT(PAGER)) && 2 * totals->links >= totals->blocks;
+}
+
+static bool is_data(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_state *state = &choice->states[index];
+    if (box->element == MOCRA_HTML_PRE) return true;
+    if (box->element != MOCRA_HTML_TABLE || state->rows < 2 || !select_is_unit(box, state)) return false;
+    return !is_pager(choice, index) && (state->has_header_cell || box->totals.controls == 0);
+}
+
+// Pages repeat their tags, so the results are cached.
+typedef struct notice_cache {
+    tag_cache tags;
+    bool results[TAG_CACHE_SLOTS + 1];
+} notice_cache;
+
+static bool names_notice(const mocra_html_tree *tree, uint32_t node) {
+    static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
+                                        "danger",     "deprecated", "deprecation", "important", "note",
+                                        "stab",       "stability",  "tip",         "warning"};
+    byte_span classes = span_of_attribute(tree, node, "class");
+    for (size_t start = 0, end = 0; start < classes.length; start = ++end) {
+        while (end < classes.length && classes.data[end] >= 'A' && classes.data[end] != '_') end++;
+#pragma unroll
+        for (size_t word = 0; word < sizeof words / sizeof *words; word++)
+            if (span_is((byte_span){classes.data + start, end - start}, words[word])) return true;
+    }
+    return span_is(span_of_attribute(tree, node, "role"), "note");
+}
+
+// Whether a box is marked as a note, a warning or the like. A wrapper of the page can have any name.
+static bool is_notice(const select_choice *choice, notice_cache *cache, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const mocra_html_tree *tree = choice->outline->tree;
+    mocra_html_range attributes = tree->nodes[box->node].attributes;
+    if (box->is_inline || box->totals.controls > 1 || attributes.start == attributes.end ||
+        select_box_has(box, choice->layout->headline))
+        return false;
+    uint32_t slot;
+    if (!tag_cache_find(&cache->tags, tree, box->node, &slot))
+        cache->results[slot] = names_notice(tree, box->node);
+    return cache->results[slot];
+}
+
+void mocra_select_measure(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        if (is_text_element(outline->boxes[block->container].element) || select_is_sentence(block))
+            choice->states[block->box].text_size += block->text.size - block->link_size;
+        choice->states[block->box].sentences += select_is_sentence(block);
+    }
+    for (uint32_t index = outline->box_count; index-- > 1;) {
+        const select_box *box = &outline->boxes[index];
+        select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
+        uint8_t element = box->element;
+        state->is_data = is_data(choice, index);
+        if (state->is_data) state->data_size = box->totals.size;
+        parent->has_code |= state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
+        parent->text_size += state->text_size;
+        parent->sentences += state->sentences;
+        parent->data_size += state->data_size;
+        parent->rows += state->rows + (element == MOCRA_HTML_TR);
+        parent->cells += state->cells + (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH);
+        parent->items += state->items + (element == MOCRA_HTML_LI);
+        parent->has_header_cell |= state->has_header_cell || element == MOCRA_HTML_TH;
+        parent->has_table |= state->has_table || element == MOCRA_HTML_TABLE;
+    }
+    notice_cache cache = {0};
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        if (outline->boxes[index].totals.blocks == 0) continue;
+        select_box_state *state = &choice->states[index];
+        const select_box_state *parent = &choice->states[outline->boxes[index].parent];
+        state->is_data |= parent->is_data;
+        state->is_in_notice = parent->is_in_notice || is_notice(choice, &cache, index);
+    }
+}
+
+bool mocra_select_is_authored(const select_choice *choice, uint32_t index) {
+    const select_totals *totals = &choice->outline->boxes[index].totals;
+    const select_box_state *state = &choice->states[index];
+    if (state->data_size > totals->size / 2) return true;
+    return state->text_size > totals->size / 2 && totals->controls + totals->teasers == 0;
+}

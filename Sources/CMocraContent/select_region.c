@@ -1,0 +1,101 @@
+// Finds the region that spans a page's content, and keeps all of it but the inserts. The model's choice shows
+// where the body is. The region reaches from the first to the last block that is plainly content, so the
+// model decides only about what lies beyond those.
+#include "select_choice.h"
+
+// The share of the chosen text that the body has at least.
+enum { BODY_PERCENT_MIN = 80 };
+
+static bool has_headline(const select_choice *choice, uint32_t box) {
+    return select_box_has(&choice->outline->boxes[box], choice->layout->headline);
+}
+
+// Whether the markup says that the content ends with this box.
+static bool is_boundary(const select_choice *choice, uint32_t box) {
+    uint64_t hints = choice->outline->boxes[box].hints;
+    return box == 0 || hints & MOCRA_HINT(MAIN) || (hints & MOCRA_HINT(ARTICLE) && has_headline(choice, box));
+}
+
+// The smallest box of several blocks that has the bulk of the chosen text.
+static uint32_t find_bulk(const select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    uint64_t size_min = (uint64_t)choice->chosen_before[outline->block_count] * BODY_PERCENT_MIN / 100;
+    uint32_t bulk = 0;
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &outline->boxes[index];
+        if (box->totals.blocks > 1 && select_chosen_size(choice, box) > size_min) bulk = index;
+    }
+    return bulk;
+}
+
+// The bulk may be one section of several, so the body is the box that it shares with the headline.
+static uint32_t find_body(const select_choice *choice, uint32_t bulk, uint32_t boundary) {
+    const select_outline *outline = choice->outline;
+    uint32_t headline = choice->layout->headline, body = bulk;
+    if (has_headline(choice, boundary) && !choice->states[outline->blocks[headline].box].is_frame) {
+        while (!has_headline(choice, body)) body = outline->boxes[body].parent;
+        return body;
+    }
+    while (body > boundary && select_is_title(choice, outline->boxes[body].first_block))
+        body = outline->boxes[body].parent;
+    return body;
+}
+
+// The site's footer or sidebar, where the region must not reach on its own account.
+static bool is_margin(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box_state *state = &choice->states[block->box];
+    return state->is_frame && (state->is_page_frame || block->text.topics[TOPIC_LEGAL] > 0);
+}
+
+// Whether the region has to include a block that is in no insert.
+static bool is_plainly_content(const select_choice *choice, uint32_t index, const select_box *body) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box_state *state = &choice->states[block->box];
+    uint32_t headline = choice->layout->headline;
+    bool is_in_body = select_box_has(body, index);
+    if (state->is_data) return true;
+    if (state->is_frame && (!is_in_body || is_margin(choice, index) || index == headline)) return false;
+    if (choice->chosen[index] || index == headline || (is_in_body && state->is_in_notice)) return true;
+    // Breadcrumbs and categories come before the headline.
+    if (index < headline && select_box_has(body, headline) &&
+        !choice->states[choice->outline->blocks[headline].box].is_frame)
+        return false;
+    if (select_is_title(choice, index)) return is_in_body || state->is_in_main;
+    return is_in_body && select_is_sentence(block);
+}
+
+void mocra_select_keep_region(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    select_sum_chosen(choice);
+    if (choice->chosen_before[outline->block_count] == 0) return;
+    uint32_t bulk = find_bulk(choice), boundary = bulk;
+    while (!is_boundary(choice, boundary)) boundary = outline->boxes[boundary].parent;
+    mocra_select_find_inserts(choice, bulk);
+    const select_box *body = &outline->boxes[find_body(choice, bulk, boundary)];
+    const select_box *bounds = &outline->boxes[boundary];
+    uint32_t first = MOCRA_SELECT_NONE, last = 0;
+    for (uint32_t index = bounds->first_block; select_box_has(bounds, index); index++) {
+        if (select_is_insert(choice, index) || !is_plainly_content(choice, index, body)) continue;
+        if (first == MOCRA_SELECT_NONE) first = index;
+        last = index;
+    }
+    for (uint32_t index = first; index <= last; index++)
+        choice->chosen[index] |= !select_is_insert(choice, index);
+}
+
+void mocra_select_keep_sections(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    // The box that the latest kept heading or term applies to.
+    const select_box *scope = NULL;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_box *container = &outline->boxes[outline->blocks[index].container];
+        if (select_is_heading(container->element)) {
+            scope = choice->chosen[index] ? &outline->boxes[container->outer] : NULL;
+        } else if (scope != NULL && select_box_has(scope, index)) {
+            choice->chosen[index] |= !select_is_insert(choice, index) && !is_margin(choice, index);
+        } else if (container->element == MOCRA_HTML_DT && choice->chosen[index]) {
+            scope = &outline->boxes[container->outer];
+        }
+    }
+}

@@ -1,0 +1,141 @@
+// Selection keeps the region that spans a page's content, however that is marked up.
+import Testing
+
+private let sentences = [
+    "The ferry leaves the north quay at dawn, and it calls at both islands before it turns for home",
+    "Bicycles travel free of charge, but a car needs a ticket that was bought on the day before",
+    "In a storm the crossing is cancelled, and the harbour office hangs a red flag from its window",
+]
+
+private let prose = sentences.map { "<p>\($0).</p>" }.joined()
+
+/// A manual page in one of many spellings. Each of its headings, paragraphs, listings and rows has a number.
+private struct RandomManual {
+    private static let names = """
+        share social related sidebar aside ad promo banner footer nav menu comment widget cookie newsletter \
+        meta author tags card modal hidden pagination breadcrumb button header slider section box t4
+        """.split(separator: " ")
+
+    private var state: UInt64
+    private var paragraphTag = "p"
+    private var wordsMax = Int.max
+    private var namedPercent = 0
+    private var stop = "."
+    private(set) var numbers: [Int] = []
+    private(set) var html = ""
+
+    init(seed: UInt64) {
+        state = seed
+        paragraphTag = pick(["p", "div"])
+        wordsMax = pick([2, 4, 8, .max])
+        namedPercent = pick([0, 30, 100])
+        stop = pick([".", ".", ""])
+        var body = "<h1>The ferry</h1>" + paragraph()
+        for _ in 0..<pick([1, 2, 3, 5]) { body += section(level: 2) }
+        let (tag, attribute) = pick([("main", ""), ("article", ""), ("div", " id=content"), ("div", "")])
+        let menu = String(repeating: "<li><a href=/>Another page</a>", count: pick([3, 40]))
+        html = """
+            <title>The ferry</title><nav><ul>\(menu)</ul></nav>
+            <\(tag)\(attribute)>\(body)</\(tag)><footer>Imprint</footer>
+            """
+    }
+
+    private mutating func pick<Value>(_ values: [Value]) -> Value {
+        state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
+        return values[Int(state >> 33) % values.count]
+    }
+
+    private mutating func number() -> Int {
+        numbers.append(100 + numbers.count)
+        return 99 + numbers.count
+    }
+
+    private mutating func element(_ tag: String, _ content: String) -> String {
+        let isNamed = pick([0, 25, 50, 75]) < namedPercent
+        return "<\(tag)\(isNamed ? " class=" + pick(Self.names) : "")>\(content)</\(tag)>"
+    }
+
+    private mutating func wrapped(_ content: String) -> String {
+        var html = content
+        for _ in 0..<pick([0, 1, 2]) { html = element(pick(["div", "section"]), html) }
+        return html
+    }
+
+    private mutating func paragraph() -> String {
+        var words = pick(sentences).split(separator: " ").prefix(wordsMax).map(String.init)
+        if pick([true, false, false, false]) { words[0] = "<a href=/>\(words[0])</a>" }
+        return element(paragraphTag, "\(words.joined(separator: " ")) at \(number())\(stop)")
+    }
+
+    private mutating func section(level: Int) -> String {
+        let title = pick(["Route", "Fares", "Related work", "Comments", "Notes"])
+        var html = element("h\(level)", "\(title) \(number())")
+        html += paragraph()
+        for _ in 0..<pick([0, 1, 2, 3]) {
+            switch pick(["pre", "table", "text", "text"]) {
+            case "pre": html += wrapped(element("pre", "fare(\(number()))\nsail()"))
+            case "table":
+                let rows = "<tr><th>Deck<th>Seats<tr><td>Fore<td>\(number())<tr><td>Aft<td>\(number())"
+                html += wrapped(element("table", rows))
+            default: html += paragraph()
+            }
+        }
+        if level == 2, pick([true, false, false]) { html += section(level: 3) }
+        return wrapped(html)
+    }
+}
+
+struct RegionTests {
+    @Test func noSpellingOfABodyLosesCodeTablesOrSections() {
+        for seed in UInt64(0)..<1_000 {
+            let manual = RandomManual(seed: seed)
+            let page = SelectedPage(manual.html)
+            let found = page.markdown.split { !$0.isNumber }.compactMap { Int($0) }
+            #expect(found == manual.numbers, "seed \(seed): \(manual.html)")
+            #expect(!page.has("Imprint") && !page.has("Another") && !page.isDoubtful, "seed \(seed)")
+        }
+    }
+
+    @Test(arguments: [
+        ("<sup><a href=#n1>1</a></sup>", "<footer><ol><li id=n1><p>Not in May.</ol><p>Imprint</footer>"),
+        ("<a href=#n1>[1]</a>", "<aside><p><a name=n1></a>Not in May.<p><a href=/>Imprint</a></aside>"),
+        (
+            "<a role=doc-noteref href=#n1>1</a>",
+            "<footer><div><h5><a id=n1>(1)</a></h5><p>Not in May.</div><p>Imprint</footer>"
+        ),
+    ])
+    func aReferenceKeepsItsNote(reference: String, notes: String) {
+        func page(_ mark: String) -> SelectedPage {
+            SelectedPage("<main><h1>The ferry</h1><p>It sails daily.\(mark)\(prose)</main>\(notes)")
+        }
+        #expect(page(reference).has("Not in May.") && !page(reference).has("Imprint"))
+        #expect(!page("<a href=#n1>More</a>").has("Not in May."))
+    }
+
+    @Test(arguments: [
+        "<div class=type-signature>class <a href=/a>PassengerFerry</a> extends <a href=/b>Kept</a></div>",
+        "<div class=code><button>Copy</button><div class=line>sail(Kept)</div></div>",
+        "<table><tr><td class=src><a href=/a>Kept</a> <a href=/b>Ferry</a><tr><td><p>Fore<p>Aft</table>",
+        "<div class=module-item><a href=/a>is_crossing_cancelled</a> Kept</div>",
+        "<div class=decl><a href=/a>Ferry</a> <a href=/b>Kept</a></div>",
+        "<div class=itemizedlist><ul><li><img src=/a.png>Fore<li><img src=/b.png>Kept</ul></div>",
+        "<div class=related><h2>See also</h2><a href=/a>Tides</a>, <a href=/b>Kept</a></div>",
+        "<aside class=sidebar><p>Cyclists board first, as <a href=/a>the plan</a> shows. Kept.</aside>",
+        "<table><tr><th>a<th>b<tr><td>Fore<td>1<tr id=r2 style=display:none><td>Kept<td>2</table>",
+    ])
+    func aNameOrALinkAloneDropsNothing(part: String) {
+        let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(part)\(prose.uppercased())</main>")
+        #expect(page.has("Kept"), "\(page.markdown)")
+    }
+
+    @Test func leavingOutCodeOrMuchTextIsDoubtful() {
+        func page(_ rest: String) -> SelectedPage {
+            SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
+        }
+        #expect(page("<footer><pre>sail()</pre></footer>").isDoubtful)
+        #expect(
+            page("<aside><a href=/>More</a>\(prose.uppercased())\(prose.lowercased())</aside>").isDoubtful)
+        #expect(!page("<footer>\(prose.uppercased())\(prose.lowercased())</footer>").isDoubtful)
+        #expect(!page("<aside><p>Tickets are sold on board.</aside>").isDoubtful)
+    }
+}
