@@ -20,6 +20,7 @@ typedef struct finding {
 
 typedef struct search {
     const mocra_html_tree *tree;
+    byte_span language;
     bool is_month_first;
     // What the distance from the headline takes off a candidate's score.
     int penalty;
@@ -80,6 +81,27 @@ static bool try_author(search *search, int strength) {
     return true;
 }
 
+// In any language, a text is a label if it ends in a colon. So is a word or two before an element that is
+// declared to be the name, or in lower case before a link.
+static bool is_label(const search *search, uint32_t node, uint32_t root) {
+    const mocra_html_tree *tree = search->tree;
+    byte_span text = metadata_span(&search->text);
+    if (text.data[text.length - 1] == ':' ||
+        (text.length > 3 && span_is(span_from(text, text.length - 3), "：")))
+        return true;
+    if (!tree->nodes[node].is_text || mocra_metadata_word_count(text) > 2) return false;
+    bool is_small = text.data[0] >= 'a' && text.data[0] <= 'z';
+    for (unsigned visited = 0; visited < 6 && (node = mocra_html_tree_next(tree, node, root)) != 0;
+         visited++) {
+        if (tree->nodes[node].is_text) continue;
+        if (span_is(span_of_attribute(tree, node, "rel"), "author") ||
+            span_is(span_of_attribute(tree, node, "itemprop"), "name"))
+            return true;
+        if (tree->nodes[node].element == MOCRA_HTML_A) return is_small;
+    }
+    return false;
+}
+
 // An element about an author may have a job title or biography too, so its parts are tried in order: the
 // name is the first text or link that can be one.
 static void read_author(search *search, uint32_t root, int strength) {
@@ -93,7 +115,8 @@ static void read_author(search *search, uint32_t root, int strength) {
             if (try_author(search, strength)) return;
         } else if (is_name) {
             mocra_metadata_set_node(&search->text, tree, node);
-            if (search->text.length > 1 && try_author(search, strength)) return;
+            if (search->text.length > 1 && !is_label(search, node, root) && try_author(search, strength))
+                return;
         }
         bool skips = is_name || mocra_select_is_opaque(tree, node);
         node = skips ? mocra_html_tree_skip(tree, node, root) : mocra_html_tree_next(tree, node, root);
@@ -202,20 +225,22 @@ static bool reads_as_name(byte_span text) {
 
 // `label` is the previous text, which may say what this one is.
 static void read_text(search *search, uint32_t node, byte_span text, byte_span label) {
-    static const char *const leads[] = {"by", "written by", "posted by", "author", "作者"};
     const mocra_html_tree *tree = search->tree;
     if (label.length > 30) label.length = 0;
     while (label.length > 0 && (label.data[0] == ' ' || label.data[0] == ':')) label = span_from(label, 1);
     while (label.length > 0 && (label.data[label.length - 1] == ' ' || label.data[label.length - 1] == ':'))
         label.length--;
-#pragma unroll
-    for (const char *const *lead = leads; lead < leads + sizeof leads / sizeof *leads; lead++) {
-        size_t size = strlen(*lead);
-        bool is_led = span_starts(text, *lead) && text.length > size + 1 &&
-                      (text.data[size] == ':' || text.data[size] == ' ' || text.data[size] >= 0x80) &&
-                      (text.data[size + 1] < 'a' || text.data[size + 1] > 'z');
-        if (!(is_led || span_is(label, *lead)) || !may_win(search, &search->author, 100)) continue;
+    bool may_be_name = 100 - search->penalty > search->author.score;
+    size_t lead = may_be_name ? mocra_metadata_lead_length(text, search->language) : 0;
+    bool follows_lead = may_be_name && label.length > 0 &&
+                        mocra_metadata_lead_length(label, search->language) == label.length;
+    bool is_led = lead > 0 && lead < text.length && (text.data[lead] < 'a' || text.data[lead] > 'z');
+    if ((is_led || follows_lead) && may_win(search, &search->author, 100)) {
         mocra_metadata_set_node(&search->text, tree, node);
+        byte_span decoded = metadata_span(&search->text);
+        if (is_led)
+            mocra_metadata_set(&search->text,
+                               span_from(decoded, mocra_metadata_lead_length(decoded, search->language)));
         if (!is_mid_sentence(tree, node) && mocra_metadata_clean_author(&search->text) &&
             reads_as_name(metadata_span(&search->text)))
             try_author(search, 100);
@@ -255,7 +280,9 @@ static size_t anchor_position(const mocra_html_tree *tree, const uint8_t *keep, 
 void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep, uint32_t heading,
                                 byte_span host, metadata_facts *facts) {
     enum { SETTLED = 1000 };
-    search search = {.tree = tree, .is_month_first = mocra_metadata_is_month_first(facts)};
+    search search = {.tree = tree,
+                     .language = metadata_span(&facts->values[FACT_LANGUAGE]),
+                     .is_month_first = mocra_metadata_is_month_first(facts)};
     byte_span author = metadata_span(&facts->values[FACT_AUTHOR]);
     // A site that names itself as the author of every page may still credit someone in a byline.
     bool is_site = facts->ranks[FACT_AUTHOR] <= RANK_TAG && mocra_metadata_names_site(author, facts, host);

@@ -62,6 +62,9 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
 void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep, uint32_t heading,
                                 byte_span host, metadata_facts *facts);
 
+// The length of the words such as "Written by" or "Autor:" that begin a text in the page's language, or 0.
+size_t mocra_metadata_lead_length(byte_span text, byte_span language);
+
 // Reduces a byline to the names in it, and returns whether any remain.
 bool mocra_metadata_clean_author(metadata_text *text);
 

@@ -1,8 +1,10 @@
 // Chooses a page's headline, without the site's name that titles often add.
+#include <limits.h>
+
 #include "metadata_facts.h"
 #include "select_element.h"
 
-enum { HEADINGS_MAX = 48, HEADLINE_BYTES_MAX = 500 };
+enum { HEADINGS_MAX = 48, HEADLINE_BYTES_MAX = 500, TITLE_PARTS_MAX = 8, SITE_NAME_WORDS_MAX = 5 };
 
 // The length of the separator, such as " | ", at the start of `text`, or 0.
 static size_t separator_length(byte_span text) {
@@ -105,6 +107,64 @@ static bool ends_title(byte_span heading, byte_span title) {
     return false;
 }
 
+typedef enum heading_place { PLACE_UNMARKED, PLACE_BANNER, PLACE_CONTENT } heading_place;
+
+// The header of an article is no banner.
+static heading_place place_of(const mocra_html_tree *tree, uint32_t node) {
+    enum { DEPTH_MAX = 32 };
+    heading_place place = PLACE_UNMARKED;
+    for (unsigned depth = 0; node != 0 && depth < DEPTH_MAX; depth++, node = tree->nodes[node].parent) {
+        uint8_t element = tree->nodes[node].element;
+        if (element == MOCRA_HTML_MAIN || element == MOCRA_HTML_ARTICLE) return PLACE_CONTENT;
+        if (element == MOCRA_HTML_HEADER || element == MOCRA_HTML_NAV ||
+            span_is(span_of_attribute(tree, node, "id"), "header") ||
+            span_is(span_of_attribute(tree, node, "role"), "banner"))
+            place = PLACE_BANNER;
+    }
+    return place;
+}
+
+// Versions and words such as "manual" differ between a site's name in the title and in a heading.
+static bool has_like_words(byte_span first, byte_span second) {
+    return mocra_metadata_overlap(first, second) + mocra_metadata_overlap(second, first) >= 140;
+}
+
+// A title has the names of the page and of the site, in either order. If the first heading repeats one and
+// the next heading of the content the other, returns the latter, which is the page's.
+static uint32_t find_heading_below_site(const mocra_html_tree *tree, const uint8_t *keep, byte_span host,
+                                        const metadata_facts *facts) {
+    byte_span title = metadata_span(&facts->values[FACT_TITLE]);
+    uint32_t headings[2] = {0, 0};
+    for (uint32_t node = 1; node < tree->count && headings[1] == 0; node++) {
+        const mocra_html_node *item = &tree->nodes[node];
+        if (item->is_text || item->element < MOCRA_HTML_H1 || item->element > MOCRA_HTML_H3) continue;
+        if (headings[0] == 0 && item->element == MOCRA_HTML_H1)
+            headings[0] = node;
+        else if (headings[0] != 0 && keep[node])
+            headings[1] = node;
+    }
+    heading_place place = place_of(tree, headings[0]);
+    if (headings[1] == 0 || place == PLACE_CONTENT) return 0;
+    metadata_text site, own;
+    mocra_metadata_set_node(&site, tree, headings[0]);
+    mocra_metadata_set_node(&own, tree, headings[1]);
+    byte_span name = metadata_span(&site), heading = without_permalink(metadata_span(&own));
+    if (mocra_metadata_names_site(heading, facts, host)) return 0;
+    bool is_banner = place == PLACE_BANNER;
+    // Fewer titles begin with the site's name, so that needs more evidence.
+    bool may_lead = is_banner && mocra_metadata_word_count(name) <= SITE_NAME_WORDS_MAX;
+    for (size_t at = 1, cuts = 0; at < title.length && cuts < TITLE_PARTS_MAX; at++) {
+        size_t size = is_banner && span_starts(span_from(title, at), ": ") ? 2 : separator_at(title, at);
+        if (size == 0) continue;
+        cuts++;
+        byte_span before = {title.data, at}, after = span_from(title, at + size);
+        if (metadata_same_words(heading, before) && has_like_words(name, after)) return headings[1];
+        if (may_lead && metadata_same_words(heading, after) && has_like_words(name, before))
+            return headings[1];
+    }
+    return 0;
+}
+
 uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8_t *keep, byte_span host,
                                         metadata_facts *facts) {
     byte_span titles[3] = {
@@ -126,8 +186,8 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
     for (uint32_t node = 1; node < tree->count && !has_main; node++)
         has_main = tree->nodes[node].element == MOCRA_HTML_MAIN;
     metadata_text text;
-    uint32_t best = 0;
-    unsigned best_score = 0, first_level = 0, lower_levels = 0;
+    uint32_t best = find_heading_below_site(tree, keep, host, facts);
+    unsigned best_score = best != 0 ? UINT_MAX : 0, first_level = 0, lower_levels = 0;
     for (uint32_t node = 1; node < tree->count; node++) {
         const mocra_html_node *item = &tree->nodes[node];
         if (item->is_text || item->element < MOCRA_HTML_H1 || item->element > MOCRA_HTML_H3) continue;

@@ -108,7 +108,6 @@ struct BodyTests {
         let rows = (1...30).map { "<tr class='memitem:3ad\($0)'><td><a href=#\($0)>sail\($0)</a><td>()" }
         let page = SelectedPage(
             """
-            <meta name=generator content=Doxygen>
             <div class=menu><a href=/a>Index</a> <a href=/b>Files</a></div>
             <div class=contents><div>\(prose)</div><table>\(rows.joined())</table>
             <h2 class=groupheader>Members</h2><dl><dt>Returns<dd>knots</dl></div>
@@ -138,6 +137,16 @@ struct BodyTests {
     @Test(arguments: [
         ("<title>Oars - The Boat Handbook</title><h1>The Boat Handbook</h1><main><h2>Oars</h2>", "Oars"),
         ("<title>Oars: Boat Reference</title><main><h2>Oars</h2>", "Oars"),
+        (
+            "<title>Oars | Boats 2.1 Manual</title><header><h1>Boats 2.1 manual</h1></header><h2>Oars</h2>",
+            "Oars"
+        ),
+        (
+            "<title>Oars | Boat v2 Manual</title><header><h1>Boat v2 user manual</h1></header><h2>Oars</h2>",
+            "Oars"
+        ),
+        ("<title>Boat Manual: Oars</title><header><h1>Boat Manual</h1></header><h2>Oars</h2>", "Oars"),
+        ("<title>Boat - Paddles</title><article><h1>Paddles</h1><h2>Boat</h2>", "Paddles"),
         ("<title>Oars</title><main><h1>Oars<a href=#oars>#</a></h1>", "Oars"),
     ])
     func theHeadlineIsThePagesOwn(start: String, expected: String) {
@@ -145,6 +154,28 @@ struct BodyTests {
     }
 
     @Test(arguments: [
+        ("es", "<div itemprop=author><span>por </span><a href=/p/1>Ann Lee</a></div>"),
+        ("fi", "<div class=byline><span>Kirjoittanut</span> <a rel=author href=/p/1>Ann Lee</a></div>"),
+        ("hu", "<div class=author><b>Szerző:</b> Ann Lee</div>"),
+        ("it", "<div class=author>di Ann Lee</div>"),
+        ("fr", "<div class=author>Écrit par Ann Lee</div>"),
+        ("de-AT", "<p>Von Ann Lee</p>"),
+        ("nl", "<p><span>Door</span> <b>Ann Lee</b></p>"),
+        ("ru", "<p>Автор: Ann Lee</p>"),
+    ])
+    func aBylineLosesItsLabelInAnyLanguage(language: String, byline: String) {
+        let page = SelectedPage("<html lang=\(language)><main><h1>The ferry</h1>\(byline)\(prose)")
+        #expect(page.metadata["author"] == "Ann Lee")
+    }
+
+    @Test(arguments: ["Di Stefano", "Per Olsson", "de Gaulle"])
+    func aNameThatBeginsLikeALabelStaysWhole(name: String) {
+        let page = SelectedPage("<main><h1>The ferry</h1><div class=author>\(name)</div>\(prose)")
+        #expect(page.metadata["author"] == name)
+    }
+
+    @Test(arguments: [
+        "<p>Door Handles And Locks</p>",
         "<p>On the crossing we read aloud from <em>The Reef</em> by Ann Lee</p>",
         "<p><em>The Reef</em> by Ann Lee into a <code>Buffer</code></p>",
         "<dl><dt id=io.StreamWriter>StreamWriter<dd>Writes.</dl>",
