@@ -14,7 +14,14 @@ package struct PageAsset: Sendable, Hashable {
 
     private static let elements =
         "img, source, video, audio, script[src], link[href], input[src], style, [style], embed,"
-        + " object, track, image, amp-img"
+        + " object, track, image, amp-img, use, script[href], script[xlink\\:href], feImage, [background],"
+        + " link[imagesrcset],"
+        + paintAttributes.map { " [\($0)*='url(']" }.joined(separator: ",")
+
+    /// The attributes of SVG that take a `url()`, as their CSS properties do.
+    private static let paintAttributes: [String] = [
+        "fill", "stroke", "filter", "mask", "clip-path", "marker-start", "marker-mid", "marker-end", "cursor",
+    ]
 
     /// The attributes from which Markdown takes an image's URL.
     private static let imageAttributes: [String] = {
@@ -25,25 +32,26 @@ package struct PageAsset: Sendable, Hashable {
         return names
     }()
 
-    /// The assets of a page in document order, with repeats.
+    /// The assets of a page or an SVG file in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
         var assets: [PageAsset] = []
         var player = Kind.video
         for node in document.css(elements) {
             func add(_ kind: Kind?, _ references: [String?]) {
                 guard let kind else { return }
-                for case let reference? in references where !reference[...].trimmed.isEmpty {
+                for case let reference? in references where namesFile(reference) {
                     assets.append(PageAsset(reference: reference, kind: kind))
                 }
             }
-            switch node.name {
+            switch node.name.lowercased() {
             case "img", "amp-img": add(.image, images(of: node, in: imageAttributes))
             case "input": add(.image, [node["src"]])
-            case "image": add(.image, [node["href"] ?? node["xlink:href"]])
+            case "image", "use", "feimage": add(.image, [node["href"] ?? node["xlink:href"]])
             case "embed", "track": add(.file, [node["src"]])
             case "object": add(.file, [node["data"]])
-            case "script": add(.script, [node["src"]])
-            case "link": add(kind(ofLink: node), [node["href"]])
+            case "script": add(.script, [node["src"] ?? node["href"] ?? node["xlink:href"]])
+            case "link": add(kind(ofLink: node), [node["href"]] + images(of: node, in: ["imagesrcset"]))
+            case "body", "table", "tr", "td", "th": add(.image, [node["background"]])
             case "style": assets += all(inStyleSheet: node.writtenText)
             case "audio", "video":
                 player = node.name == "audio" ? .audio : .video
@@ -54,20 +62,19 @@ package struct PageAsset: Sendable, Hashable {
                 add(.image, images(of: node, in: imageAttributes.filter { $0.hasSuffix("srcset") }))
             default: break
             }
-            if let style = node["style"] { assets += all(inStyleSheet: style) }
+            for name in ["style"] + paintAttributes {
+                if let value = node[name] { assets += all(inStyleSheet: value) }
+            }
         }
         return assets
     }
 
-    /// The targets of `url()` and `@import`. Complexity: O(n).
+    /// The targets of `url()`, `image-set()` and `@import`. Complexity: O(n).
     package static func all(inStyleSheet text: String) -> [PageAsset] {
         var scanner = StyleSheetScanner(Array(text.utf8))
         var assets: [PageAsset] = []
         while let (reference, kind) = scanner.next() {
-            // A fragment alone names an element of the page.
-            if !reference.isEmpty, !reference.hasPrefix("#") {
-                assets.append(PageAsset(reference: reference, kind: kind))
-            }
+            if namesFile(reference) { assets.append(PageAsset(reference: reference, kind: kind)) }
         }
         return assets
     }
@@ -84,6 +91,12 @@ package struct PageAsset: Sendable, Hashable {
         return scheme == "http" || scheme == "https" ? nil : scheme
     }
 
+    /// A fragment alone names an element of the page.
+    private static func namesFile(_ reference: String) -> Bool {
+        let reference = reference[...].trimmed
+        return !reference.isEmpty && !reference.hasPrefix("#")
+    }
+
     private static func images(of node: HTMLNode, in attributes: [String]) -> [String?] {
         var references: [String?] = []
         for name in attributes {
@@ -96,7 +109,7 @@ package struct PageAsset: Sendable, Hashable {
     private static func kind(ofLink node: HTMLNode) -> Kind? {
         let relations = (node["rel"] ?? "").lowercased().split(whereSeparator: \.isWhitespace)
         if relations.contains("stylesheet") { return .stylesheet }
-        if relations.contains("icon") || relations.contains("apple-touch-icon") { return .image }
+        if relations.contains(where: { $0 == "icon" || $0.hasSuffix("-icon") }) { return .image }
         if relations.contains("modulepreload") { return .script }
         guard relations.contains("preload"), let target = node["as"]?.lowercased() else { return nil }
         return target == "style" ? .stylesheet : Kind(rawValue: target)

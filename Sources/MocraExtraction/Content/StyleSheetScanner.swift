@@ -3,6 +3,8 @@ struct StyleSheetScanner {
     private var rest: ArraySlice<UInt8>
     /// What a reference stands for in the current rule. Nil in `@namespace`, whose URL is only a name.
     private var kind: PageAsset.Kind? = .image
+    /// For each open function, whether a string directly in it is a URL, unlike that in `type()`.
+    private var functions: [Bool] = []
 
     init(_ bytes: [UInt8]) { rest = bytes[...] }
 
@@ -12,9 +14,15 @@ struct StyleSheetScanner {
             if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "'") {
                 rest.removeFirst()
                 let string = text(upTo: byte)
-                if kind == .stylesheet { reference = string }
+                if functions.last ?? (kind == .stylesheet) { reference = string }
             } else if take("url(") {
                 reference = urlArgument()
+            } else if take("image-set(") || take("image(") || take("src(") {
+                functions.append(true)
+            } else if take("(") {
+                functions.append(false)
+            } else if take(")") {
+                _ = functions.popLast()
             } else if take("/*") {
                 while !rest.isEmpty, !take("*/") { rest.removeFirst() }
             } else if take("@import") {
@@ -25,6 +33,7 @@ struct StyleSheetScanner {
                 kind = nil
             } else {
                 if byte == UInt8(ascii: "}") || byte == UInt8(ascii: ";") && kind != .font { kind = .image }
+                if byte == UInt8(ascii: "}") || byte == UInt8(ascii: ";") { functions.removeAll() }
                 rest = rest.dropFirst(byte == UInt8(ascii: "\\") ? 2 : 1)
             }
             if let reference, let kind { return (reference, kind) }
@@ -38,6 +47,7 @@ struct StyleSheetScanner {
             return String(text(upTo: UInt8(ascii: ")"))[...].trimmed)
         }
         rest.removeFirst()
+        functions.append(false)
         return text(upTo: quote)
     }
 

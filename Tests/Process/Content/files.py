@@ -179,6 +179,26 @@ def test_assets(lab: Lab) -> None:
         assert expected.items() <= archived.items()
 
 
+def test_assets_named_in_svg_and_css(lab: Lab) -> None:
+    sheet = """a { background: -webkit-image-set("one.png" 1x, url("two.png") 2x,
+        "three.png" type("image/png"));
+        content: "text.png" } @import url("more.css") supports(content: "no.png");"""
+    drawing = """<svg xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink">
+        <image xlink:href="inner.png"/><filter><feImage href="grain.png"/></filter><use href="#own"/></svg>"""
+    names = ("one", "two", "three", "inner", "grain", "wide")
+    assets = {f"/{name}.png": Reply(name, "image/png") for name in names} | {
+        "/more.css": Reply("a {}", "text/css"),
+        "/icons.svg": Reply(drawing, "image/svg+xml"),
+        "/paint.svg": Reply("<svg/>", "image/svg+xml"),
+    }
+    home = f"""<style>{sheet}</style><link rel=preload as=image imagesrcset="wide.png 2x">
+        <svg><use xlink:href="icons.svg#oar"/><use href="#own"/><path fill="url(paint.svg#sea)"/></svg>"""
+    site = Site(lab, assets | {"/": Reply(home)})
+    items, _ = crawl(lab, site, "--assets", "--save", "files")
+    assert set(saved(lab, items.values())) >= {site.url + path for path in assets}
+    assert sorted(site.paths) == sorted([*assets, "/", "/robots.txt"])
+
+
 def test_mislabelled_files(lab: Lab) -> None:
     home = "<meta name=robots content=nofollow><embed src=/manual><object data=/a.tar.gz></object>"
     pages = {

@@ -1,8 +1,8 @@
 import MocraFastPath
 
-/// The embedded files of one page or style sheet.
+/// The embedded files of one page, style sheet or SVG file.
 struct SiteAssets {
-    /// Where a request keeps the number of style sheets that led to it.
+    /// Where a request keeps the number of style sheets and SVG files that led to it.
     private static let levelKey = "asset_level"
     /// Assets are no step deeper than their page, so the depth limit cannot end a chain of imports.
     private static let levelsMax = 8
@@ -13,14 +13,15 @@ struct SiteAssets {
     private(set) var isTruncated = false
 
     init(in response: borrowing Response, kinds: Set<PageAsset.Kind>) {
-        let document = response.isHTML ? response.document : nil
-        guard document != nil || response.contentType?.essence == "text/css" else { return }
+        let type = response.contentType?.essence
+        let document = response.isHTML || type == "image/svg+xml" ? response.document : nil
+        guard document != nil || type == "text/css" else { return }
         let assets =
             if let document { PageAsset.all(in: document) } else {
                 PageAsset.all(inStyleSheet: response.text())
             }
         isTruncated = response.takeExtractionFault() != nil
-        let level = document == nil ? (response.meta[Self.levelKey].flatMap { Int($0) } ?? 0) + 1 : 0
+        let level = response.isHTML ? 0 : (response.meta[Self.levelKey].flatMap { Int($0) } ?? 0) + 1
         let limits = ExtractionLimits()
         var bytes = 0
         var seen: Set<String> = []
