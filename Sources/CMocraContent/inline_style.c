@@ -10,11 +10,18 @@ static unsigned read_display(write_span value) {
     return span_has(value, "flex") || span_has(value, "grid") ? STYLED_CONTAINER : 0;
 }
 
+static unsigned read_white_space(write_span value) {
+    if (span_starts(value, "pre-line") || span_starts(value, "break-spaces")) return STYLED_LINES;
+    if (span_starts(value, "pre")) return STYLED_LINES | STYLED_PREFORMATTED;
+    return span_starts(value, "normal") || span_starts(value, "nowrap") ? STYLED_FLOWING : 0;
+}
+
 static unsigned read_declaration(write_span name, write_span value) {
     if (span_is(name, "display")) return read_display(value);
     if (span_is(name, "visibility")) return span_starts(value, "hidden") ? STYLED_HIDDEN : 0;
-    if (span_is(name, "white-space"))
-        return span_starts(value, "pre") && !span_starts(value, "pre-line") ? STYLED_PREFORMATTED : 0;
+    if (span_is(name, "white-space")) return read_white_space(value);
+    if (span_is(name, "text-decoration") || span_is(name, "text-decoration-line"))
+        return span_has(value, "line-through") ? STYLED_STRUCK : 0;
     if (span_is(name, "user-select") || span_is(name, "-webkit-user-select"))
         return span_starts(value, "none") ? STYLED_UNSELECTABLE : 0;
     if (!span_is(name, "font-family")) return 0;

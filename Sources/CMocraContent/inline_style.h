@@ -15,6 +15,10 @@ enum {
     STYLED_PREFORMATTED = 1 << 4,
     STYLED_MONOSPACE = 1 << 5,
     STYLED_UNSELECTABLE = 1 << 6,
+    STYLED_STRUCK = 1 << 7,
+    // The line feeds in its text show, or do not although those of its parent do.
+    STYLED_LINES = 1 << 8,
+    STYLED_FLOWING = 1 << 9,
 };
 
 unsigned mocra_content_read_style(const uint8_t *data, size_t length);

@@ -100,9 +100,7 @@ static void add_math(markdown_writer *writer, uint32_t node) {
 }
 
 // Formulas in the text must not be escaped.
-static void add_text(markdown_writer *writer, uint32_t node) {
-    write_span text = text_of(writer->page, node);
-    writer->line.gap |= (writer->page->facts[node].hints & HINT_APART) != 0;
+static void add_words(markdown_writer *writer, write_span text) {
     write_formula formula = {0};
     size_t written = 0;
     while (writer->line.depths[STYLE_CODE] == 0 && mocra_write_find_formula(writer->page, text, &formula)) {
@@ -116,11 +114,43 @@ static void add_text(markdown_writer *writer, uint32_t node) {
     mocra_markdown_add_text(&writer->line, span_from(text, written));
 }
 
+// Two breaks in a row end the paragraph, unless that would end a link.
+static void add_break(markdown_writer *writer) {
+    if (writer->line.has_break && !writer->is_link_applied) separate(writer);
+    writer->line.has_break = true;
+}
+
+static void add_text(markdown_writer *writer, uint32_t node) {
+    write_facts facts = writer->page->facts[node];
+    bool is_struck = facts.hints & HINT_STRUCK && facts.contents & HAS_TEXT;
+    writer->line.gap |= (facts.hints & HINT_APART) != 0;
+    if (is_struck) mocra_markdown_push_style(&writer->line, STYLE_STRIKE);
+    write_span text = text_of(writer->page, node), line;
+    for (; take_line(facts, &text, &line); add_break(writer)) add_words(writer, line);
+    add_words(writer, line);
+    if (is_struck) mocra_markdown_pop_style(&writer->line, STYLE_STRIKE);
+}
+
+static void add_label(markdown_writer *writer, write_span label) {
+    writer->line.gap = true;
+    mocra_markdown_add_text(&writer->line, label);
+    writer->line.gap = true;
+}
+
+static void add_player(markdown_writer *writer, uint32_t node) {
+    mocra_markdown_set_link(&writer->line, mocra_write_player_url(writer->page, node));
+    apply_link(writer, true);
+    add_label(writer, mocra_write_player_label(writer->page, node));
+    apply_link(writer, false);
+}
+
 static void add_checkbox(markdown_writer *writer, uint32_t node) {
     markdown_container *item = innermost(writer);
     if (item != NULL && item->marker != '>' && item->is_fresh && writer->line.text.length == 0 &&
         !is_one_line(writer))
         item->task = has_attribute(writer->page, node, "checked") ? 'x' : ' ';
+    else
+        add_label(writer, label_of(writer->page, node));
 }
 
 static void add_code_lines(markdown_writer *writer, write_span code) {
@@ -271,9 +301,10 @@ static bool enter(void *context, uint32_t node) {
         add_text(writer, node);
         return false;
     case ROLE_ICON:
-        writer->line.gap = true;
-        mocra_markdown_add_text(&writer->line, label_of(writer->page, node));
-        writer->line.gap = true;
+        add_label(writer, label_of(writer->page, node));
+        return false;
+    case ROLE_PLAYER:
+        add_player(writer, node);
         return false;
     case ROLE_IMAGE:
         add_image(writer, node);
@@ -288,9 +319,7 @@ static bool enter(void *context, uint32_t node) {
         put_code_block(writer, node);
         return false;
     case ROLE_BREAK:
-        // Two breaks in a row end the paragraph, unless that would end a link.
-        if (writer->line.has_break && !writer->is_link_applied) separate(writer);
-        writer->line.has_break = true;
+        add_break(writer);
         return false;
     case ROLE_LINK:
         open_link(writer, node);
@@ -300,6 +329,10 @@ static bool enter(void *context, uint32_t node) {
         return true;
     }
     if (facts.role >= ROLE_BLOCK) return enter_block(writer, node);
+    // Styles do not nest, but 2^2^n must not become 2^2n.
+    if (style_of(facts) == STYLE_SUPERSCRIPT && writer->line.depths[STYLE_SUPERSCRIPT] > 0 &&
+        facts.contents & HAS_TEXT)
+        mocra_markdown_add_text(&writer->line, (write_span){(const uint8_t *)"^", 1});
     if (style_of(facts) != STYLES) mocra_markdown_push_style(&writer->line, style_of(facts));
     return true;
 }

@@ -59,7 +59,8 @@ static bool put_plain_cell(write_page *page, write_buffer *tags, uint32_t cell) 
         if (page->nodes[node].first_child != page->nodes[node].last_child) return false;
         node = page->nodes[node].first_child;
     }
-    if (page->facts[node].role != ROLE_TEXT) return false;
+    write_facts facts = page->facts[node];
+    if (facts.role != ROLE_TEXT || facts.hints & (HINT_STRUCK | HINT_KEEPS_LINES)) return false;
     bool gap = false;
     page->code.length = 0;
     mocra_write_collapse(&page->code, text_of(page, node), &gap);

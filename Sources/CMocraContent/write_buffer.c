@@ -41,7 +41,8 @@ static inline size_t blank_length(const uint8_t *data, size_t length, bool *is_s
     }
     if (first == 0xc2 && length >= 2) {
         *is_space = data[1] == 0x85 || data[1] == 0xa0;
-        return data[1] >= 0x80 && data[1] <= 0xa0 ? 2 : 0;
+        // A soft hyphen shows only where a line ends, so it counts as a control character.
+        return (data[1] >= 0x80 && data[1] <= 0xa0) || data[1] == 0xad ? 2 : 0;
     }
     if (first < 0xe1 || length < 3) return 0;
     uint32_t bytes = (uint32_t)first << 16 | (uint32_t)data[1] << 8 | data[2];

@@ -62,6 +62,7 @@ static bool enter(void *context, uint32_t node) {
     switch (page->facts[node].role) {
     case ROLE_SKIP:
     case ROLE_ICON:
+    case ROLE_PLAYER:
         return false;
     case ROLE_TEXT:
         put_code(pass, shown_text(pass, node));

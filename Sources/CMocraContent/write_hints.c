@@ -20,6 +20,8 @@ static uint32_t hints_of_word(write_span word) {
                    : 0;
     case 'd':
         return span_is(word, "d-block") ? HINT_SPACED : span_is(word, "d-flex") ? HINT_CONTAINER : 0;
+    case 'e':
+        return span_is(word, "editsection") ? HINT_EDIT : 0;
     case 'f':
         return span_is(word, "fragment") ? HINT_LISTING : span_is(word, "flex") ? HINT_CONTAINER : 0;
     case 'g':
@@ -30,12 +32,14 @@ static uint32_t hints_of_word(write_span word) {
         return span_is(word, "katex-html") ? HINT_RENDERED_MATH : 0;
     case 'l':
         if (span_is(word, "line")) return HINT_LINE;
+        if (span_is(word, "line-through")) return HINT_STRUCK;
         if (span_is(word, "latex")) return HINT_MATH;
         return span_starts(word, "lineno") || span_starts(word, "linenum") || span_starts(word, "line-num") ||
                        span_is(word, "ln") || span_is(word, "lnt")
                    ? HINT_GUTTER
                    : 0;
     case 'm':
+        if (span_is(word, "mw-editsection")) return HINT_EDIT;
         if (span_is(word, "math") || span_starts(word, "math-") || span_starts(word, "mwe-math-fallback") ||
             span_is(word, "mathjax-tex"))
             return HINT_MATH;
@@ -50,7 +54,10 @@ static uint32_t hints_of_word(write_span word) {
                                              : 0;
     case 'v':
         return span_is(word, "view-lines") ? HINT_LISTING : span_is(word, "view-line") ? HINT_LINE : 0;
+    case 'w':
+        return span_starts(word, "whitespace-pre") ? HINT_KEEPS_LINES : 0;
     case 't':
+        if (span_is(word, "text-decoration-line-through")) return HINT_STRUCK;
         // Doxygen's style sheet hides these tooltips.
         if (span_is(word, "ttc")) return HINT_HIDDEN;
         return span_is(word, "token-line") ? HINT_LINE : span_is(word, "tex") ? HINT_MATH : 0;
@@ -64,7 +71,8 @@ static uint32_t hints_of_style(write_span style) {
     return (found & STYLED_HIDDEN ? HINT_HIDDEN : 0) |
            (found & STYLED_BLOCK ? HINT_OWN_LINE | HINT_SPACED : 0) | (found & STYLED_BOX ? HINT_SPACED : 0) |
            (found & STYLED_CONTAINER ? HINT_CONTAINER : 0) |
-           (found & STYLED_PREFORMATTED ? HINT_PREFORMATTED : 0) |
+           (found & STYLED_PREFORMATTED ? HINT_PREFORMATTED : 0) | (found & STYLED_STRUCK ? HINT_STRUCK : 0) |
+           (found & STYLED_LINES ? HINT_KEEPS_LINES : 0) | (found & STYLED_FLOWING ? HINT_FLOWING : 0) |
            (found & STYLED_MONOSPACE ? HINT_LISTING : 0) |
            (found & STYLED_UNSELECTABLE ? HINT_UNSELECTABLE : 0);
 }
@@ -110,6 +118,8 @@ uint32_t mocra_write_hints(const write_page *page, uint32_t node) {
             if (!span_is(value, "until-found")) hints |= HINT_HIDDEN;
         } else if (span_is(name, "role")) {
             hints |= hints_of_role(value);
+        } else if (span_is(name, "aria-label") || span_is(name, "aria-checked")) {
+            hints |= HINT_LABELLED;
         } else if (span_is(name, "aria-hidden")) {
             if (span_is(value, "true")) hints |= HINT_UNSELECTABLE;
         } else if (span_is(name, "data-math") || span_is(name, "data-latex") || span_is(name, "data-tex")) {

@@ -114,6 +114,35 @@ static void put_words(html_writer *writer, write_span text) {
     writer->words.length = 0;
 }
 
+static void put_break(html_writer *writer) {
+    if (writer->page->out.length > 0) put_string(&writer->page->out, "<br>");
+    writer->is_in_line = false;
+}
+
+static void put_text(html_writer *writer, uint32_t node) {
+    write_facts facts = writer->page->facts[node];
+    bool is_struck = facts.hints & HINT_STRUCK && facts.contents & HAS_TEXT;
+    writer->gap |= (facts.hints & HINT_APART) != 0;
+    if (is_struck) start_inline(writer, "<s>");
+    write_span text = text_of(writer->page, node), line;
+    while (take_line(facts, &text, &line)) {
+        put_words(writer, line);
+        if (writer->is_in_line) put_break(writer);
+    }
+    put_words(writer, line);
+    if (is_struck) put_string(&writer->page->out, "</s>");
+}
+
+static void put_player(html_writer *writer, uint32_t node) {
+    write_page *page = writer->page;
+    start_inline(writer, "<a");
+    put_attribute(&page->out, "href", mocra_write_player_url(page, node));
+    put_byte(&page->out, '>');
+    put_words(writer, mocra_write_player_label(page, node));
+    put_string(&page->out, "</a>");
+    writer->gap = true;
+}
+
 static void put_code(html_writer *writer, uint32_t node) {
     write_page *page = writer->page;
     if (!(page->facts[node].contents & HAS_TEXT)) return;
@@ -194,14 +223,17 @@ static bool enter(void *context, uint32_t node) {
     switch (page->facts[node].role) {
     case ROLE_SKIP:
         return false;
+    case ROLE_PLAYER:
+        put_player(writer, node);
+        return false;
+    case ROLE_CHECKBOX:
     case ROLE_ICON:
         writer->gap = true;
         put_words(writer, label_of(page, node));
         writer->gap = true;
         return false;
     case ROLE_TEXT:
-        writer->gap |= (page->facts[node].hints & HINT_APART) != 0;
-        put_words(writer, text_of(page, node));
+        put_text(writer, node);
         return false;
     case ROLE_PRE:
         put_code(writer, node);
@@ -213,8 +245,7 @@ static bool enter(void *context, uint32_t node) {
         put_image(writer, node);
         return false;
     case ROLE_BREAK:
-        if (page->out.length > 0) put_string(&page->out, "<br>");
-        writer->is_in_line = false;
+        put_break(writer);
         return false;
     case ROLE_RULE:
         if (page->out.length > 0) start_line(writer, "<hr>\n");

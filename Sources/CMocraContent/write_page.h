@@ -18,6 +18,9 @@ typedef enum write_role {
     ROLE_CODE,
     ROLE_LINK,
     ROLE_IMAGE,
+    // An embedded video or sound, which becomes a link.
+    ROLE_PLAYER,
+    // A checkbox in a line of text. In a cell, it is an icon.
     ROLE_CHECKBOX,
     ROLE_BREAK,
     // An inline element that stands apart from its neighbours, such as a button.
@@ -101,6 +104,12 @@ enum {
     HINT_ROW = 1 << 22,
     HINT_CELL = 1 << 23,
     HINT_HEADER_CELL = 1 << 24,
+    // A style strikes it out, or shows its line feeds. The first pass hands both down to the texts.
+    HINT_STRUCK = 1 << 25,
+    HINT_KEEPS_LINES = 1 << 26,
+    HINT_FLOWING = 1 << 27,
+    // It may wrap the link that edits a section.
+    HINT_EDIT = 1 << 28,
 };
 
 typedef struct write_facts {
@@ -140,8 +149,10 @@ uint32_t mocra_write_hints(const write_page *page, uint32_t node);
 bool mocra_write_is_listing(const write_page *page, uint32_t node, write_facts facts);
 // For an element whose descendants have their facts.
 bool mocra_write_is_line_number(const write_page *page, uint32_t node, bool is_in_code);
-// Empty if it has none. As a cell's value, an icon also stands for its title or a well-known sign.
-write_span mocra_write_icon_label(write_page *page, uint32_t node, bool is_value);
+// Empty if it has none. In a cell or a list item, an icon also stands for a well-known sign.
+write_span mocra_write_icon_label(write_page *page, uint32_t node, bool is_in_cell);
+// Whether an element whose descendants have their facts is a permalink mark or an edit link.
+bool mocra_write_is_page_tool(write_page *page, uint32_t node);
 // An ordered list's `type`: '1', 'a', 'A', 'i' or 'I'.
 uint8_t mocra_write_numbering(const write_page *page, uint32_t list);
 // The role of a table whose descendants have theirs. Marks the rows and cells of a table of data.
@@ -164,6 +175,9 @@ write_span mocra_write_image_reference(write_page *page, uint32_t node);
 // The absolute URL of a link or image. Empty if it has none that is safe to write.
 write_span mocra_write_link_url(write_page *page, uint32_t node);
 write_span mocra_write_image_url(write_page *page, uint32_t node);
+// The same for what an `iframe`, `video` or `audio` element plays, and the text of a link to that.
+write_span mocra_write_player_url(write_page *page, uint32_t node);
+write_span mocra_write_player_label(write_page *page, uint32_t node);
 
 // The text of a code block, without its last line feed.
 write_span mocra_write_code(write_page *page, uint32_t node);
@@ -225,6 +239,16 @@ static inline bool is_header_cell(const write_page *page, uint32_t node) {
 
 static inline write_span label_of(write_page *page, uint32_t icon) {
     return mocra_write_icon_label(page, icon, page->facts[icon].hints & HINT_VALUE);
+}
+
+// Takes the next line from a text whose line feeds show, or else all of it. Returns whether a line feed ended
+// it.
+static inline bool take_line(write_facts facts, write_span *text, write_span *line) {
+    bool may_break = facts.hints & HINT_KEEPS_LINES && text->length > 0;
+    const uint8_t *end = may_break ? memchr(text->data, '\n', text->length) : NULL;
+    *line = (write_span){text->data, end != NULL ? (size_t)(end - text->data) : text->length};
+    *text = span_from(*text, line->length + (end != NULL));
+    return end != NULL;
 }
 
 static inline bool is_stopped(write_page *page) {

@@ -10,10 +10,11 @@ typedef struct role_pass {
     write_page *page;
     uint32_t source_start;
     uint32_t source_end;
-    // The numbers of open code blocks, code spans, table cells, and links or buttons.
+    // The numbers of open code blocks, code spans, table cells, list items, and links or buttons.
     uint32_t pre_depth;
     uint32_t code_depth;
     uint32_t cell_depth;
+    uint32_t item_depth;
     uint32_t control_depth;
     write_joint joint;
     tag_cache tags;
@@ -25,8 +26,8 @@ static write_role role_of_other(write_span name) {
     if (span_is(name, "kbd") || span_is(name, "samp")) return ROLE_CODE;
     if (span_is(name, "label")) return ROLE_SPACED;
     if (span_is(name, "legend")) return ROLE_BLOCK;
-    if (span_is(name, "video") || span_is(name, "audio") || span_is(name, "canvas") ||
-        span_is(name, "datalist") || span_is(name, "clipboard-copy"))
+    if (span_is(name, "video") || span_is(name, "audio")) return ROLE_PLAYER;
+    if (span_is(name, "canvas") || span_is(name, "datalist") || span_is(name, "clipboard-copy"))
         return ROLE_SKIP;
     return span_is(name, "amp-img") ? ROLE_IMAGE : ROLE_INLINE;
 }
@@ -39,7 +40,7 @@ static const uint8_t fixed_roles[MOCRA_HTML_ELEMENTS_END] = {
     ROLE(COLGROUP, SKIP), ROLE(DD, BLOCK),      ROLE(DIR, LIST),         ROLE(DT, TERM),
     ROLE(EM, EMPHASIS),   ROLE(FORM, BLOCK),    ROLE(H1, HEADING),       ROLE(H2, HEADING),
     ROLE(H3, HEADING),    ROLE(H4, HEADING),    ROLE(H5, HEADING),       ROLE(H6, HEADING),
-    ROLE(HEAD, SKIP),     ROLE(HR, RULE),       ROLE(I, EMPHASIS),       ROLE(IFRAME, SKIP),
+    ROLE(HEAD, SKIP),     ROLE(HR, RULE),       ROLE(I, EMPHASIS),       ROLE(IFRAME, PLAYER),
     ROLE(LI, ITEM),       ROLE(LISTING, PRE),   ROLE(MATH, MATH),        ROLE(MENU, LIST),
     ROLE(NOEMBED, SKIP),  ROLE(NOFRAMES, SKIP), ROLE(OL, LIST),          ROLE(P, BLOCK),
     ROLE(PLAINTEXT, PRE), ROLE(PRE, PRE),       ROLE(RP, SKIP),          ROLE(RT, SKIP),
@@ -160,11 +161,28 @@ static bool is_icon(const role_pass *pass, uint32_t node) {
     return mocra_write_icon_label(pass->page, node, pass->cell_depth > 0).length > 0;
 }
 
+// Pages also open their menus with checkboxes, which stand in no line of text.
+static bool shows_state(const write_page *page, uint32_t checkbox) {
+    const mocra_html_node *item = &page->nodes[checkbox], *parent = &page->nodes[item->parent];
+    const mocra_html_node *next = &page->nodes[item->next];
+    if (next->is_text && span_trim(source_of(page, next->content)).length > 0) return true;
+    return parent->element == MOCRA_HTML_LI || parent->element == MOCRA_HTML_P ||
+           parent->element == MOCRA_HTML_DD || has_attribute(page, checkbox, "disabled") ||
+           (span_is(source_of(page, parent->content), "label") && item->next != 0);
+}
+
 // What attributes and the parent's style change about the role of an element's name.
 static write_role adjusted_role(const role_pass *pass, uint32_t node, write_facts facts) {
     const write_page *page = pass->page;
     if (facts.role == ROLE_ICON) return is_icon(pass, node) ? ROLE_ICON : ROLE_SKIP;
     if (facts.role == ROLE_CHECKBOX && pass->cell_depth > 0) return ROLE_ICON;
+    if (facts.role == ROLE_CHECKBOX)
+        return pass->pre_depth == 0 && shows_state(page, node) ? ROLE_CHECKBOX : ROLE_SPACED;
+    if (facts.role == ROLE_PLAYER)
+        return pass->pre_depth + pass->control_depth == 0 &&
+                       mocra_write_player_url(pass->page, node).length > 0
+                   ? ROLE_PLAYER
+                   : ROLE_SKIP;
     if (facts.role == ROLE_IMAGE && facts.hints & HINT_MATH && raw_attribute(page, node, "alt").length > 0)
         return ROLE_MATH;
     if (pass->pre_depth > 0) return facts.role;
@@ -202,26 +220,6 @@ static write_facts facts_of(role_pass *pass, uint32_t node) {
     return facts;
 }
 
-// A link to a place on a page whose whole text is a sign such as the pilcrow.
-static bool is_permalink(write_page *page, uint32_t link) {
-    static const char *const signs[] = {"#",      "\u00b6", "\u00a7", "\u200b",
-                                        "\u2693", "\u25c6", "\uf0c1", "\U0001f517"};
-    uint32_t node = link;
-    for (int depth = 0; depth < 3 && !page->nodes[node].is_text; depth++) {
-        if (page->nodes[node].first_child == 0 ||
-            page->nodes[node].first_child != page->nodes[node].last_child)
-            return false;
-        node = page->nodes[node].first_child;
-    }
-    if (!page->nodes[node].is_text || source_of(page, page->nodes[node].content).length > 64) return false;
-    write_span text = span_trim(text_of(page, node));
-    if (text.length > 2 && span_is(span_from(text, text.length - 2), "\u00a0")) text.length -= 2;
-    if (text.length > 4) return false;
-    for (size_t index = 0; index < sizeof(signs) / sizeof(*signs); index++)
-        if (span_is(text, signs[index])) return span_has(raw_attribute(page, link, "href"), "#");
-    return false;
-}
-
 // The copy of a lazily loaded image that is meant for browsers without scripts.
 static bool is_image_fallback(write_page *page, uint32_t node) {
     uint32_t previous = page->nodes[node].previous;
@@ -239,8 +237,10 @@ static write_role final_role(const role_pass *pass, uint32_t node) {
     if (node == page->options->root) return facts.role;
     if (mocra_write_is_line_number(page, node, pass->pre_depth > 0)) return ROLE_SKIP;
     bool is_empty = !(facts.contents & HAS_CONTENT) && (facts.role == ROLE_INLINE || element == MOCRA_HTML_I);
-    if (is_empty && facts.hints & (HINT_LABELLED | HINT_VALUE) && is_icon(pass, node)) return ROLE_ICON;
-    if (facts.role == ROLE_LINK && is_permalink(page, node)) return ROLE_SKIP;
+    bool may_be_icon = facts.hints & (HINT_LABELLED | HINT_VALUE) || pass->item_depth > 0;
+    if (is_empty && may_be_icon && is_icon(pass, node)) return ROLE_ICON;
+    if ((facts.role == ROLE_LINK || facts.hints & HINT_EDIT) && mocra_write_is_page_tool(page, node))
+        return ROLE_SKIP;
     if (element == MOCRA_HTML_NOSCRIPT && is_image_fallback(page, node)) return ROLE_SKIP;
     return facts.role;
 }
@@ -251,6 +251,7 @@ static uint16_t own_contents(const write_page *page, uint32_t node) {
     bool has_content = facts.contents & HAS_CONTENT;
     switch (facts.role) {
     case ROLE_IMAGE:
+    case ROLE_PLAYER:
         return HAS_IMAGE;
     case ROLE_MATH:
         return HAS_TEXT | HAS_PLAIN_TEXT | HAS_WORDS | HAS_MATH;
@@ -300,6 +301,7 @@ static void count_depths(role_pass *pass, uint32_t node, uint32_t step) {
     uint8_t element = pass->page->nodes[node].element;
     if (facts.role == ROLE_PRE) pass->pre_depth += step;
     if (facts.role == ROLE_CODE) pass->code_depth += step;
+    if (facts.role == ROLE_ITEM) pass->item_depth += step;
     if (facts.role == ROLE_LINK || element == MOCRA_HTML_BUTTON) pass->control_depth += step;
     if (element == MOCRA_HTML_TD || facts.hints & HINT_CELL) pass->cell_depth += step;
 }
@@ -317,17 +319,37 @@ static void set_apart(role_pass *pass, uint32_t node) {
     mocra_write_joint_enter(page, &pass->joint, node);
 }
 
+// The styles that reach a node from its parent. An inline element that only a style strikes out is like
+// `del`.
+static write_facts with_inherited_style(const role_pass *pass, uint32_t node, write_facts facts) {
+    const write_page *page = pass->page;
+    if (facts.hints & HINT_STRUCK && (facts.role == ROLE_INLINE || facts.role == ROLE_STRIKE) &&
+        pass->pre_depth == 0) {
+        facts.role = ROLE_STRIKE;
+        facts.hints &= ~(uint32_t)HINT_STRUCK;
+    }
+    if (node == page->options->root) return facts;
+    uint32_t inherited = HINT_STRUCK | (facts.hints & HINT_FLOWING ? 0 : HINT_KEEPS_LINES);
+    const mocra_html_node *item = &page->nodes[node];
+    facts.hints |= page->facts[item->parent].hints & inherited;
+    // White space that only lays out the source between blocks is no line.
+    if (facts.hints & HINT_KEEPS_LINES && item->is_text && facts.contents == 0 &&
+        page->facts[item->previous != 0 ? item->previous : item->parent].role >= ROLE_BLOCK)
+        facts.hints &= ~(uint32_t)HINT_KEEPS_LINES;
+    return facts;
+}
+
 static bool enter(void *context, uint32_t node) {
     role_pass *pass = context;
     write_page *page = pass->page;
-    write_facts facts = page->facts[node] = facts_of(pass, node);
+    write_facts facts = page->facts[node] = with_inherited_style(pass, node, facts_of(pass, node));
     note_source(pass, node);
     set_apart(pass, node);
     if (facts.role == ROLE_MATH || facts.role == ROLE_ICON)
         for (uint32_t part = node; (part = mocra_html_tree_next(page->tree, part, node)) != 0;)
             note_source(pass, part);
     if (facts.role == ROLE_SKIP || facts.role == ROLE_TEXT || facts.role == ROLE_MATH ||
-        facts.role == ROLE_ICON || !is_kept(page, node)) {
+        facts.role == ROLE_ICON || facts.role == ROLE_PLAYER || !is_kept(page, node)) {
         add_to_parent(page, node);
         return false;
     }
@@ -348,4 +370,11 @@ size_t mocra_write_assign_roles(write_page *page) {
     role_pass pass = {.page = page, .source_start = UINT32_MAX};
     walk(page, page->options->root, &pass, enter, leave);
     return pass.source_end > pass.source_start ? pass.source_end - pass.source_start : 0;
+}
+
+bool mocra_content_is_struck(const mocra_html_tree *tree, uint32_t node) {
+    const write_page page = {.tree = tree, .nodes = tree->nodes};
+    if (role_of_element(&page, node) == ROLE_STRIKE) return true;
+    write_span tag = source_of(&page, tree->nodes[node].attributes);
+    return span_has(tag, "line-through") && mocra_write_hints(&page, node) & HINT_STRUCK;
 }

@@ -2,8 +2,8 @@
 // cells.
 #include "write_grid.h"
 
-// The elements that may lie between a superscript and its text.
-enum { INDEX_DEPTH_MAX = 4 };
+// Marking a text moves it, so the nesting is limited.
+enum { MARK_DEPTH_MAX = 4 };
 
 typedef struct text_writer {
     write_page *page;
@@ -14,6 +14,11 @@ typedef struct text_writer {
     // The cell being written, or 0, and where it starts in the output.
     uint32_t cell;
     size_t cell_start;
+    // Where the open superscripts, subscripts and struck texts start, and where the last marked index ended.
+    size_t mark_starts[MARK_DEPTH_MAX];
+    uint32_t mark_depth;
+    uint32_t strike_depth;
+    size_t index_end;
 } text_writer;
 
 static bool enter(void *context, uint32_t node);
@@ -64,21 +69,86 @@ static void separate_block(text_writer *writer, uint32_t node) {
     separate(writer, is_line ? 1 : 2);
 }
 
-// A number raised or lowered directly after a digit would otherwise join it: 10^6 must not become 106.
-static void mark_index(text_writer *writer, uint32_t node) {
-    write_page *page = writer->page;
-    if (writer->gap || !(page->facts[node].hints & HINT_AFTER_DIGIT) || !is_digit(last_byte(&page->out)))
-        return;
-    uint32_t child = node;
-    for (int depth = 0; depth < INDEX_DEPTH_MAX && child != 0; depth++) {
-        if (page->facts[child].role <= ROLE_TEXT || page->facts[child].role >= ROLE_BREAK) break;
-        child = page->nodes[child].first_child;
+// Puts marks around what was written from `start` on, without its outer white space.
+static void enclose(write_buffer *out, size_t start, const char *opening, const char *closing) {
+    size_t length = strlen(opening);
+    while (start < out->length && out->data[start] <= ' ') start++;
+    if (start >= out->length || !reserve(out, length)) return;
+    memmove(out->data + start + length, out->data + start, out->length - start);
+    memcpy(out->data + start, opening, length);
+    out->length += length;
+    put_string(out, closing);
+}
+
+// Whether raised or lowered text would change the meaning of its base by joining it, as in 2^n and 10^6.
+// Ordinals, signs such as ® and [1], and the numbers of a chemical formula do not.
+static bool needs_mark(write_span index, uint8_t base, bool is_raised) {
+    static const char *const suffixes[] = {"st", "nd", "rd", "th", "er", "re", "ère", "ème", "tm", "sm"};
+    for (size_t at = 0; is_raised && at < sizeof suffixes / sizeof *suffixes; at++)
+        if (span_is(index, suffixes[at])) return false;
+    uint8_t first = index.data[0];
+    if (is_digit(first)) return is_raised || !is_letter(base);
+    // 0xce and 0xcf begin the Greek letters.
+    return is_letter(first) || first == '-' || first == '+' || first == '(' || first == 0xce ||
+           first == 0xcf || span_starts(index, "−") || span_starts(index, "–");
+}
+
+// Whether an index needs parentheses to show where it ends.
+static bool is_compound(write_span index) {
+    if (index.data[0] == '(' && index.data[index.length - 1] == ')') return false;
+    for (size_t at = 1; at < index.length; at++) {
+        if (is_digit(index.data[at - 1]) && is_letter(index.data[at])) return true;
+        bool is_operator =
+            memchr(" +-*/=^", index.data[at], 7) != NULL || span_starts(span_from(index, at), "−");
+        if (is_operator && at + 1 < index.length) return true;
     }
-    if (child != 0 && page->facts[child].role != ROLE_TEXT) return;
-    write_span text =
-        child != 0 && !(page->facts[child].hints & HINT_APART) ? text_of(page, child) : (write_span){0};
-    if (text.length > 0 && (is_digit(text.data[0]) || text.data[0] == '-' || span_starts(text, "−")))
-        put_byte(&page->out, page->facts[node].role == ROLE_SUPERSCRIPT ? '^' : '_');
+    return false;
+}
+
+static void mark_index(text_writer *writer, size_t start, bool is_raised) {
+    write_buffer *out = &writer->page->out;
+    if (start == 0 || start >= out->length || out->data[start - 1] <= ' ') return;
+    write_span index = span_from(span_of(out), start);
+    if (!needs_mark(index, out->data[start - 1], is_raised)) return;
+    if (is_compound(index))
+        enclose(out, start, is_raised ? "^(" : "_(", ")");
+    else
+        enclose(out, start, is_raised ? "^" : "_", "");
+    writer->index_end = out->length;
+}
+
+static void open_mark(text_writer *writer) {
+    if (writer->mark_depth < MARK_DEPTH_MAX)
+        writer->mark_starts[writer->mark_depth] = writer->page->out.length;
+    writer->mark_depth++;
+}
+
+static void close_mark(text_writer *writer, write_role role) {
+    writer->strike_depth -= role == ROLE_STRIKE;
+    if (--writer->mark_depth >= MARK_DEPTH_MAX) return;
+    size_t start = writer->mark_starts[writer->mark_depth];
+    if (role != ROLE_STRIKE)
+        mark_index(writer, start, role == ROLE_SUPERSCRIPT);
+    else if (writer->strike_depth == 0)
+        enclose(&writer->page->out, start, "~~", "~~");
+}
+
+static void put_break(text_writer *writer) {
+    separate(writer, writer->line_feeds > 0 ? 2 : 1);
+}
+
+static void put_text(text_writer *writer, uint32_t node) {
+    write_page *page = writer->page;
+    write_facts facts = page->facts[node];
+    write_span text = text_of(page, node), line;
+    size_t start = page->out.length;
+    // What follows an exponent must not extend it.
+    bool joins_index =
+        start == writer->index_end && text.length > 0 && (is_letter(text.data[0]) || is_digit(text.data[0]));
+    writer->gap |= joins_index || facts.hints & (HINT_APART | HINT_APART_IN_TEXT);
+    for (; take_line(facts, &text, &line); put_break(writer)) put_words(writer, line);
+    put_words(writer, line);
+    if (facts.hints & HINT_STRUCK && writer->strike_depth == 0) enclose(&page->out, start, "~~", "~~");
 }
 
 static void put_apart(text_writer *writer, write_span text) {
@@ -116,7 +186,9 @@ static bool enter(void *context, uint32_t node) {
     bool is_display;
     switch (role) {
     case ROLE_SKIP:
+    case ROLE_PLAYER:
         return false;
+    case ROLE_CHECKBOX:
     case ROLE_ICON:
         put_apart(writer, label_of(page, node));
         return false;
@@ -126,8 +198,7 @@ static bool enter(void *context, uint32_t node) {
             put_apart(writer, attribute_of(page, node, "alt"));
         return false;
     case ROLE_TEXT:
-        writer->gap |= (page->facts[node].hints & (HINT_APART | HINT_APART_IN_TEXT)) != 0;
-        put_words(writer, text_of(page, node));
+        put_text(writer, node);
         return false;
     case ROLE_MATH: {
         write_span tex = mocra_write_tex(page, node, &is_display);
@@ -140,7 +211,7 @@ static bool enter(void *context, uint32_t node) {
         put_code(writer, node);
         return false;
     case ROLE_BREAK:
-        separate(writer, writer->line_feeds > 0 ? 2 : 1);
+        put_break(writer);
         return false;
     case ROLE_LINK:
         // Style sheets set adjacent links apart.
@@ -152,7 +223,9 @@ static bool enter(void *context, uint32_t node) {
         return true;
     case ROLE_SUPERSCRIPT:
     case ROLE_SUBSCRIPT:
-        mark_index(writer, node);
+    case ROLE_STRIKE:
+        writer->strike_depth += role == ROLE_STRIKE;
+        open_mark(writer);
         return true;
     case ROLE_TABLE:
         separate_block(writer, node);
@@ -171,7 +244,9 @@ static void leave(void *context, uint32_t node) {
     text_writer *writer = context;
     write_role role = writer->page->facts[node].role;
     writer->item_depth -= role == ROLE_ITEM;
-    if (role == ROLE_SPACED)
+    if (role == ROLE_SUPERSCRIPT || role == ROLE_SUBSCRIPT || role == ROLE_STRIKE)
+        close_mark(writer, role);
+    else if (role == ROLE_SPACED)
         writer->gap = true;
     else if (role >= ROLE_BLOCK)
         separate_block(writer, node);

@@ -102,3 +102,30 @@ write_span mocra_write_image_url(write_page *page, uint32_t node) {
     write_span value = mocra_write_image_reference(page, node);
     return value.length > 0 ? resolve(page, value) : value;
 }
+
+// Frames also hold advertisements, forms and counters.
+static bool is_player_frame(write_page *page, uint32_t node) {
+    if (has_attribute(page, node, "allowfullscreen")) return true;
+    write_span url = mocra_write_image_reference(page, node);
+    return span_has(url, "/embed/") || span_has(url, "//player.");
+}
+
+write_span mocra_write_player_url(write_page *page, uint32_t node) {
+    const mocra_html_node *nodes = page->nodes;
+    if (nodes[node].element == MOCRA_HTML_IFRAME)
+        return is_player_frame(page, node) ? mocra_write_image_url(page, node) : (write_span){0};
+    // A video that plays by itself, without controls, is a background.
+    if (has_attribute(page, node, "autoplay") && !has_attribute(page, node, "controls"))
+        return (write_span){0};
+    write_span url = mocra_write_image_url(page, node);
+    for (uint32_t child = nodes[node].first_child; child != 0 && url.length == 0; child = nodes[child].next)
+        if (nodes[child].element == MOCRA_HTML_SOURCE) url = mocra_write_image_url(page, child);
+    return url;
+}
+
+write_span mocra_write_player_label(write_page *page, uint32_t node) {
+    write_span title = mocra_write_trim_start(attribute_of(page, node, "title"));
+    if (title.length > 0) return title;
+    const char *kind = span_is(source_of(page, page->nodes[node].content), "audio") ? "Audio" : "Video";
+    return (write_span){(const uint8_t *)kind, strlen(kind)};
+}

@@ -9,6 +9,7 @@
 
 #include "mocra_content_metadata.h"
 #include "mocra_content_select.h"
+#include "mocra_content_write.h"
 
 #define REQUIRE(condition) require((condition), #condition, __LINE__)
 
@@ -63,7 +64,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     else
         REQUIRE(mocra_html_tree_init(&tree, data, size - start, url_length == 2) == 0);
     uint8_t *keep = malloc(tree.count);
-    REQUIRE(mocra_content_select(&tree, keep) == 0);
+    int result = mocra_content_select(&tree, keep);
+    REQUIRE(result == 0 || result == MOCRA_CONTENT_DOUBTFUL);
+    uint8_t label[MOCRA_CONTENT_LABEL_BYTES_MAX];
+    for (uint32_t node = 1; node < tree.count; node++)
+        if (!tree.nodes[node].is_text) REQUIRE(mocra_content_icon_label(&tree, node, label) <= sizeof label);
     for (uint32_t node = 0; node < tree.count; node++)
         REQUIRE(keep[node] <= MOCRA_CONTENT_KEEP_HIDDEN &&
                 (keep[node] == 0 || keep[tree.nodes[node].parent] != 0));

@@ -8,6 +8,9 @@
 #define MOCRA_CONTENT_OUTPUT_BYTES_BASE 1048576
 #define MOCRA_CONTENT_OUTPUT_GROWTH_MAX 8
 
+// A longer label is no icon's.
+#define MOCRA_CONTENT_LABEL_BYTES_MAX 200
+
 typedef enum mocra_content_format {
     MOCRA_CONTENT_TEXT = 0,
     MOCRA_CONTENT_MARKDOWN,
@@ -43,6 +46,13 @@ typedef struct mocra_content_output {
 // The attributes that may name an image's file, in order of preference; NULL after the last. Those that end
 // in "srcset" hold a list of candidates.
 const char *mocra_content_image_attribute(size_t index);
+
+// The text that an icon, a checkbox or a switch stands for. Returns its length, which is 0 for other
+// elements. `out` has MOCRA_CONTENT_LABEL_BYTES_MAX bytes.
+size_t mocra_content_icon_label(const mocra_html_tree *tree, uint32_t node, uint8_t *out);
+
+// Whether an element's name, inline style or utility class strikes out its text.
+bool mocra_content_is_struck(const mocra_html_tree *tree, uint32_t node);
 
 // Runs in linear time. Returns 0, or -ENOMEM with nothing to free.
 int mocra_content_write(const mocra_html_tree *tree, const mocra_content_options *options,

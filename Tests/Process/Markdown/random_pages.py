@@ -30,7 +30,7 @@ class Generator:
         parts = self.random.choices(["a", "(", ")", "_", "*", "&amp;amp;", " b", "|", "`", "é", "<"], k=3)
         return "/to?" + "".join(parts)
 
-    def inline(self, depth: int = 0, in_link: bool = False) -> str:
+    def inline(self, depth: int = 0, around: tuple[str, ...] = ()) -> str:
         parts = []
         for _ in range(self.random.randint(1, 3)):
             tag = self.random.choice(
@@ -40,11 +40,12 @@ class Generator:
                 parts.append("<br>")
             elif tag == "img":
                 parts.append(f'<img src="{self.url()}" alt="{self.text()}">')
-            elif tag == "" or depth > 3 or (tag == "a" and in_link):
+            # Links cannot nest, and a nested superscript gains a caret.
+            elif tag == "" or depth > 3 or (tag in ("a", "sup") and tag in around):
                 parts.append(self.text())
             else:
                 href = f' href="{self.url()}"' if tag == "a" else ""
-                parts.append(f"<{tag}{href}>{self.inline(depth + 1, in_link or tag == 'a')}</{tag}>")
+                parts.append(f"<{tag}{href}>{self.inline(depth + 1, (*around, tag))}</{tag}>")
         # Code of several lines that is all of its paragraph would be a code block.
         return "".join(parts) + ("." if depth == 0 and "<code>" in "".join(parts) else "")
 
