@@ -17,6 +17,7 @@ package struct VisibleText: Sendable {
     /// With white space collapsed.
     package let text: String
     /// The targets of links, the sources and labels of images, and other marks beside the text, one a line.
+    /// The marks are for icons, checkboxes, struck or raised text, and the indentation of code.
     package let references: String
     package let hasPasswordField: Bool
 
@@ -26,13 +27,24 @@ package struct VisibleText: Sendable {
         for selector in ignored { reader.mark(selector, as: .ignored) }
         reader.read()
         (text, hasPasswordField) = (reader.text.text, reader.hasPasswordField)
-        references = reader.references.joined(separator: "\n")
+        // A page whose text has not loaded may have the icon of a spinner, and still has to count as blank.
+        references = (reader.references + (text.isEmpty ? [] : reader.marks)).joined(separator: "\n")
     }
 }
 
 private struct RegionReader {
     enum Role: UInt8 {
         case none, region, surrounding, hidden, ignored
+    }
+
+    /// The markup that changes what a text means.
+    struct Style: OptionSet {
+        static let struck = Style(rawValue: 1)
+        static let raised = Style(rawValue: 2)
+        static let lowered = Style(rawValue: 4)
+        static let preformatted = Style(rawValue: 8)
+
+        let rawValue: UInt8
     }
 
     private static let main = HTMLSelector(literal: "main, [role=main]")
@@ -64,13 +76,18 @@ private struct RegionReader {
     ]
 
     private let document: HTMLDocument
-    /// These three are by node. `selected` is as `mocra_content_select` writes it.
+    /// These four are by node. `selected` is as `mocra_content_select` writes it.
     private var roles: [Role]
     private var isInRegion: [Bool]
     private var selected: [UInt8]
+    private var styles: [Style]
     private var bytesLeft: Int = .max
+    /// The cells and list items so far, which tell an icon that has moved from one that has not.
+    private var placeCount: Int = 0
+    private var label = [UInt8](repeating: 0, count: Int(MOCRA_CONTENT_LABEL_BYTES_MAX))
     private(set) var text = CollapsedText()
     private(set) var references: [String] = []
+    private(set) var marks: [String] = []
     private(set) var hasPasswordField: Bool = false
 
     init(_ document: HTMLDocument, _ extent: VisibleText.Extent) {
@@ -78,10 +95,11 @@ private struct RegionReader {
         roles = Array(repeating: .none, count: document.nodeCount)
         isInRegion = Array(repeating: false, count: document.nodeCount)
         selected = Array(repeating: 0, count: document.nodeCount)
+        styles = Array(repeating: [], count: document.nodeCount)
         isInRegion[0] = true
         if case .start(let bytes) = extent { bytesLeft = bytes }
         guard !document.isXML else { return }
-        if bytesLeft == .max { selected = document.mainContentMask() }
+        if bytesLeft == .max { selected = document.contentSelection().mask }
         if case .wholePage = extent {
             mark(Self.hidden, as: .hidden)
             return
@@ -141,11 +159,13 @@ private struct RegionReader {
             let before = text.count
             document.collect(node, &text)
             bytesLeft -= text.count - before
+            addStyle(of: node)
             return
         }
         if document.isXML { return addTag(number) }
         if HTMLNode.standsApart(node) { text.separate() }
         let element = mocra_html_element(UInt32(node.element))
+        addState(of: number, node)
         if element == MOCRA_HTML_A, let target = document.attribute("href", of: number) {
             references.append(target)
         } else if element == MOCRA_HTML_IMG, let source = document.attribute("src", of: number) {
@@ -153,16 +173,58 @@ private struct RegionReader {
             let names = parts.dropFirst().filter { Self.imageParameters.contains($0.prefix { $0 != "=" }) }
             references.append((parts.prefix(1) + names).joined(separator: "&"))
             if let label = document.attribute("alt", of: number) { references.append(label) }
-        } else if element == MOCRA_HTML_S
-            || element == MOCRA_HTML_OTHER && HTMLNode(document: document, number: number).name == "del"
-        {
-            references.append("<del>")
         } else if element == MOCRA_HTML_INPUT, let type = document.attribute("type", of: number) {
             if type == "password" { hasPasswordField = true }
             if type == "submit" || type == "button", let label = document.attribute("value", of: number) {
                 references.append(label)
             }
         }
+    }
+
+    /// Notes what an element shows without text, as the writers of content read it.
+    private mutating func addState(of number: UInt32, _ node: mocra_html_node) {
+        let element = mocra_html_element(UInt32(node.element))
+        var style = styles[Int(node.parent)]
+        if element == MOCRA_HTML_SUP { style.insert(.raised) }
+        if element == MOCRA_HTML_SUB { style.insert(.lowered) }
+        if element == MOCRA_HTML_PRE { style.insert(.preformatted) }
+        let tree = unsafe document.tree
+        if unsafe mocra_content_is_struck(tree, number) { style.insert(.struck) }
+        styles[Int(number)] = style
+        if element == MOCRA_HTML_TD || element == MOCRA_HTML_LI { placeCount += 1 }
+        guard !style.contains(.preformatted) else { return }
+        let length = unsafe mocra_content_icon_label(tree, number, &label)
+        if length > 0 {
+            marks.append("<icon \(placeCount)> " + String(decoding: label[..<length], as: UTF8.self))
+        }
+    }
+
+    private mutating func addStyle(of node: mocra_html_node) {
+        let style = styles[Int(node.parent)]
+        guard !style.isEmpty else { return }
+        let form = mocra_html_form(UInt32(node.form))
+        if style != .preformatted {
+            let words = document.decoded(node.content.start..<node.content.end, form)[...].trimmed
+            if !words.isEmpty { marks.append("<\(style.rawValue)> \(words)") }
+            return
+        }
+        let indents: [Int] = unsafe document.withMeaning(node.content, form) { bytes in
+            var indents: [Int] = []
+            var isInIndent = false
+            for index in 0..<bytes.count {
+                let byte = unsafe bytes[index]
+                if byte == UInt8(ascii: "\n") {
+                    indents.append(0)
+                    isInIndent = true
+                } else if isInIndent, byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") {
+                    indents[indents.count - 1] += 1
+                } else {
+                    isInIndent = false
+                }
+            }
+            return indents
+        }
+        for width in indents where width > 0 { marks.append("<indent \(width)>") }
     }
 
     /// In XML, names and attributes are data. The order of attributes is not.

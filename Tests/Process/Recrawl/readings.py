@@ -16,6 +16,7 @@ from harness import Lab, Skip, main, wait_until  # noqa: E402
 from sites import Reply, Site, links  # noqa: E402
 
 JSON, XML = "application/json", "application/xml"
+TICK = "<i class=fa-check></i>"
 NOTICE = "<h1>Back soon</h1><p>Our engineers are moving the catalogue to new machines."
 
 
@@ -73,6 +74,13 @@ def edited(run: int) -> dict[str, Reply]:
         "/file": page(product("jar", more=f'<p><a href="mailto:a?file=installer-{run}.0-linux.tar.gz">Get')),
         "/photo": page(product("cup", more=f'<img src="/image?url=%2Fcup{run}.png&w=64">')),
         "/struck": page(product("tin", more=["<p>19.99", "<p><del>19.99</del>"][run - 1])),
+        "/styled": page(product("urn", more=["<p><b>8", "<p><b class=line-through>8"][run - 1])),
+        "/other": page(product("vat", more=["<p><s>8</s> 9", "<p>8 <s>9</s>"][run - 1])),
+        "/power": page(product("jug", more=["<p>106", "<p>10<sup>6</sup>"][run - 1])),
+        "/indent": page(product("lid", more=f"<pre>if a:\n  b\n{'  ' * (run - 1)}c</pre>")),
+        "/icon": page(product("pin", more=f"<p><span role=img aria-label={['Up', 'Down'][run - 1]}></span>")),
+        "/ticked": page(product("peg", more=f"<p><input type=checkbox {['', 'checked'][run - 1]}> Paid")),
+        "/moved": page(product("cap", more=f"<table><tr>{'<td>' * run}{TICK}{'<td>' * (3 - run)}</table>")),
         "/submit": page(product("box", more=f"<input type=submit value={['Buy', 'Sold'][run - 1]}>")),
         "/heading": Reply(f"<div><header><h1>Bowl</h1><b>{run}9.99</b></header><p>{words('bowl')}</div>"),
         "/help": page(f"<h1>Paying by card</h1>The fee is {run} EUR. If the payment fails, try again later."),
