@@ -118,6 +118,7 @@ final class NodeHealth: Sendable {
             "dns", isDegraded: lookups >= Self.lookupsMax,
             "\(lookups) DNS lookups failed since the last response")
         let outage = manager.runtime.outage
+        if let outage, outage.part == .resolver { part("dns", isDegraded: true, outage.description) }
         part("network", isDegraded: outage != nil, outage?.description ?? "")
         part(
             "api", isDegraded: meter.isNearConnectionLimit,
