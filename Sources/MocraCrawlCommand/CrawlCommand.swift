@@ -236,9 +236,12 @@ package struct CrawlCommand: AsyncParsableCommand {
             plan = plan.merged(over: earlier)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
             if let wider = plan.wider(than: earlier), !reporting.quiet {
+                let effect =
+                    ["--include", "--exclude"].contains(wider)
+                    ? "replaces the earlier patterns, for queued URLs and those found from now on"
+                    : "applies only to URLs found from now on"
                 Terminal.printError(
-                    "mocra: \(wider) applies only to URLs found from now on; to fetch URLs skipped"
-                        + " earlier, start again with --fresh")
+                    "mocra: \(wider) \(effect); to fetch URLs skipped earlier, start again with --fresh")
             }
             return (plan, state, true)
         }

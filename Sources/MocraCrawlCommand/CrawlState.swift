@@ -125,7 +125,10 @@ package struct CrawlPlan: Codable, Equatable {
         plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
         plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
         plan.warcBodies = warcBodies ?? earlier.warcBodies
-        plan.blockLists = blockLists ?? earlier.blockLists
+        // A list that was left out by mistake must not send requests to its domains.
+        let known = earlier.blockLists ?? []
+        let added = (blockLists ?? []).map { URL(fileURLWithPath: $0).path }.filter { !known.contains($0) }
+        plan.blockLists = added.isEmpty ? earlier.blockLists : known + added
         plan.skipsNofollow = skipsNofollow ?? earlier.skipsNofollow
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies

@@ -3,6 +3,7 @@
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import urlsplit
 
 from harness import main, wait_until
 from streams import lines, ready, reload, result, send, stream_module, stream_node, verdicts, wait_for_results
@@ -46,6 +47,21 @@ def test_waiting_tasks_begin_at_a_renamed_step(lab):
     reload(node, module)
     assert {each["state"] for each in wait_for_results(lab, 15)} == {"completed"}
     assert "name" in lines(lab, "items")[-1]
+
+
+def test_a_restart_keeps_a_blocked_tasks_result_and_a_hosts_share_of_the_backlog(lab):
+    origin, blocked = lab.origin(), lab.directory / "blocked"
+    blocked.write_text(urlsplit(origin.url(3)).hostname)
+    node = ready(stream_node(lab, {"frontier": {"block_lists": [str(blocked)]}}, max_backlog=10))
+    verdicts(node, [{"id": "blocked", "url": origin.url(3)}])
+    assert result(node, "blocked")["error"] == "withdrawn"
+    origin.hold("slow")
+    verdicts(node, [{"url": origin.url(1, "slow", 1, n + 1)} for n in range(10)])
+    node.kill()
+    blocked.write_text("")
+    verdicts(ready(node), [{"id": "other", "url": origin.url(2)}])
+    origin.release("slow")
+    assert len(wait_for_results(lab, 12)) == 12 and result(node, "blocked")["state"] == "failed"
 
 
 def test_a_result_follows_its_items_and_names_a_refusal(lab):

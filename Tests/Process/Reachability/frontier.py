@@ -76,14 +76,16 @@ def test_a_block_list_covers_subdomains_and_seeds_until_it_is_lifted(lab):
     assert {host for host, _ in web.requests} == {"good.test", "notbad.test"}
     assert summary["skipped"]["withdrawn"] == 3, summary
     blocked.write_text("ads.test\n")
-    web.resume()
+    (lab.directory / "more").write_text("other.test")
+    web.resume("--block-list", "more")
     assert len(web.pages("bad.test")) == len(web.pages("a.b.bad.test")) == 4 and not web.pages("ads.test")
     assert len(set(web.items())) == len(web.items()) == 16
 
 
 def test_a_bad_block_list_stops_the_crawl_before_any_request(lab):
     web = Web(lab, ["good.test"], flat(1))
-    for content, message in [(b"a.test\nhttp://b.test/\n", "line 2"), ("a.test".encode("utf-16"), "UTF-8")]:
+    bad = {b"a.test\nhttp://b.test/\n": "line 2", b"a.test:80 shop": "line 1", "a".encode("utf-16"): "UTF-8"}
+    for content, message in bad.items():
         (lab.directory / "list").write_bytes(content)
         arguments = web.url("good.test"), *web.flags, "--no-state", "--block-list", "list"
         assert message in run(lab, "crawl", *arguments, code=2).stderr

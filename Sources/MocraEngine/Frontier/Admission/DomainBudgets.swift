@@ -51,7 +51,7 @@ final class DomainBudget: Sendable {
 
     /// Whether a host without pages may fetch its robots.txt. Twice the budget leaves room for hosts that are
     /// down or forbid crawling.
-    func admitsHost() -> Bool { newHosts.wrappingAdd(1, ordering: .relaxed).oldValue / 2 <= pagesMax }
+    func admitsHost() -> Bool { newHosts.wrappingAdd(1, ordering: .relaxed).oldValue / 2 < pagesMax }
 
     func began(_ count: Int) { pages.wrappingAdd(count, ordering: .relaxed) }
 }

@@ -63,8 +63,8 @@ struct BlockList: Sendable {
     private mutating func add(line: ArraySlice<UInt8>) -> Bool {
         let words = line.prefix { $0 != UInt8(ascii: "#") }.split { $0 == 0x20 || $0 == 0x09 }
         guard words.count > 1 else { return words.first.map { add(domain: $0) } ?? true }
-        let isAddress =
-            words[0].contains(UInt8(ascii: ":")) || words[0].allSatisfy { ASCII.isDigit($0) || $0 == 0x2E }
+        let address = String(decoding: words[0].prefix { $0 != UInt8(ascii: "%") }, as: UTF8.self)
+        let isAddress = address == "0" || address == "0.0.0.0" || InternetAddress(address) != nil
         // A hosts file also has names such as localhost, which are not meant as blocks.
         return isAddress && words.dropFirst().allSatisfy { !$0.contains(0x2E) || add(domain: $0) }
     }

@@ -3,7 +3,7 @@ import MocraFastPath
 /// The rows of a stream's unfinished tasks, in table `meta`. They are deleted when their task ends.
 ///
 /// ```
-/// "task_open/" | task key:                  accepted at | id | meta
+/// "task_open/" | task key:                  accepted at | id | meta | hash of the host, if known
 /// "task_page/" | task key | page (8 bytes): flags | items | error | warnings | URL | status | message
 /// "task_lost/" | frontier key:              id | meta | page, or 0 | a page's row
 /// ```
@@ -23,12 +23,14 @@ struct TaskRows: Sendable {
     // MARK: Writing
 
     static func putOpen(
-        _ key: TaskKey, _ tag: TaskTag, at moment: WallClockInstant, _ batch: inout StoreBatch
+        _ key: TaskKey, _ tag: TaskTag, host: UInt64? = nil, at moment: WallClockInstant,
+        _ batch: inout StoreBatch
     ) {
         var row = RowWriter(capacity: 16 + tag.id.utf8.count + tag.metaJSON.utf8.count)
         row.signed(moment.milliseconds)
         row.text(tag.id)
         row.text(tag.metaJSON)
+        if let host { row.number(host) }
         batch.put(.meta, name(open, key), row.bytes)
     }
 
@@ -72,6 +74,16 @@ struct TaskRows: Sendable {
             return true
         }
         return tasks
+    }
+
+    /// Visits the unfinished tasks whose rows name a host.
+    func forEachHost(_ visit: (TaskKey, _ host: UInt64) -> Void) throws(StoreError) {
+        try store.scanMeta(Self.open) { name, value throws(RowError) in
+            var reader = RowReader(value)
+            _ = (try reader.signed(), try reader.text(), try reader.text())
+            if !reader.isAtEnd { visit(try Self.key(in: name, after: Self.open), try reader.number()) }
+            return true
+        }
     }
 
     /// Nil if the task has ended, or is unknown.

@@ -77,7 +77,9 @@ final class PersistentCommitPath: CommitPath {
         let commit = makeCommit(page.entry, .filtered(reason), record, on: lane)
         (commit.changes, commit.participant) = (page.changes, page.participant)
         commit.isRetryable = reason == .robots && lane.lacksRobots(page.id) && canRetryLater(page)
+        // An input or a task has got its row or result, and must not get a second one.
         if let kept = DeferredURLs.Reason(reason), page.rules?.reach.carriesWork != true,
+            page.participant == nil,
             let key = page.page.place?.key
         {
             let candidate = commit.candidate

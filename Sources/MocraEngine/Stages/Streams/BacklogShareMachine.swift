@@ -2,7 +2,7 @@
 /// of other hosts, so those may exceed the limit by half.
 struct BacklogShareMachine: Sendable {
     private let backlogMax: Int
-    /// The unfinished tasks that this process has accepted.
+    /// Those of the unfinished tasks.
     private var hosts: [TaskKey: UInt64] = [:]
     private var counts: [UInt64: Int] = [:]
     private var heavyHosts: Set<UInt64> = []

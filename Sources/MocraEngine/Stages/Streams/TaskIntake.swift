@@ -56,7 +56,8 @@ struct TaskIntake: Sendable {
             guard receipt.value == nil else { return FrontierStore.Admission() }
             let now = WallClockInstant.now()
             var (verdicts, found): ([TaskVerdict], [FrontierStore.Found]) = (verdicts, [])
-            for (task, isNew) in zip(valid, try stream.ledger.open(valid.map(\.tag), at: now, &batch))
+            for (task, isNew) in zip(
+                valid, try stream.ledger.open(valid.map(\.tag), hosts: hosts, at: now, &batch))
             where isNew {
                 verdicts[task.index] = .accepted
                 found.append((task.candidate, nil))

@@ -76,7 +76,8 @@ final class TaskLedger: Sendable {
 
     /// Opens the tasks that are neither unfinished nor have a result. Returns whether each is new. Only one
     /// store thread may call it, so that a duplicate's commit cannot overtake that of its task.
-    func open(_ tags: [TaskTag], at now: WallClockInstant, _ batch: inout StoreBatch) throws(StoreError)
+    func open(_ tags: [TaskTag], hosts: [UInt64], at now: WallClockInstant, _ batch: inout StoreBatch)
+        throws(StoreError)
         -> [Bool]
     {
         let keys = tags.map(\.key)
@@ -90,7 +91,7 @@ final class TaskLedger: Sendable {
             }
         }
         for index in keys.indices where areNew[index] {
-            TaskRows.putOpen(keys[index], tags[index], at: now, &batch)
+            TaskRows.putOpen(keys[index], tags[index], host: hosts[index], at: now, &batch)
         }
         return areNew
     }

@@ -65,7 +65,9 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         (pagesMax, ownership) = (min(options.maxPages, standing.pagesMax ?? .max), context.urlRules.ownership)
         shards = durable.frontier.outbox.remote?.map
         let backlogMax = (max(1, options.maxBacklog) - 1) / (shards?.count ?? 1) + 1
-        backlog = Mutex(BacklogShareMachine(backlogMax: backlogMax))
+        var share = BacklogShareMachine(backlogMax: backlogMax)
+        try TaskRows(store: durable.frontier.store).forEachHost { share.opened($0, host: $1) }
+        backlog = Mutex(share)
         sharedHosts = context.modules[0].taskRules.keptInScope.map { Set($0.map(\.host)) }
         rows = TaskRows(store: durable.frontier.store)
         // A shard's tasks are acknowledged once its journal has them.
@@ -221,6 +223,8 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         upkeep?.cancel()
         await upkeep?.value
     }
+
+    func itemsDelivered(wasInterrupted: Bool) async { await storeRefusals() }
 
     func report(to progress: inout RunProgress) { progress.backlog = ledger.backlog }
 
