@@ -277,6 +277,8 @@ typedef struct window_share {
     window_path *path;  // NULL: the loop has no window
     fetch_list queued;
     fetch_list throttled;
+    uint32_t favourite;  // the fetch whose connection may exceed the memory budget
+    bool has_favourite;
     uint32_t in_flight;
     bool is_busy;     // counted in the path's `busy_loops`
     bool is_starved;  // and in its `starved_loops`

@@ -22,7 +22,6 @@ typedef struct window_prober {
     } witnesses[WITNESSES_MAX];
     uint32_t turn;
     int fds[PROBES];
-    uint32_t hosts;     // different ones among the probes
     uint64_t began_ns;  // 0 unless the probes are open
     uint64_t next_ns;
     uint64_t counted_ns;

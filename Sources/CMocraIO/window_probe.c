@@ -42,20 +42,21 @@ void window_prober_close(window_prober *prober) {
 // The witnesses take turns, so that none is asked often.
 static void open_probes(window_prober *prober, const mocra_loop *loop) {
     const mocra_address *chosen[PROBES];
-    prober->hosts = 0;
-    for (uint32_t i = 0; i < WITNESSES_MAX && prober->hosts < PROBES; i++) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < WITNESSES_MAX && count < PROBES; i++) {
         uint32_t place = prober->turn++ % WITNESSES_MAX;
         uint64_t seen_ns = prober->witnesses[place].seen_ns;
         if (seen_ns != 0 && loop->now < seen_ns + WITNESS_NS)
-            chosen[prober->hosts++] = &prober->witnesses[place].address;
+            chosen[count++] = &prober->witnesses[place].address;
     }
-    if (prober->hosts == 0) {
+    // One or two servers may have stopped, or banned the crawler.
+    if (count < PROBES) {
         prober->is_blocked = false;
         return;
     }
     prober->began_ns = loop->now;
     for (uint32_t i = 0; i < PROBES; i++) {
-        const mocra_address *address = chosen[i % prober->hosts];
+        const mocra_address *address = chosen[i];
         prober->fds[i] = -1;
         // An attempt that fails at once reads as refused.
         if (connection_open_socket(loop, address, &prober->fds[i]) == MOCRA_OK)
@@ -79,8 +80,7 @@ static void read_probes(window_prober *prober, uint64_t now) {
     }
     if (accepted == 0 && silent > 0 && now < prober->began_ns + SECOND_NS) return;
     window_prober_close(prober);
-    // One or two servers that refuse may simply have stopped.
-    prober->is_blocked = accepted == 0 && (silent > refused || (refused > 0 && prober->hosts == PROBES));
+    prober->is_blocked = accepted == 0 && silent + refused > 0;
     prober->next_ns = prober->is_blocked ? now : now + PAUSE_NS;
 }
 

@@ -42,10 +42,9 @@ static void reserve(fetch *item, uint64_t bytes) {
     item->reserved_bytes = bytes;
 }
 
-// A loop on which nothing else runs may exceed the budget, so that every wait ends.
-static bool has_memory(mocra_loop *loop, uint64_t bytes, uint32_t running) {
+static bool has_memory(mocra_loop *loop, uint64_t bytes) {
     uint64_t reserved = atomic_load_explicit(&reserved_bytes, memory_order_relaxed);
-    if (running == 0 || bytes == 0 || reserved + bytes <= loop->options.window_body_bytes_max) return true;
+    if (bytes == 0 || reserved + bytes <= loop->options.window_body_bytes_max) return true;
     loop->window.short_of_memory_ns = loop->now;
     return false;
 }
@@ -86,7 +85,8 @@ static bool admit(mocra_loop *loop, fetch *item) {
     window_share *own = &loop->window;
     uint64_t bytes = item->body_bytes_max < own->body_estimate ? item->body_bytes_max : own->body_estimate;
     if (item->lookup_only) bytes = 0;
-    if (is_over_cap(loop) || !has_memory(loop, bytes, own->in_flight)) {
+    // A loop on which nothing else runs may exceed the budget, so that every wait ends.
+    if (is_over_cap(loop) || (own->in_flight > 0 && !has_memory(loop, bytes))) {
         set_flag(&own->is_starved, &own->path->starved_loops, false);
         return false;
     }
@@ -108,6 +108,13 @@ bool window_enter(mocra_loop *loop, fetch *item) {
 }
 
 // Transfers
+
+// Whether the fetch shares a connection with the one that may exceed the memory budget. A throttled stream
+// stops its whole connection, so bodies that wait for each other's memory could otherwise all stand still.
+static bool may_overdraw(mocra_loop *loop, const fetch *item) {
+    const window_share *own = &loop->window;
+    return own->has_favourite && fetch_at(loop, own->favourite)->connection == item->connection;
+}
 
 static void throttle(mocra_loop *loop, fetch *item) {
     connection *carrier = connection_at(loop, item->connection);
@@ -141,8 +148,8 @@ void window_body_grew(mocra_loop *loop, fetch *item) {
     if (declared > limit) declared = limit;
     if (held > item->reserved_bytes || declared > item->reserved_bytes) {
         uint64_t wanted = declared >= held ? declared : 2 * held;
-        uint32_t others = loop->window.in_flight - loop->window.throttled.count - (item->throttled_ns == 0);
-        bool fits = item->wanted_bytes == 0 && has_memory(loop, wanted - item->reserved_bytes, others);
+        bool fits = item->wanted_bytes == 0 &&
+                    (may_overdraw(loop, item) || has_memory(loop, wanted - item->reserved_bytes));
         reserve(item, fits ? wanted : held);
         if (!fits) item->wanted_bytes = wanted;
     }
@@ -151,6 +158,7 @@ void window_body_grew(mocra_loop *loop, fetch *item) {
 
 void window_leave(mocra_loop *loop, fetch *item, int error) {
     window_share *own = &loop->window;
+    if (own->favourite == item->index) own->has_favourite = false;
     if (item->state == FETCH_QUEUED) take_out(loop, &own->queued, item);
     if (item->throttled_ns != 0) window_unthrottle(loop, item);
     if (item->has_place) {
@@ -225,11 +233,20 @@ bool window_extends(mocra_loop *loop, fetch *item) {
 
 static void resume_transfers(mocra_loop *loop) {
     window_share *own = &loop->window;
-    while (own->throttled.count > 0 && !is_over_cap(loop)) {
-        fetch *item = fetch_at(loop, own->throttled.first);
+    if (own->throttled.count == 0 || is_over_cap(loop)) return;
+    // Memory goes to the bodies in the order in which they began to wait.
+    bool is_short = false;
+    for (uint32_t index = own->throttled.first; index != MOCRA_NONE;) {
+        fetch *item = fetch_at(loop, index);
+        index = item->window_next;
         uint64_t missing =
             item->wanted_bytes > item->reserved_bytes ? item->wanted_bytes - item->reserved_bytes : 0;
-        if (!has_memory(loop, missing, own->in_flight - own->throttled.count)) return;
+        is_short = is_short || !has_memory(loop, missing);
+        if (is_short && !own->has_favourite) {
+            own->favourite = item->index;
+            own->has_favourite = true;
+        }
+        if (is_short && !may_overdraw(loop, item)) continue;
         reserve(item, item->wanted_bytes);
         window_unthrottle(loop, item);
         if (!item->is_paused) fetch_set_phase(loop, item, PHASE_IDLE);

@@ -111,7 +111,7 @@ public struct ConfigurationKey: Sendable {
         let example =
             switch unit {
             case .bytes: ", or a size such as \"64MiB\""
-            case .bytesPerSecond: ", or a rate such as \"50Mbit\""
+            case .bytesPerSecond: ", or a rate such as \"50Mbit\", \"1.5Gbit\" or \"5MB\""
             case .count, .milliseconds, .seconds: ""
             }
         return "\(range.lowerBound / unit.storedPerOne) to \(range.upperBound / unit.storedPerOne)\(unitText)"

@@ -150,6 +150,12 @@ extension ConfigurationKey {
     /// Parses digits with an optional unit suffix. Returns nil for other text, or on overflow.
     private static func number(_ text: String, _ unit: NumberUnit) -> Int? {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
+        if unit == .bytesPerSecond, text.dropFirst(digits.count).first == "." {
+            let rest = text.dropFirst(digits.count + 1)
+            let decimals = rest.prefix { $0.isASCII && $0.isNumber }.count
+            guard 1...3 ~= decimals, !rest.contains(".") else { return nil }
+            return number(String(digits + rest), unit).map { $0 / [10, 100, 1_000][decimals - 1] }
+        }
         guard !digits.isEmpty, let number = Int(digits) else { return nil }
         let suffix = text.dropFirst(digits.count)
         var factor = unit.storedPerOne

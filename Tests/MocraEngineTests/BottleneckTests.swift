@@ -6,16 +6,18 @@ import Testing
 @Suite struct BottleneckTests {
     @Test func theLastRetriesDoNotOutweighTheCrawl() {
         var history = BottleneckHistory()
-        for _ in 0..<2 { history.record(.link, jobs: 100) }
+        for _ in 0..<2 { history.record(.link, pages: 100) }
         #expect(history.main == nil)
-        for _ in 0..<30 { history.record(.politeness, jobs: 1) }
+        for _ in 0..<30 { history.record(.politeness, pages: 1) }
         #expect(history.main == .link && history.current == .politeness)
+        history.record(nil, pages: 500)
+        #expect(history.main == nil)
     }
 
     @Test func aLaneThatWaitsForItsHostsDoesNotHideAnothersLimit() {
         var (polite, busy) = (BottleneckHistory(), BottleneckHistory())
-        polite.record(.politeness, jobs: 1)
-        busy.record(.cpu, jobs: 1)
+        polite.record(.politeness, pages: 1)
+        busy.record(.cpu, pages: 1)
         polite.add(busy)
         var progress = RunProgress()
         progress.bottlenecks = polite

@@ -88,6 +88,13 @@ struct ConfigurationTests {
         #expect(names.count == 187)
     }
 
+    @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])
+    func `a rate may have decimals`(text: String, bytes: Int?) {
+        var configuration = EngineConfiguration()
+        try? configuration.set("download_config.max_bandwidth", text)
+        #expect(configuration.download.maxBandwidthBytesPerS == bytes)
+    }
+
     @Test func `the defaults are valid`() {
         #expect(EngineConfiguration().validate().isEmpty)
     }

@@ -42,25 +42,25 @@ struct BottleneckHistory: Sendable, Equatable {
     /// As of the last sample.
     private(set) var current: Bottleneck?
     private var samples: Int = 0
-    /// The jobs that began under each, so that a long wait for the last retries does not outweigh the crawl.
-    private var jobs: [Bottleneck: Int] = [:]
+    /// The pages that arrived under each, or under none. A long wait for the last retries thus weighs little.
+    private var pages: [Bottleneck?: Int] = [:]
 
-    /// The one that most of the work was done under.
+    /// The one that most pages were fetched under.
     var main: Bottleneck? {
-        guard samples >= Self.samplesMin, let most = jobs.values.max() else { return nil }
-        return Bottleneck.allCases.first { jobs[$0] == most }
+        guard samples >= Self.samplesMin, let most = pages.values.max(), most > 0 else { return nil }
+        return Bottleneck.allCases.first { pages[$0] == most }
     }
 
-    mutating func record(_ bottleneck: Bottleneck?, jobs count: Int) {
+    mutating func record(_ bottleneck: Bottleneck?, pages count: Int) {
         current = bottleneck
         samples += 1
-        if let bottleneck { jobs[bottleneck, default: 0] += count }
+        pages[bottleneck, default: 0] += count
     }
 
     /// Adds another lane's.
     mutating func add(_ other: BottleneckHistory) {
         current = Bottleneck.allCases.first { $0 == current || $0 == other.current }
         samples = max(samples, other.samples)
-        jobs.merge(other.jobs, uniquingKeysWith: +)
+        pages.merge(other.pages, uniquingKeysWith: +)
     }
 }

@@ -77,7 +77,7 @@ private actor ArchiveSpool {
 
     init(_ uploader: PartUploader, _ context: SinkContext, _ events: AsyncStream<Event>.Continuation) {
         (self.uploader, self.context, self.events) = (uploader, context, events)
-        pages = ArchiveQueue(isCompressed: OutputCompression(path: uploader.name(of: 1)) == .gzip)
+        pages = ArchiveQueue(isCompressed: uploader.destination.compression == .gzip)
     }
 
     deinit { thread.stop() }

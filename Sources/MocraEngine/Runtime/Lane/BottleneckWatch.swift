@@ -13,7 +13,7 @@ final class BottleneckWatch {
     private(set) var samples: BottleneckHistory = BottleneckHistory()
 
     private let loop: RingLoop?
-    private var jobs: Int = 0
+    private var pages: Int = 0
     private var sampledAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var busyUs: Int = 0
 
@@ -23,15 +23,15 @@ final class BottleneckWatch {
     }
 
     func jobStarted() {
-        jobs += 1
         if !alarm.isSet { beginInterval() }
     }
+
+    func pageArrived() { pages += 1 }
 
     func sample(on lane: isolated CrawlLane) {
         alarm.fired()
         let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
-        samples.record(hasWork ? find(on: lane) : nil, jobs: jobs)
-        jobs = 0
+        samples.record(hasWork ? find(on: lane) : nil, pages: exchange(&pages, with: 0))
         if hasWork { beginInterval() }
     }
 

@@ -93,6 +93,7 @@ struct PageFetcher: Sendable {
         }
         lane.statistics.hostTimings.record(host, fetchMs: fetchMs, at: now)
         lane.statistics.meter.fetched(timing)
+        lane.bottlenecks.pageArrived()
         let response = Response(
             download, pending: attempt.page, depth: attempt.entry.depth, fetchMs: fetchMs,
             fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
