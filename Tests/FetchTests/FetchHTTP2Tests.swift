@@ -78,6 +78,21 @@ struct FetchHTTP2Tests {
         #expect(log.allSatisfy { $0.request.hasSuffix("HTTP/2.0") })
     }
 
+    @Test("streams that wait for memory do not stop each other for good")
+    func sharesMemory() async throws {
+        let server = try await onThread { try Server() }
+        try await withFetcher {
+            $0.caFile = server.caPath
+            $0.window = FetchWindow(maxBytesPerS: 1 << 36, bodyBytesMax: 4 << 20)
+        } _: { fetcher in
+            _ = try await fetcher.get(server.url + "/a")
+            try await withThrowingTaskGroup(of: Int.self) { group in
+                for _ in 0..<6 { group.addTask { try await fetcher.get(server.url + "/large").bodyBytes } }
+                for try await bytes in group { #expect(bytes == Self.large.count) }
+            }
+        }
+    }
+
     @Test("hundreds of fetches at once share the connections that there are")
     func multiplexes() async throws {
         let server = try await onThread { try Server() }
