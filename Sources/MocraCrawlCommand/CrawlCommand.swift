@@ -36,7 +36,7 @@ package struct CrawlCommand: AsyncParsableCommand {
     @Argument(help: ArgumentHelp("Seed URLs.", valueName: "url"))
     var urls: [String] = []
     @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
-    @OptionGroup(title: "Python spiders") var spiderOptions: SpiderOptions
+    @OptionGroup(title: "Python spiders") var spiderOptions: CrawlSpiderOptions
     @OptionGroup(title: "Scope and limits") var scope: ScopeOptions
     @OptionGroup(title: "Output") var items: ItemOptions
     @OptionGroup(title: "Content") var contentOptions: ContentOptions
@@ -57,7 +57,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         try LocalPath.check([
             "--state": storage.state, "--resume": storage.resume, "--cache": cacheOptions.cache,
         ])
-        guard seeds.module == nil || spiderOptions.spider == nil else {
+        guard seeds.module == nil || spiderOptions.common.spider == nil else {
             throw ValidationError("--module and --spider both define the crawl: use only one")
         }
         guard !storage.retryFailed || storage.resume != nil && !storage.fresh && schedule.every == nil else {
@@ -115,6 +115,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         options.history.adoptsRows = changeOptions.adoptRows
         do {
             let configuration = try engineConfiguration(plan, state)
+            try plan.warnAboutSpiderPoliteness(configuration)
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
             try Self.checkPlace(ofIdentity: configuration.identity.file, state: state?.path)
@@ -127,7 +128,8 @@ package struct CrawlCommand: AsyncParsableCommand {
             // One that never came to its first item has yet to begin its file.
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             let sinks = try CrawlOutputs(plan).sinks(
-                appending: isBegun ? plan.outputs : continued, capacity: configuration.channel.capacity,
+                appending: isBegun ? plan.outputs : continued + plan.appendedSpiderFeeds(),
+                capacity: configuration.channel.capacity,
                 directory: state?.path, incarnation: goesOn ? try state?.incarnation() : nil)
             for sink in sinks { try engine.add(sink) }
         } catch let error as EngineError {
@@ -163,7 +165,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
         plan.proxies = network.proxy.isEmpty ? nil : network.proxy
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
-        (plan.module, plan.spider) = (seeds.module ?? spiderOptions.spider, spiderOptions.plan)
+        (plan.module, plan.spider) = (seeds.module ?? spiderOptions.common.spider, spiderOptions.plan)
         plan.render = network.render
         (plan.identity, plan.purposes) = (network.identity, Self.joined(politeness.purpose))
         plan.config = settings.config
@@ -177,6 +179,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         var plan = try requestedPlan(named)
         // A crawl that goes on knows what it is.
         let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
+        if !goesOn { try plan.adoptSpiderFeeds() }
         if let config = settings.config, plan.module == nil, named.isEmpty, !goesOn,
             try CrawlPlan.checkedLayers(config).hasModules
         {

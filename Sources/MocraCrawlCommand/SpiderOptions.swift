@@ -1,24 +1,28 @@
 import ArgumentParser
 internal import MocraEngine
-internal import MocraWorkers
+package import MocraWorkers
 internal import Synchronization
 
-/// The options of `mocra crawl` that name a Python spider.
-struct SpiderOptions: ParsableArguments {
+/// The options that name a Python spider.
+package struct SpiderOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Run the spider in this Python file instead of crawling a URL. It runs with your permissions.",
-            valueName: "file"))
+            """
+            Run this spider: a Python file, a Scrapy project, or the name of a spider in the current Scrapy \
+            project. It runs with your permissions.
+            """, valueName: "spider"))
     var spider: String?
-    @Option(help: ArgumentHelp("Which spider to run, if the file has several.", valueName: "name"))
+    @Option(
+        help: ArgumentHelp("Which spider to run, if the file or project has several.", valueName: "name"))
     var spiderName: String?
     @Option(
         name: [.customShort("a"), .long], parsing: .unconditionalSingleValue,
         help: ArgumentHelp("Pass an argument to the spider. Repeatable.", valueName: "name=value"))
     var spiderArg: [String] = []
     @Option(
-        help: ArgumentHelp("Number of processes that run the callbacks (default: 1).", valueName: "count"))
-    var spiderWorkers: Int?
+        name: [.customShort("s"), .long], parsing: .unconditionalSingleValue,
+        help: ArgumentHelp("Override a Scrapy setting of the spider. Repeatable.", valueName: "name=value"))
+    var spiderSetting: [String] = []
     @Option(
         help: ArgumentHelp(
             "Pass this environment variable to the spider, which gets few others. Repeatable.",
@@ -32,29 +36,57 @@ struct SpiderOptions: ParsableArguments {
             """, valueName: "path"))
     var python: String?
 
-    func validate() throws {
+    fileprivate static let missingSpider = ValidationError(
+        "-a, -s, --python and the --spider-… options require --spider")
+
+    package init() {}
+
+    package func validate() throws {
         let hasDetails =
-            spiderName != nil || !spiderArg.isEmpty || spiderWorkers != nil || !spiderEnv.isEmpty
-            || python != nil
-        guard spider != nil || !hasDetails else {
-            throw ValidationError("-a, --python and the --spider-… options require --spider FILE")
-        }
-        guard (1...SpiderCommand.workersMax).contains(spiderWorkers ?? 1) else {
-            throw ValidationError("--spider-workers: accepted: 1 to \(SpiderCommand.workersMax)")
-        }
-        guard spiderArg.allSatisfy({ $0.contains("=") && !$0.hasPrefix("=") }) else {
-            throw ValidationError("-a: accepted: NAME=VALUE")
+            spiderName != nil || python != nil || !(spiderArg + spiderSetting + spiderEnv).isEmpty
+        guard spider != nil || !hasDetails else { throw Self.missingSpider }
+        for (flag, values) in [("-a", spiderArg), ("-s", spiderSetting)]
+        where !values.allSatisfy({ $0.contains("=") && !$0.hasPrefix("=") }) {
+            throw ValidationError("\(flag): accepted: NAME=VALUE")
         }
         guard !spiderEnv.contains(where: { $0.contains("=") }) else {
             throw ValidationError("--spider-env: give only the variable's name")
         }
     }
 
-    var plan: SpiderCommand? {
+    /// Nil without `--spider`.
+    package var command: SpiderCommand? {
         guard let spider else { return nil }
-        var command = SpiderCommand(file: spider, python: python)
-        (command.name, command.workers, command.variables) = (spiderName, spiderWorkers, spiderEnv)
-        for (name, value) in spiderArg.map(CrawlPlan.setting) { command.arguments[name] = value }
+        var command = SpiderCommand(fileOrName: spider, name: spiderName, python: python)
+        (command.arguments, command.variables) = (Self.values(spiderArg), spiderEnv)
+        command.settings = spiderSetting.isEmpty ? nil : Self.values(spiderSetting)
+        return command
+    }
+
+    private static func values(_ texts: [String]) -> [String: String] {
+        var values: [String: String] = [:]
+        for (name, value) in texts.map(CrawlPlan.setting) { values[name] = value }
+        return values
+    }
+}
+
+/// The options of `mocra crawl` for a Python spider.
+struct CrawlSpiderOptions: ParsableArguments {
+    @OptionGroup var common: SpiderOptions
+    @Option(
+        help: ArgumentHelp("Number of processes that run the callbacks (default: 1).", valueName: "count"))
+    var spiderWorkers: Int?
+
+    func validate() throws {
+        guard common.spider != nil || spiderWorkers == nil else { throw SpiderOptions.missingSpider }
+        guard (1...SpiderCommand.workersMax).contains(spiderWorkers ?? 1) else {
+            throw ValidationError("--spider-workers: accepted: 1 to \(SpiderCommand.workersMax)")
+        }
+    }
+
+    var plan: SpiderCommand? {
+        var command = common.command
+        command?.workers = spiderWorkers
         return command
     }
 }
@@ -95,10 +127,50 @@ extension CrawlPlan {
         for (key, value) in try loadedSpider()?.settings ?? [] where layers.source(of: key) == .builtIn {
             do throws(ConfigurationError) {
                 try configuration.set(key, value)
+                guard key == "download_config.timeout", let seconds = Int(value) else { continue }
+                // Scrapy has one timeout, which must also cover a slow first byte.
+                for phase in ["download_config.first_byte_timeout_ms", "download_config.idle_timeout_ms"]
+                where layers.source(of: phase) == .builtIn {
+                    try configuration.set(phase, "\(seconds * 1_000)")
+                }
             } catch {
                 throw Ending(Ending.wrongUse, "--spider: custom_settings: \(error)")
             }
         }
+    }
+
+    /// Warns about the spider's settings that are in effect and less polite than mocra's defaults.
+    func warnAboutSpiderPoliteness(_ configuration: EngineConfiguration) throws {
+        let (own, defaults) = (configuration.politeness, EngineConfiguration().politeness)
+        let settings = try loadedSpider()?.settings ?? []
+        let changes = [
+            ("--robots", "politeness.robots", "\(own.robots)", own.robots != defaults.robots),
+            ("--delay", "politeness.delay_ms", "\(own.delayMs)", own.delayMs < defaults.delayMs),
+            (
+                "--concurrency", "politeness.per_host_concurrency", "\(own.perHostConcurrency)",
+                own.perHostConcurrency > defaults.perHostConcurrency
+            ),
+        ]
+        let looser = changes.filter { _, key, value, isLooser in
+            isLooser && settings.contains { $0 == (key, value) }
+                && !flags.contains { $0.key == key && $0.value != nil }
+        }
+        guard !looser.isEmpty else { return }
+        Terminal.printError(
+            "mocra: warning: the spider's settings are less polite than the defaults: "
+                + looser.map { "\($0.0) \($0.2)" }.joined(separator: ", "))
+    }
+
+    /// Makes the spider's feeds the outputs, unless `-o` names others.
+    mutating func adoptSpiderFeeds() throws {
+        guard output == nil, let feeds = try loadedSpider()?.feeds, !feeds.isEmpty else { return }
+        (output, moreOutputs) = (feeds[0].path, feeds.count > 1 ? feeds.dropFirst().map(\.path) : nil)
+        if feeds.contains(where: \.isArray) { outputArray = true }
+    }
+
+    /// The feeds that a new crawl appends to, as Scrapy does.
+    func appendedSpiderFeeds() throws -> [String] {
+        try loadedSpider()?.feeds.filter(\.appends).map(\.path) ?? []
     }
 
     private func loadedSpider() throws -> LoadedSpider? {

@@ -3,15 +3,37 @@ import MocraFastPath
 
 /// The frames that mocra sends to a worker. `docs/worker-protocol.md` describes the fields.
 enum EngineMessage {
-    /// - Parameter run: Nil if the worker is only asked for its description.
-    static func hello(_ command: SpiderCommand, run: ExternalRun?) -> [UInt8] {
-        let arguments = command.arguments.sorted { $0.key < $1.key }
+    static func hello(_ command: SpiderCommand, for purpose: WorkerProcess.Purpose) -> [UInt8] {
+        func pairs(_ values: [String: String]) -> MessagePackValue {
+            .array(values.sorted { $0.key < $1.key }.flatMap { [.string($0.key), .string($0.value)] })
+        }
+        var (run, isRestart, trialRunsPipelines): (ExternalRun?, Bool, Bool?) = (nil, false, nil)
+        switch purpose {
+        case .description: break
+        case .run(let own, let restarts): (run, isRestart) = (own, restarts)
+        case .trial(let runsPipelines): trialRunsPipelines = runsPipelines
+        }
         return Frame.encoded(
             .fields([
                 "type": .string("hello"), "version": MessagePackValue(WorkerMessage.version),
+                "revision": MessagePackValue(WorkerMessage.revision),
                 "spider": .string(command.file), "name": command.name.map { .string($0) },
-                "arguments": .array(arguments.flatMap { [.string($0.key), .string($0.value)] }),
+                "arguments": pairs(command.arguments), "settings": command.settings.map(pairs),
                 "run": run.map { .string($0.id.description) }, "resumed": .boolean(run?.isResumed ?? false),
+                "restarted": .boolean(isRestart), "workers": MessagePackValue(command.workerCount),
+                "trial": .boolean(trialRunsPipelines != nil),
+                "pipelines": trialRunsPipelines.map { .boolean($0) },
+            ]))
+    }
+
+    static func request(call: Int, url: WebURL, callback: String?, keywords: String?, meta: String?)
+        -> [UInt8]
+    {
+        Frame.encoded(
+            .fields([
+                "type": .string("request"), "id": MessagePackValue(call), "url": .string(url.href),
+                "callback": callback.map { .string($0) }, "cb_kwargs": keywords.map { .string($0) },
+                "meta": meta.map { .string($0) },
             ]))
     }
 
@@ -29,7 +51,7 @@ enum EngineMessage {
             .fields([
                 "type": .string("response"), "id": MessagePackValue(call), "request": request,
                 "status": MessagePackValue(response.status), "headers": .array(headers),
-                "body": .binary(body),
+                "body": .binary(body), "encoding": legacyEncoding(of: response).map { .string($0) },
             ]), sizeHint: body.count)
     }
 
@@ -46,6 +68,17 @@ enum EngineMessage {
 
     static func close(_ ending: ExternalRun.Ending) -> [UInt8] {
         Frame.encoded(.fields(["type": .string("close"), "reason": .string(ending.rawValue)]))
+    }
+
+    /// The encoding of a text that is not UTF-8, unless its `Content-Type` names one.
+    private static func legacyEncoding(of response: borrowing Response) -> String? {
+        let type = response.contentType
+        guard type?.charset == nil, type?.isText ?? response.isHTML else { return nil }
+        let isMarkup = type.map { $0.isHTML || $0.isXML } ?? true
+        let encoding = response.withBody { body in
+            unsafe HTMLText.with(body, charset: nil, isMarkup: isMarkup) { _, encoding in encoding }
+        }
+        return encoding == .utf8 ? nil : encoding.name
     }
 
     private static func fields(of request: Request, depth: Int, redirects: [WebURL]) -> MessagePackValue {

@@ -8,13 +8,15 @@ package struct LoadedSpider: Sendable {
     private static let settingKeys: Set<String> = [
         "crawler.request_max_retries", "download_config.max_redirects", "download_config.max_response_size",
         "download_config.timeout", "download_config.user_agent", "frontier.max_depth", "frontier.max_pages",
-        "politeness.delay_ms", "politeness.per_host_concurrency", "politeness.robots",
+        "frontier.max_url_length", "politeness.delay_ms", "politeness.per_host_concurrency",
+        "politeness.robots",
     ]
     private static let timeoutMs: Int = 60_000
 
     package private(set) var code: ExternalCode
     /// Configuration keys, with the values that the spider asks for.
     package let settings: [(key: String, value: String)]
+    package let feeds: [SpiderFeed]
     package let warnings: [String]
 
     /// Runs the spider's file in a worker of its own, without calling any callback. This call blocks.
@@ -24,7 +26,7 @@ package struct LoadedSpider: Sendable {
             throw WorkerError("a spider cannot set \(other.name)")
         }
         settings = description.settings.map { ($0.name, $0.value) }
-        warnings = description.warnings
+        (feeds, warnings) = (description.feeds, description.warnings)
         code = ExternalCode(name: description.name, step: SpiderStep(command))
         (code.digest, code.usesCookies) = (description.digest, description.usesCookies)
         code.headers = try description.headers.headerFields()
@@ -47,28 +49,19 @@ package struct LoadedSpider: Sendable {
 
     private static func describe(_ command: SpiderCommand) throws(WorkerError) -> SpiderDescription {
         try checkFile(of: command)
-        let process = try WorkerProcess(command, run: nil)
+        let process = try WorkerProcess(command, for: .description)
         var inbox = WorkerInbox(process)
-        let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
-        var event = WorkerInbox.Event.nothing
-        do throws(ProtocolError) {
-            while case .nothing = event, LoopInstant.now() < deadline { event = try inbox.next() }
-        } catch {
-            process.end()
-            throw WorkerError("the spider's worker broke the protocol: \(error)")
-        }
-        if case .ended = event {
-            throw WorkerError(
-                "\(process.interpreter) \(process.end(graceMs: 1_000)) before it had loaded the spider; if"
-                    + " it lacks the package mocra-crawler, install that or choose another Python")
-        }
+        let description = try inbox.description(timeoutMs: timeoutMs)
         process.end()
-        switch event {
-        case .message(.describe(let description), _): return description
-        case .message(.error(_, let message), _): throw WorkerError(message)
-        case .message: throw WorkerError("the spider's worker broke the protocol: it sent no description")
-        case .nothing, .ended:
-            throw WorkerError("the spider did not load within \(HumanText.duration(ms: timeoutMs))")
-        }
+        if command.settings != nil { try description.requireRevision(for: "--spider-setting") }
+        return description
+    }
+}
+
+extension SpiderDescription {
+    /// Refuses a worker that would ignore what the first revision of the protocol has added.
+    func requireRevision(for feature: String) throws(WorkerError) {
+        guard revision < 1 else { return }
+        throw WorkerError("\(feature) needs mocra-crawler 0.4 or later: upgrade it")
     }
 }

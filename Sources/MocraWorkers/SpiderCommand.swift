@@ -9,14 +9,17 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
     /// The variables that a worker always gets. Any other may hold one of mocra's secrets.
     private static let inherited: Set<String> = [
         "HOME", "LANG", "LANGUAGE", "LD_LIBRARY_PATH", "PATH", "PYTHONDONTWRITEBYTECODE", "PYTHONHOME",
-        "PYTHONPATH", "PYTHONUSERBASE", "TMPDIR", "TZ", "VIRTUAL_ENV",
+        "PYTHONPATH", "PYTHONUSERBASE", "SCRAPY_PROJECT", "SCRAPY_SETTINGS_MODULE", "TMPDIR", "TZ",
+        "VIRTUAL_ENV",
     ]
 
-    /// An absolute path.
+    /// An absolute path: that of a Python file, of a Scrapy project or of its `scrapy.cfg`.
     package private(set) var file: String
     /// Nil if the file has only one spider.
     package var name: String?
     package var arguments: [String: String] = [:]
+    /// Scrapy settings that override the spider's. Nil without any, as in the plans of older versions.
+    package var settings: [String: String]?
     package var workers: Int?
     /// The names of further environment variables to pass on.
     package var variables: [String] = []
@@ -33,12 +36,32 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
         self.python = python.map { $0.contains("/") ? absolute($0) : $0 }
     }
 
+    /// Takes a word that is neither a file nor a project for the name of a spider, if the working directory
+    /// is in a Scrapy project. A project's package often has the name of its spider.
+    package init(fileOrName text: String, name: String?, python: String?) {
+        self.init(file: text, python: python)
+        self.name = name
+        var status = stat()
+        let isFile = unsafe stat(file, &status) == 0 && status.st_mode & S_IFMT != S_IFDIR
+        guard name == nil, !isFile, !text.contains("/"), !text.hasSuffix(".py"), ![".", ".."].contains(text),
+            unsafe access(file + "/scrapy.cfg", F_OK) != 0
+        else { return }
+        let folders = FileManager.default.currentDirectoryPath.split(separator: "/")
+        for count in (0...folders.count).reversed() {
+            let path = "/" + (folders.prefix(count) + ["scrapy.cfg"]).joined(separator: "/")
+            guard unsafe access(path, F_OK) == 0 else { continue }
+            (file, self.name) = (path, text)
+            return
+        }
+    }
+
     /// This command, completed by the one with which a crawl began.
     package func merged(over earlier: SpiderCommand) -> SpiderCommand {
         var command = self
         (command.name, command.python) = (name ?? earlier.name, python ?? earlier.python)
         command.workers = workers ?? earlier.workers
         command.arguments.merge(earlier.arguments) { own, _ in own }
+        command.settings = earlier.settings?.merging(settings ?? [:]) { _, own in own } ?? settings
         command.variables += earlier.variables.filter { !variables.contains($0) }
         return command
     }
@@ -79,4 +102,6 @@ package struct WorkerError: Error, CustomStringConvertible {
     package let description: String
 
     init(_ description: String) { self.description = description }
+
+    init(_ error: ProtocolError) { self.init("the spider's worker broke the protocol: \(error)") }
 }

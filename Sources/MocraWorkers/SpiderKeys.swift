@@ -23,13 +23,8 @@ package struct SpiderKeys {
             }
             command.variables.append(variable)
         }
-        if let value = table.value("args"), var arguments = table.table("args", value) {
-            for entry in arguments.all() {
-                command.arguments[entry.key] = entry.value.typed
-                guard entry.value.typed == nil else { continue }
-                arguments.fault(entry.key, entry.value, "found \(entry.value.found), accepted: a string")
-            }
-        }
+        command.arguments = Self.texts("args", in: &table) ?? [:]
+        command.settings = Self.texts("settings", in: &table)
         guard path != nil else { return nil }
         do throws(WorkerError) {
             if isEnabled { try LoadedSpider.checkFile(of: command) }
@@ -41,10 +36,22 @@ package struct SpiderKeys {
                     "spider \(name) asks for \(key) = \(value), which a node takes only from its own settings"
                 )
             }
+            if !spider.feeds.isEmpty { warn("spider \(name): a node writes to its own sinks, not to FEEDS") }
             return spider.code
         } catch {
             table.fault("spider", error.description)
             return nil
         }
+    }
+
+    private static func texts(_ key: String, in table: inout TableReader) -> [String: String]? {
+        guard let value = table.value(key), var entries = table.table(key, value) else { return nil }
+        var texts: [String: String] = [:]
+        for entry in entries.all() {
+            texts[entry.key] = entry.value.typed
+            guard entry.value.typed == nil else { continue }
+            entries.fault(entry.key, entry.value, "found \(entry.value.found), accepted: a string")
+        }
+        return texts
     }
 }

@@ -12,6 +12,8 @@ final class SpiderStep: ExternalNode {
         var users: Int = 0
         /// Those of the seeds, summed by code and subject.
         var warnings: [CrawlWarning] = []
+        /// Why the last attempt at the seeds ended early.
+        var seedFailure: String?
     }
 
     static let key: NodeKey = "spider"
@@ -32,12 +34,23 @@ final class SpiderStep: ExternalNode {
         runs.withLock { $0[run.id, default: OpenRun(workers: WorkerGroup(command, run))].users += 1 }
     }
 
-    func close(_ run: RunIdentifier, _ ending: ExternalRun.Ending) async {
+    func close(_ run: RunIdentifier, _ ending: ExternalRun.Ending) async -> [CrawlWarning] {
         let last = runs.withLock { runs -> OpenRun? in
             runs[run]?.users -= 1
             return runs[run]?.users == 0 ? runs.removeValue(forKey: run) : nil
         }
-        await last?.workers.close(ending)
+        guard let last else { return [] }
+        func warning(_ code: String, _ what: String, _ failure: String, _ remedy: String) -> CrawlWarning {
+            let cause = "\(what) failed: \(failure.prefix { $0 != "\n" })"
+            return CrawlWarning(code: code, severity: .limit, cause: cause, remedy: remedy)
+        }
+        let seeds = last.seedFailure.map {
+            warning("spider_start_failed", "start", $0, "fix it, and requeue its dead letter")
+        }
+        let closing = await last.workers.close(ending).map {
+            warning("spider_not_closed", "closing", $0, "what it writes at the end may be missing")
+        }
+        return [seeds].compactMap(\.self) + closing
     }
 
     func takeWarnings(of run: RunIdentifier) -> [CrawlWarning] {
@@ -69,6 +82,14 @@ final class SpiderStep: ExternalNode {
 
     func handlesFailure(of request: Request) -> Bool { request.meta[MetaKey.errback] != nil }
 
+    func takes(status: Int, of request: Request) -> Bool {
+        request.meta[MetaKey.statuses]?.contains("\(status)") == true
+    }
+
+    func takesRefresh(of request: Request) -> Bool {
+        request.meta[MetaKey.statuses]?.contains("refresh") == true
+    }
+
     func cookies(of request: Request) -> [Cookie] { request.givenCookies }
 
     func generate(_ input: NoInput, _ context: GenerateContext, into outlet: RequestOutlet) async throws {
@@ -79,6 +100,9 @@ final class SpiderStep: ExternalNode {
             let id = workers.nextCallID()
             let reply = try await workers.call(
                 id, EngineMessage.start(call: id, isFirst: isFirst), isForSeeds: true)
+            runs.withLock { $0[context.run]?.seedFailure = reply.failure }
+            // A worker of revision 0 sends no position with an exception.
+            if let failure = reply.failure, reply.position == 0 { throw WorkerError(failure) }
             let first = reply.position - reply.requests.count
             if first < position { (restarts, occurrences) = (restarts + 1, [:]) }
             if reply.position > furthest { (furthest, restarts) = (reply.position, 0) }
@@ -93,6 +117,10 @@ final class SpiderStep: ExternalNode {
                     continue
                 }
                 try await outlet.send(Self.seed(request, &occurrences))
+            }
+            if let failure = reply.failure {
+                try await outlet.finish()
+                throw WorkerError(failure)
             }
             guard reply.hasMore else { return }
         }
@@ -115,10 +143,11 @@ final class SpiderStep: ExternalNode {
     // MARK: Responses
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        let (workers, url) = (try workers(of: context.run), response.url)
+        let (workers, request) = (try workers(of: context.run), response.request)
         let id = workers.nextCallID()
         let frame = EngineMessage.response(call: id, response)
-        return try Self.output(try await workers.call(id, frame), on: url)
+        return try PageOutput(try await workers.call(id, frame), for: request)
+            .finish(keepsParts: !workers.run.tracksChanges)
     }
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
@@ -126,7 +155,9 @@ final class SpiderStep: ExternalNode {
             return try await handleFailure(failure, of: response.request, context)
         }
         // The engine follows redirects and refreshes.
-        if response.isSuccess || response.redirectTarget != nil { return NodeOutput() }
+        let isFollowed =
+            response.redirectTarget != nil && !takes(status: response.status, of: response.request)
+        if response.isSuccess || isFollowed { return NodeOutput() }
         return try await parse(response, context)
     }
 
@@ -137,55 +168,7 @@ final class SpiderStep: ExternalNode {
         let workers = try workers(of: context.run)
         let id = workers.nextCallID()
         let frame = EngineMessage.failure(call: id, failure, of: request, context)
-        return try Self.output(try await workers.call(id, frame), on: request.url)
-    }
-
-    private static func output(_ reply: WorkerOutput, on page: WebURL) throws(WorkerError) -> NodeOutput {
-        var output = NodeOutput()
-        for item in reply.items { output.emit(try ItemText(item)) }
-        for given in reply.requests {
-            if let request = try given.request(on: page) {
-                output.follow(request)
-            } else {
-                output.warn(.invalidURL(given.url))
-            }
-        }
-        for warning in reply.warnings { output.warn(CrawlWarning(warning, example: page.href)) }
-        if reply.stopsRun { output.stop() }
-        return output
-    }
-}
-
-/// An item that a worker has encoded. It is checked, because sinks take each line for a JSON object.
-private struct ItemText: JSONRepresentable {
-    private let bytes: [UInt8]
-
-    init(_ text: String) throws(WorkerError) {
-        bytes = Array(text.utf8)
-        guard bytes.first == UInt8(ascii: "{"), bytes.last == UInt8(ascii: "}"),
-            !bytes.contains(where: { $0 < 0x20 })
-        else { throw WorkerError("an item is not a JSON object on one line") }
-        do throws(ExtractionError) {
-            _ = try JSONDocument(text)
-        } catch {
-            throw WorkerError("an item is not valid JSON: \(error)")
-        }
-    }
-
-    func writeJSON(to writer: inout JSONWriter) { writer.raw(bytes.span) }
-}
-
-extension CrawlWarning {
-    fileprivate init(_ warning: WorkerOutput.Warning, example: String = "") {
-        self.init(
-            code: warning.code, subject: warning.subject, example: example, cause: warning.cause,
-            remedy: warning.remedy)
-    }
-
-    fileprivate static func invalidURL(_ text: String) -> CrawlWarning {
-        CrawlWarning(
-            code: "spider_invalid_url", example: Redaction.text(String(text.prefix(200))),
-            cause: "requests were dropped, because they have no valid http or https URL",
-            remedy: "skip such links in the spider")
+        return try PageOutput(try await workers.call(id, frame), for: request)
+            .finish(keepsParts: !workers.run.tracksChanges)
     }
 }

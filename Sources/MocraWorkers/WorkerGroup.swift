@@ -15,9 +15,13 @@ final class WorkerGroup: Sendable {
         /// Those that have described their spider.
         var processes: [Int: WorkerProcess] = [:]
         var threadCount: Int = 0
+        /// The workers that have been started at least once.
+        var spawned: Set<Int> = []
         /// Set when the group closes. Only the workers that were sent `close` may run until the deadline.
         var closing: (workers: Set<Int>, deadline: LoopInstant)?
         var closer: Awaiter<Void>?
+        /// Why workers that were sent `close` did not close their spider.
+        var closeFailures: [String] = []
     }
 
     /// Why a worker's thread stops reading.
@@ -31,7 +35,7 @@ final class WorkerGroup: Sendable {
     private static let cancelledCloseMs: Int = 1_000
 
     private let command: SpiderCommand
-    private let run: ExternalRun
+    let run: ExternalRun
     private let state: Mutex<State>
     private let lastCall = Atomic<Int>(0)
     private let epoch = LoopInstant.now()
@@ -45,6 +49,8 @@ final class WorkerGroup: Sendable {
 
     func nextCallID() -> Int { lastCall.add(1, ordering: .relaxed).newValue }
 
+    /// An exception in the spider is the output's `failure`.
+    ///
     /// Errors: `WorkerError`, or `CancellationError`.
     func call(_ id: Int, _ frame: [UInt8], isForSeeds: Bool = false) async throws -> WorkerOutput {
         let reply = await withTaskCancellationHandler {
@@ -69,7 +75,9 @@ final class WorkerGroup: Sendable {
     }
 
     /// Lets idle workers close their spider, kills the others, and returns when all have ended.
-    func close(_ ending: ExternalRun.Ending) async {
+    ///
+    /// - Returns: The errors of closing.
+    func close(_ ending: ExternalRun.Ending) async -> [String] {
         let deadline = LoopInstant.now()
             .advanced(byMs: ending == .cancelled ? Self.cancelledCloseMs : run.timeoutMs)
         await Awaiter<Void>.wait { awaiter in
@@ -84,6 +92,7 @@ final class WorkerGroup: Sendable {
             for call in calls.values { call.awaiter.resume(.failure(CancellationError())) }
             if isClosed { awaiter.resume(()) }
         }
+        return state.withLock { $0.closeFailures }
     }
 
     /// Returns the calls that have failed. Resuming them under the lock could deadlock with a cancellation.
@@ -94,8 +103,9 @@ final class WorkerGroup: Sendable {
             switch action {
             case .spawn(let worker):
                 state.threadCount += 1
+                let isRestart = !state.spawned.insert(worker).inserted
                 let thread = NamedThread(name: "mocra-spider")
-                thread.post { self.serve(worker) }
+                thread.post { self.serve(worker, isRestart: isRestart) }
                 thread.stop()
             case .deliver(let call, let worker):
                 if let frame = state.calls[call]?.frame { state.processes[worker]?.send(frame) }
@@ -108,10 +118,10 @@ final class WorkerGroup: Sendable {
 
     // MARK: A worker's thread
 
-    private func serve(_ worker: Int) {
+    private func serve(_ worker: Int, isRestart: Bool) {
         let process: WorkerProcess
         do throws(WorkerError) {
-            process = try WorkerProcess(command, run: run)
+            process = try WorkerProcess(command, for: .run(run, isRestart: isRestart))
         } catch {
             return report(worker, .failed, reason: error.description)
         }
@@ -119,10 +129,15 @@ final class WorkerGroup: Sendable {
         do throws(ProtocolError) {
             end = try receive(from: process, worker)
         } catch {
-            end = .killed(.crashed, reason: "the spider's worker broke the protocol: \(error)")
+            end = .killed(.crashed, reason: WorkerError(error).description)
         }
         // Calls that are delivered from now on are queued again by `report`.
-        state.withLock { $0.processes[worker] = nil }
+        state.withLock { state in
+            state.processes[worker] = nil
+            if case .killed(_, let reason) = end, state.closing?.workers.contains(worker) == true {
+                state.closeFailures.append(reason)
+            }
+        }
         switch end {
         case .exited:
             report(worker, .crashed, reason: "the spider's worker \(process.end(graceMs: 1_000))")
@@ -167,14 +182,11 @@ final class WorkerGroup: Sendable {
                     let limit = HumanText.bytes(Self.outputBytesMax)
                     return .killed(.failed, reason: "the callback yielded more than \(limit) for one page")
                 }
-            case .message(.done(let call, let part), _):
+            case .message(.done(let call, let part), _), .message(.error(let call?, let part), _):
                 output.append(part)
-                try answer(call, of: worker, .success(output))
+                try answer(call, of: worker, output)
                 (output, outputBytes) = (WorkerOutput(), 0)
-            case .message(.error(let call?, let message), _):
-                try answer(call, of: worker, .failure(WorkerError(message)))
-                (output, outputBytes) = (WorkerOutput(), 0)
-            case .message(.error(nil, let message), _): return .killed(.failed, reason: message)
+            case .message(.error(nil, let rest), _): return .killed(.failed, reason: rest.failure ?? "")
             }
             if isOverdue(worker) {
                 return .killed(
@@ -185,7 +197,7 @@ final class WorkerGroup: Sendable {
         }
     }
 
-    private func answer(_ call: Int, of worker: Int, _ reply: Reply) throws(ProtocolError) {
+    private func answer(_ call: Int, of worker: Int, _ output: WorkerOutput) throws(ProtocolError) {
         let (isExpected, awaiter) = state.withLock { state -> (Bool, Awaiter<Reply>?) in
             guard state.machine.currentCall(of: worker) == call else { return (false, nil) }
             let actions = state.machine.answered(worker, atMs: nowMs)
@@ -193,7 +205,7 @@ final class WorkerGroup: Sendable {
             return (true, state.calls.removeValue(forKey: call)?.awaiter)
         }
         guard isExpected else { throw ProtocolError("the answer to call \(call) is out of order") }
-        awaiter?.resume(reply)
+        awaiter?.resume(.success(output))
     }
 
     private func isOverdue(_ worker: Int) -> Bool {

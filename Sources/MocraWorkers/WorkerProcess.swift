@@ -7,6 +7,15 @@ import Synchronization
 ///
 /// Isolation: one thread receives and ends it. Others may send, one at a time.
 final class WorkerProcess: Sendable {
+    enum Purpose {
+        /// It only describes the spider.
+        case description
+        /// - Parameter isRestart: Whether it replaces a worker of this run.
+        case run(ExternalRun, isRestart: Bool)
+        /// See `SpiderTrial`.
+        case trial(runsPipelines: Bool)
+    }
+
     /// `F_SETSIG`, which Glibc declares only with `_GNU_SOURCE`.
     private static let setSignal: Int32 = 10
 
@@ -21,29 +30,30 @@ final class WorkerProcess: Sendable {
     private let backlog = Atomic<Int>(0)
 
     /// Starts the process and sends `hello`. This call blocks.
-    init(_ command: SpiderCommand, run: ExternalRun?) throws(WorkerError) {
+    init(_ command: SpiderCommand, for purpose: Purpose) throws(WorkerError) {
         let (interpreter, environment) = (try command.interpreter(), try command.environment())
         let started: (process: pid_t, socket: FileDescriptor, lifeline: FileDescriptor)
         do throws(FileDescriptor.Failure) {
-            started = try Self.start(interpreter, environment)
+            started = try Self.start(interpreter, environment, for: purpose)
         } catch {
             throw WorkerError("\(interpreter) could not be started: \(error.reason)")
         }
         self.interpreter = interpreter
         (process, socket, lifeline) = started
         writer = NamedThread(name: "mocra-spider-tx")
-        send(EngineMessage.hello(command, run: run))
+        send(EngineMessage.hello(command, for: purpose))
     }
 
-    private static func start(_ interpreter: String, _ environment: [String]) throws(FileDescriptor.Failure)
-        -> (process: pid_t, socket: FileDescriptor, lifeline: FileDescriptor)
+    private static func start(_ interpreter: String, _ environment: [String], for purpose: Purpose)
+        throws(FileDescriptor.Failure) -> (process: pid_t, socket: FileDescriptor, lifeline: FileDescriptor)
     {
         let (socket, lifeline) = (try socketPair(), try socketPair())
         let (theirs, watched) = (socket.theirs.number, lifeline.theirs.number)
+        let input = if case .trial = purpose { STDIN_FILENO } else { watched }
         // Items may go to standard output, so whatever the spider prints goes to standard error.
         let process = try ProcessGroup.start(
             [interpreter, "-m", "mocra_crawler.worker"], environment: environment,
-            descriptors: [0: watched, 1: STDERR_FILENO, 2: STDERR_FILENO, 3: theirs, 4: theirs])
+            descriptors: [0: input, 1: STDERR_FILENO, 2: STDERR_FILENO, 3: theirs, 4: theirs])
         // These belong to the open socket, which the child shares (fcntl(2), "Managing signals"). Unlike the
         // end of its input, the signal also reaches a worker that hangs, and the processes that it started.
         _ = fcntl(watched, F_SETOWN, -process)
@@ -154,6 +164,39 @@ struct WorkerInbox {
         reader.append(buffer[..<count])
         unreportedBytes += count
         return try buffered() ?? .nothing
+    }
+
+    /// Returns `nothing` only after the timeout.
+    mutating func wait(timeoutMs: Int?) throws(WorkerError) -> Event {
+        let deadline = timeoutMs.map { LoopInstant.now().advanced(byMs: $0) }
+        var event = Event.nothing
+        do throws(ProtocolError) {
+            while case .nothing = event, deadline.map({ LoopInstant.now() < $0 }) ?? true {
+                event = try next()
+            }
+        } catch {
+            throw WorkerError(error)
+        }
+        return event
+    }
+
+    /// Waits for the worker's first message, and ends the worker unless that is a description.
+    mutating func description(timeoutMs: Int?) throws(WorkerError) -> SpiderDescription {
+        let problem: WorkerError
+        switch Result(catching: { () throws(WorkerError) -> Event in try wait(timeoutMs: timeoutMs) }) {
+        case .success(.message(.describe(let description), _)): return description
+        case .success(.ended):
+            throw WorkerError(
+                "\(process.interpreter) \(process.end(graceMs: 1_000)) before it had loaded the spider; if"
+                    + " it lacks the package mocra-crawler, install that or choose another Python")
+        case .success(.message(.error(_, let rest), _)): problem = WorkerError(rest.failure ?? "")
+        case .success(.message): problem = WorkerError(ProtocolError("it sent no description"))
+        case .success(.nothing):
+            problem = WorkerError("the spider did not load within \(HumanText.duration(ms: timeoutMs ?? 0))")
+        case .failure(let error): problem = error
+        }
+        process.end()
+        throw problem
     }
 
     private mutating func buffered() throws(ProtocolError) -> Event? {

@@ -7,10 +7,12 @@ enum MetaKey {
     static let callback: String = "callback"
     static let errback: String = "errback"
     static let context: String = "context"
-    /// Which of 429 and 503 the callback takes. The engine's `ExternalStage` reads it.
+    /// See `WorkerRequest.statuses`.
     static let statuses: String = "statuses"
     /// As in a `Cookie` header.
     static let cookies: String = "cookies"
+    /// In a dead letter: digests of the output that the page has committed, separated by spaces.
+    static let written: String = "written"
 }
 
 extension WorkerRequest {

@@ -1,25 +1,27 @@
-// `mocra parse`: what a declared module makes of one page.
 import ArgumentParser
 internal import Glibc
 internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
+internal import MocraWorkers
 
 struct ParseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "parse",
-        abstract: "Run a declared module on one page.",
+        abstract: "Run a declared module or a Python spider on one page.",
         discussion: """
             Prints items to standard output, and follow-up requests and warnings to standard error. The \
-            page is fetched with the module's request settings. Only the file's first module is used.
+            page is fetched with the module's request settings. Only the file's first module is used. \
+            In a spider, breakpoint() starts the debugger.
 
             Example: mocra parse https://books.example/1 --module books.toml --node book
+            Example: mocra parse https://shop.example/1 --spider shop.py --callback product
             """)
 
     @Argument(help: ArgumentHelp("URL of the page.", valueName: "url"))
     var url: String
     @Option(help: ArgumentHelp("The TOML or YAML file with the module.", valueName: "file"))
-    var module: String
+    var module: String?
     @Option(
         help: ArgumentHelp("The workflow step that parses the page (default: the first).", valueName: "key"))
     var node: String?
@@ -27,11 +29,42 @@ struct ParseCommand: AsyncParsableCommand {
         help: ArgumentHelp("Read the page from this file instead of fetching it.", valueName: "file"))
     var file: String?
     @OptionGroup var options: PageOptions
+    @OptionGroup(title: "Python spiders") var spider: SpiderOptions
+    @OptionGroup(title: "Python spiders") var callback: CallbackOptions
+
+    func validate() throws {
+        guard (module == nil) != (spider.command == nil) else {
+            throw ValidationError("name what parses the page with either --module or --spider")
+        }
+        guard module != nil || node == nil else {
+            throw ValidationError("--node requires --module: name a spider's method with --callback")
+        }
+        guard module == nil || !callback.isGiven else {
+            throw ValidationError("--callback, --cb-kwargs, --meta and --pipelines require --spider")
+        }
+    }
 
     func run() async throws {
+        if let module { return try await run(module: module) }
+        guard let command = spider.command else { return }
+        try await callback.run(command, on: try pageURL()) { request in
+            try await page(module: nil) { request }
+        }
+    }
+
+    private func run(module: String) async throws {
         guard let declared = try CrawlPlan(moduleFile: module).declaredModules()?.first else { return }
         let purposes = declared.purposes(adding: try CrawlPlan.usage(in: module).purposes)
-        let page = try await page(declared)
+        let page = try await page(module: (module, declared.rendering(node: node))) {
+            let url = try pageURL()
+            do {
+                return try declared.request(to: url, node: node)
+            } catch let error as MocraFastPath.URLError {
+                throw Ending(Ending.wrongUse, Redaction.describe(error, in: self.url))
+            } catch {
+                throw Ending(Ending.wrongUse, "\(Redaction.text(self.url)): \(error)")
+            }
+        }
         if !purposes.isEmpty {
             if let reason = page.reservation(against: purposes) {
                 throw Ending(Ending.failed, "\(page.url.href) is \(HumanText.printable(reason))")
@@ -59,7 +92,18 @@ struct ParseCommand: AsyncParsableCommand {
         }
     }
 
-    private func page(_ declared: DeclaredModule) async throws -> FixturePage {
+    private func pageURL() throws -> WebURL {
+        do throws(MocraFastPath.URLError) {
+            return try WebURL(url)
+        } catch {
+            throw Ending(Ending.wrongUse, Redaction.describe(error, in: url))
+        }
+    }
+
+    /// The page from `--file`, or else the response to the request.
+    private func page(module: (file: String, step: StepRendering?)?, request: () throws -> Request)
+        async throws -> FixturePage
+    {
         if let file {
             guard options.render == nil else {
                 throw Ending(Ending.wrongUse, "--render cannot be combined with --file")
@@ -73,18 +117,10 @@ struct ParseCommand: AsyncParsableCommand {
                 throw Ending(Ending.wrongUse, "\(file): \(error)")
             }
         }
-        let request: Request
-        do {
-            request = try declared.request(to: try WebURL(url), node: node)
-        } catch let error as MocraFastPath.URLError {
-            throw Ending(Ending.wrongUse, Redaction.describe(error, in: url))
-        } catch {
-            throw Ending(Ending.wrongUse, "\(Redaction.text(url)): \(error)")
-        }
+        let request = try request()
         let fetcher = try options.fetcher()
         do {
-            let page = try await options.page(
-                request, fetcher, module: (module, declared.rendering(node: node)))
+            let page = try await options.page(request, fetcher, module: module)
             await fetcher.shutdown()
             return page
         } catch {

@@ -70,7 +70,9 @@ import Testing
             reader.append(frame[index...index])
             if let value = try reader.next() { messages.append(try WorkerMessage(value)) }
         }
-        #expect(messages == [.error(call: nil, message: text)])
+        var rest = WorkerOutput()
+        rest.failure = text
+        #expect(messages == [.error(call: nil, rest)])
     }
 
     @Test func aLongFrameIsRefusedByItsHeader() {

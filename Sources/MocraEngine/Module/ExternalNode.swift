@@ -12,12 +12,17 @@ package protocol ExternalNode: StreamingNode where Input == NoInput {
 
     /// Called before the run's first call. Each shard on a node calls it, and later `close`.
     func open(_ run: ExternalRun)
-    func close(_ run: RunIdentifier, _ ending: ExternalRun.Ending) async
+    /// Returns warnings about what failed while closing.
+    func close(_ run: RunIdentifier, _ ending: ExternalRun.Ending) async -> [CrawlWarning]
     /// Removes the warnings that belong to no page.
     func takeWarnings(of run: RunIdentifier) -> [CrawlWarning]
 
     /// Whether the step wants an exhausted 429 or 503 response, which is otherwise a dead letter.
     func handlesFailure(of request: Request) -> Bool
+    /// Whether the step takes a redirect, or a 429 or 503 after its retries, as the request's response.
+    func takes(status: Int, of request: Request) -> Bool
+    /// Whether the step takes a page that refreshes to another one.
+    func takesRefresh(of request: Request) -> Bool
     /// The cookies to put into the session's jar before the request is sent.
     func cookies(of request: Request) -> [Cookie]
 }
@@ -35,6 +40,8 @@ package struct ExternalRun: Sendable {
     package let isResumed: Bool
     /// The limit for one call, without the time that it waits for its turn.
     package let timeoutMs: Int
+    /// If so, a page commits all of its output or none, because a missing item would count as removed.
+    package let tracksChanges: Bool
 }
 
 /// An `ExternalNode`, and what its code says about the module.

@@ -33,6 +33,8 @@ public struct NodeOutput: Sendable {
     private(set) var stopsRun = false
     /// The page is a search that the session holds, and another may have replaced it. The output is dropped.
     var repeatsAlone = false
+    /// Why this is only a part of the page's output.
+    package var failure: CallbackFailure?
     /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
     var needsReview = true
     /// The step whose sinks take the items, if that is not the step that read this response.

@@ -59,7 +59,7 @@ public final class RequestOutlet {
     }
 
     /// Lets go on what has not yet.
-    func finish() async throws { try await pass(takeRest()) }
+    package func finish() async throws { try await pass(takeRest()) }
 
     /// What has not gone on yet.
     func takeRest() -> [Request] {

@@ -5,14 +5,16 @@ import MocraFastPath
 /// A message from a worker. `docs/worker-protocol.md` describes the fields.
 enum WorkerMessage: Sendable, Equatable {
     static let version: Int = 1
+    /// Counts the compatible additions to this version. A peer that sends none has revision 0.
+    static let revision: Int = 1
 
     case describe(SpiderDescription)
     /// A part of a call's output.
     case output(call: Int, WorkerOutput)
     /// The rest of it.
     case done(call: Int, WorkerOutput)
-    /// Without a call, the worker could not load its spider.
-    case error(call: Int?, message: String)
+    /// The rest of it, with its `failure`. Without a call, the worker could not load or close its spider.
+    case error(call: Int?, WorkerOutput)
 
     init(_ value: MessagePackValue) throws(ProtocolError) {
         let fields = try Fields(value)
@@ -22,13 +24,25 @@ enum WorkerMessage: Sendable, Equatable {
         case "output": self = .output(call: try fields.required("id", call), try WorkerOutput(fields))
         case "done": self = .done(call: try fields.required("id", call), try WorkerOutput(fields))
         case "error":
-            self = .error(call: call, message: try fields.required("message", fields.text("message")))
+            var rest = try WorkerOutput(fields)
+            rest.failure = try fields.required("message", fields.text("message"))
+            self = .error(call: call, rest)
         case let type: throw ProtocolError("unknown message type \(type.prefix(40).debugDescription)")
         }
     }
 }
 
+/// An output that a spider's settings name.
+package struct SpiderFeed: Sendable, Equatable {
+    /// An absolute path, or `-`.
+    package var path: String
+    /// Whether a new crawl keeps what the file holds.
+    package var appends: Bool
+    package var isArray: Bool
+}
+
 struct SpiderDescription: Sendable, Equatable {
+    var revision: Int
     var name: String
     var digest: String
     var hosts: [String]
@@ -37,6 +51,7 @@ struct SpiderDescription: Sendable, Equatable {
     var usesCookies: Bool
     var itemKey: [String]
     var settings: [NamedText]
+    var feeds: [SpiderFeed] = []
     var warnings: [String]
 
     init(_ fields: Fields) throws(ProtocolError) {
@@ -46,6 +61,7 @@ struct SpiderDescription: Sendable, Equatable {
                 "it speaks version \(version) of the protocol, and mocra version \(WorkerMessage.version):"
                     + " install matching versions of mocra and mocra-crawler")
         }
+        revision = try fields.integer("revision") ?? 0
         name = try fields.required("name", fields.text("name"))
         digest = try fields.text("digest") ?? ""
         hosts = try fields.texts("hosts")
@@ -55,6 +71,12 @@ struct SpiderDescription: Sendable, Equatable {
         itemKey = try fields.texts("item_key")
         settings = try fields.namedTexts("settings")
         warnings = try fields.texts("warnings")
+        for feed in try fields.maps("feeds") {
+            feeds.append(
+                SpiderFeed(
+                    path: try feed.required("path", feed.text("path")),
+                    appends: try feed.flag("append") ?? false, isArray: try feed.flag("array") ?? false))
+        }
     }
 }
 
@@ -71,6 +93,8 @@ struct WorkerOutput: Sendable, Equatable {
     var requests: [WorkerRequest] = []
     var warnings: [Warning] = []
     var stopsRun: Bool = false
+    /// The exception that ended the call: one line, which a traceback may follow.
+    var failure: String?
     /// In the reply to `start`: how many seed requests the worker has produced so far.
     var position: Int = 0
     var hasMore: Bool = false
@@ -97,6 +121,7 @@ struct WorkerOutput: Sendable, Equatable {
         items += later.items
         requests += later.requests
         warnings += later.warnings
+        failure = later.failure
         (stopsRun, position, hasMore) = (stopsRun || later.stopsRun, later.position, later.hasMore)
     }
 }
@@ -113,7 +138,8 @@ struct WorkerRequest: Sendable, Equatable {
     var errback: String?
     /// Opaque text, which the worker gets back with the response.
     var context: String?
-    /// Which of 429 and 503 the callback takes, separated by a space.
+    /// What the callback takes although mocra would handle it, separated by spaces: the statuses of
+    /// redirects, 429, 503, and `refresh` for a page that refreshes to another one.
     var statuses: String?
     var priority: Int
     var dontFilter: Bool

@@ -101,6 +101,7 @@ struct FailureHandler: Sendable {
         lane.statistics.countModuleError(
             .parse, context.modules[attempt.module], node: attempt.page.nodeIndex)
         let failure = FetchFailure(kind: .parse, message: "\(error)", isRetryable: false)
+        if error is CallbackFailure { attempt.page.request.maxRetries = 0 }
         let decision = decideOnModule(attempt, failure, on: lane)
         if decision.alert, decision.step != .end(.deadLetter) {
             lane.alert(attempt.url, .parse, failure.message)

@@ -62,6 +62,9 @@ struct StepRunner: Sendable {
     private func commit(_ output: consuming NodeOutput, _ attempt: Attempt) -> Verdict {
         if attempt.page.fallsBackFor > 0, !attempt.hasStepSeenFailure { output = output.dispatchesAlone }
         for warning in output.takeWarnings() { attempt.gaps.add(warning) }
+        if let failure = output.failure {
+            attempt.next = failure.stored(in: attempt.entry.payload, of: context.modules[attempt.module])
+        }
         attempt.output = output
         return .commit
     }

@@ -21,10 +21,12 @@ final class ExternalSteps: Feature {
     }
 
     func start(_ lanes: [CrawlLane], _ context: RunContext) {
-        let run = ExternalRun(
-            id: context.run, isResumed: context.politeness.restartedAt != nil,
-            timeoutMs: context.limits.moduleTimeoutMs)
-        for step in steps { step.open(run) }
+        for module in context.modules {
+            module.external?.open(
+                ExternalRun(
+                    id: context.run, isResumed: context.politeness.restartedAt != nil,
+                    timeoutMs: context.limits.moduleTimeoutMs, tracksChanges: module.changes != nil))
+        }
     }
 
     func stop() async {
@@ -35,7 +37,10 @@ final class ExternalSteps: Feature {
             case .cancelled, .failed: .cancelled
             }
         _ = collectWarnings()
-        for step in steps { await step.close(context.run, ending) }
+        for step in steps {
+            let added = await step.close(context.run, ending)
+            warnings.withLock { $0 += added }
+        }
     }
 
     func report(to progress: inout RunProgress) {
@@ -68,9 +73,12 @@ private final class ExternalStage: FetchStage, ResponseStage, VerdictStage {
     }
 
     func prepare(_ attempt: Attempt) -> StageResult {
+        guard let step = context.modules[attempt.module].external else { return .next }
+        if let failure = CallbackFailure(storedIn: attempt.page) {
+            return .end(.deadLetter(.parse, failure.description))
+        }
         // A redirect has its request's `meta`, and must not replace what the response has just set.
-        guard attempt.page.redirectChain.isEmpty,
-            let cookies = context.modules[attempt.module].external?.cookies(of: attempt.page.request),
+        guard attempt.page.redirectChain.isEmpty, case let cookies = step.cookies(of: attempt.page.request),
             !cookies.isEmpty, let changes = context.sessions.store(cookies, of: attempt.page, after: nil)
         else { return .next }
         attempt.services.save(changes)
@@ -79,13 +87,14 @@ private final class ExternalStage: FetchStage, ResponseStage, VerdictStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard let step = context.modules[attempt.module].external else { return .next }
+        let request = attempt.page.request
         switch attempt.decision {
-        case .parse where Self.mayRefresh(response):
+        case .redirect where step.takes(status: response.status, of: request):
+            attempt.decision = .status(isDeadLetter: false)
+        case .parse where Self.mayRefresh(response) && !step.takesRefresh(of: request):
             PageRefresh.follow(response, attempt, redirectsMax: context.classifier.maxRedirects)
         case .status(isDeadLetter: true) where response.status == 429 || response.status == 503:
-            // A request may also list these statuses as ones that its callback takes.
-            let isListed = attempt.page.request.meta["statuses"]?.contains("\(response.status)") == true
-            if isListed || step.handlesFailure(of: attempt.page.request) {
+            if step.takes(status: response.status, of: request) || step.handlesFailure(of: request) {
                 attempt.decision = .status(isDeadLetter: false)
             }
         default: break
