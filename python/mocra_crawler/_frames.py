@@ -10,6 +10,8 @@ import msgpack  # type: ignore[import-untyped]
 Message = dict[str, Any]
 
 VERSION = 1
+# Counts the compatible additions to this version.
+REVISION = 1
 FRAME_BYTES_MAX = 32 << 20
 
 

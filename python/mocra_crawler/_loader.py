@@ -1,4 +1,4 @@
-"""Finds the spider in a file."""
+"""Finds the spider in a file or a Scrapy project."""
 
 from __future__ import annotations
 
@@ -9,33 +9,55 @@ import importlib.util
 import sys
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
+from ._description import module_name
 from .errors import SpiderError
 from .spider import Spider
 
-_PORTING = "import Spider, Request and the others from mocra_crawler instead of scrapy"
+
+def project_of(path: Path) -> Path | None:
+    """The folder of the Scrapy project that contains `path`."""
+    return next((folder for folder in (path, *path.parents) if (folder / "scrapy.cfg").is_file()), None)
 
 
-def load(path: Path, name: str | None) -> tuple[type[Spider], str, list[str]]:
-    """Returns the spider's class, a digest of its code, and warnings."""
-    if path.name in ("scrapy.cfg", "settings.py") or (path / "scrapy.cfg").exists():
-        raise SpiderError(
-            f"{path} is a Scrapy project. mocra runs single spiders, without a project's settings, pipelines"
-            f" and middleware: name a spider's file, and {_PORTING}"
-        )
-    if path.is_dir() or path.suffix in (".toml", ".yaml", ".yml", ".ipynb"):
-        raise SpiderError(f"{path} is not a Python file")
-    known = set(sys.modules)
+def is_scrapy(kind: type) -> bool:
+    base = getattr(sys.modules.get("scrapy"), "Spider", None)
+    return base is not None and issubclass(kind, base)
+
+
+def load(path: Path, name: str | None) -> tuple[Any, str, list[str]]:
+    """Returns the spider's class, which may be Scrapy's, a digest of its code, and warnings."""
     try:
-        module, root = _import(path)
+        return _load(path, name)
     except ModuleNotFoundError as error:
-        if (error.name or "").partition(".")[0] in ("scrapy", "twisted"):
-            raise SpiderError(f"{path} is written for Scrapy, which mocra does not run: {_PORTING}") from None
+        if error.name in ("scrapy", "twisted", "itemadapter", "itemloaders"):
+            raise SpiderError(
+                f"{path} needs Scrapy, which {sys.executable} does not have: install mocra-crawler[scrapy]"
+            ) from None
         raise
-    warnings = []
-    if any((folder / "scrapy.cfg").exists() for folder in path.parents):
-        warnings.append(f"{path.name} is in a Scrapy project, whose settings and pipelines are not used")
-    return _choose(module, path, name), _digest(set(sys.modules) - known, root), warnings
+
+
+def _load(path: Path, name: str | None) -> tuple[Any, str, list[str]]:
+    known, project = set(sys.modules), project_of(path)
+    if project and (path.is_dir() or path.name in ("scrapy.cfg", "settings.py")):
+        from ._scrapy.project import named_spider
+
+        return named_spider(project, name), "", []
+    if path.is_dir() or path.suffix in (".toml", ".yaml", ".yml", ".ipynb"):
+        raise SpiderError(f"{path} is neither a Python file nor a Scrapy project")
+    if project and b"mocra_crawler" not in path.read_bytes() and importlib.util.find_spec("scrapy"):
+        from ._scrapy.project import project_settings
+
+        # As in Scrapy, the settings module runs first. It may prepare what the spider imports.
+        project_settings(project)
+    module, root = _import(path)
+    kind, warnings = _choose(module, path, name), []
+    if project and not is_scrapy(kind):
+        warnings.append(
+            f"{path.name} is no scrapy.Spider, so its project's settings and pipelines are not used"
+        )
+    return kind, code_digest(set(sys.modules) - known, root), warnings
 
 
 def _import(path: Path) -> tuple[ModuleType, Path]:
@@ -60,24 +82,25 @@ def _import(path: Path) -> tuple[ModuleType, Path]:
     return module, root
 
 
-def _choose(module: ModuleType, path: Path, name: str | None) -> type[Spider]:
-    classes = list(dict.fromkeys(value for value in vars(module).values() if isinstance(value, type)))
+def _choose(module: ModuleType, path: Path, name: str | None) -> type:
+    classes: list[Any] = list(dict.fromkeys(one for one in vars(module).values() if isinstance(one, type)))
     own = [kind for kind in classes if kind.__module__ == module.__name__]
-    spiders = [kind for kind in classes if issubclass(kind, Spider) and getattr(kind, "name", None)]
-    candidates = [kind for kind in spiders if (kind.name == name if name else kind in own)]
+    named = [kind for kind in classes if getattr(kind, "name", None)]
+    spiders = [kind for kind in named if issubclass(kind, Spider) or is_scrapy(kind)]
+    candidates: list[type] = [kind for kind in spiders if (kind.name == name if name else kind in own)]
+    # A node's file has the name in mocra's form.
+    candidates = candidates or [kind for kind in spiders if module_name(str(kind.name)) == name]
     if len(candidates) == 1:
         return candidates[0]
-    if any(base.__module__.startswith("scrapy.spiders") for kind in own for base in kind.__mro__):
-        raise SpiderError(f"{path} is written for Scrapy, which mocra does not run: {_PORTING}")
     if not spiders:
-        raise SpiderError(f"{path} has no subclass of mocra_crawler.Spider with a name")
+        raise SpiderError(f"{path} has no subclass of mocra_crawler.Spider or scrapy.Spider with a name")
     names = ", ".join(kind.name for kind in spiders)
     if name and not candidates:
         raise SpiderError(f"{path} has no spider named {name!r}; it has {names}")
     raise SpiderError(f"{path} has the spiders {names}: choose one by a unique name, with --spider-name")
 
 
-def _digest(modules: set[str], root: Path) -> str:
+def code_digest(modules: set[str], root: Path) -> str:
     """A hash of the imported files below `root`. It is the same on every machine that has the same files."""
     digest = hashlib.sha256()
     for name in sorted(modules):

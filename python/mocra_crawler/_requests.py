@@ -2,28 +2,28 @@
 
 from __future__ import annotations
 
+import inspect
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
 from types import MethodType
 from typing import Any
 
-from ._data import ContextCodec
-from ._description import handles_status
+from ._context import ContextCodec
 from ._frames import Message
+from ._settings import StatusRules
+from ._sharing import SharingWatch
 from .errors import CrawlWarning
-from .request import Callback, Request
-from .spider import Spider
+from .request import Callback, Request, cookie_pairs
 
-# mocra sets these for each response, so a request that copies `response.meta` need not store them.
-_PROVIDED = ("depth", "redirect_urls")
-_PROVIDED_IN_STREAM = (*_PROVIDED, "task_id", "task_meta")
 # Keys of Scrapy and its plugins that have no effect, with what to use instead.
 _IGNORED = {
-    "dont_redirect": "mocra always follows redirects; response.meta['redirect_urls'] lists them",
     "dont_merge_cookies": "give the request a jar of its own with meta['cookiejar']",
     "dont_obey_robotstxt": "use --robots ignore",
-    "playwright": "use Request(render='always')",
-    "splash": "use Request(render='always')",
+    "bindaddress": "set download_config.bind_address",
+    "download_maxsize": "set DOWNLOAD_MAXSIZE",
+    "download_slot": "mocra paces requests by host",
+    "playwright": "use --render always",
+    "splash": "use --render always",
 }
 
 
@@ -31,65 +31,70 @@ def paired(texts: list[str]) -> list[tuple[str, str]]:
     return list(zip(texts[::2], texts[1::2], strict=True))
 
 
-class RequestCodec:
-    def __init__(self, spider: Spider, warn: Callable[[CrawlWarning], None]) -> None:
-        self._spider, self._warn = spider, warn
-        self._context = ContextCodec(type(spider))
-        self._names: dict[object, str] = {}
-        self._provided: tuple[str, ...] = _PROVIDED
-        self._statuses = self._listed_statuses({})
+class BaseCodec:
+    """What the requests of this library and of Scrapy have in common."""
 
-    def encode(self, request: Request, page_url: str | None = None) -> Message:
-        fields: Message = {"url": request.link}
-        if request.base is not None and request.base != page_url:
-            fields["base"] = request.base
-        if request.callback is not None and (name := self._name(request.callback)) != "parse":
-            fields["callback"] = name
+    #: The keys of `meta` that mocra sets for each response, so that a request need not store them.
+    provided: tuple[str, ...] = ("depth", "redirect_urls")
+
+    def __init__(
+        self, spider: Any, settings: Mapping[str, Any], warn: Callable[[CrawlWarning], None]
+    ) -> None:
+        self._spider, self._warn = spider, warn
+        self.statuses = StatusRules(spider, settings)
+        self._context = ContextCodec(type(spider))
+        self._sharing = SharingWatch(self._context.encode)
+        self._names: dict[object, str] = {}
+        self._provided = self.provided
+
+    def finish_call(self, has_items: bool) -> None:
+        for warning in self._sharing.finish(has_items):
+            self._warn(warning)
+
+    def _encode(self, request: Any, extras: dict[str, Any]) -> Message:
+        """All fields but the URL and the headers. `extras` are stored with the context."""
+        fields: Message = {}
+        if request.callback is not None:
+            fields["callback"] = self._name(request.callback)
         if request.errback is not None:
             fields["errback"] = self._name(request.errback)
         if request.method != "GET":
             fields["method"] = request.method
-        if request.headers:
-            fields["headers"] = request.headers.flattened()
         if request.cookies:
-            fields["cookies"] = [_text(part) for cookie in request.cookies.items() for part in cookie]
-        for key in ("body", "priority", "render"):
-            if value := getattr(request, key):
-                fields[key] = value
+            fields["cookies"] = [_text(part) for cookie in cookie_pairs(request.cookies) for part in cookie]
+        if request.body:
+            fields["body"] = request.body
+        if request.priority:
+            fields["priority"] = request.priority
         if request.dont_filter:
             fields["dont_filter"] = True
         meta = request.meta and {key: one for key, one in request.meta.items() if key not in self._provided}
         if meta:
             fields.update(self._options(meta))
-        if statuses := self._listed_statuses(meta) if meta else self._statuses:
+        if statuses := self.statuses.taken(meta):
             fields["statuses"] = statuses
-        if meta or request.cb_kwargs:
-            fields["context"] = self._context.encode([request.cb_kwargs, meta])
+        if meta or request.cb_kwargs or extras:
+            context = [request.cb_kwargs, meta]
+            if shared := self._sharing.store(context):
+                extras = extras | {"shared": shared}
+            fields["context"] = self._context.encode([*context, extras] if extras else context)
         return fields
 
-    def decode(self, fields: Message) -> Request:
-        request = Request(
-            fields["url"],
-            self._method(fields.get("callback")),
-            fields.get("method", "GET"),
-            paired(fields["headers"]) if "headers" in fields else None,
-            fields.get("body"),
-            priority=fields.get("priority", 0),
-            errback=self._method(fields.get("errback")),
-        )
-        if "context" in fields:
-            request.cb_kwargs, request.meta = self._context.decode(fields["context"])
-        request.meta["depth"] = fields.get("depth", 0)
+    def _decode(self, fields: Message) -> tuple[dict[str, Any], dict[str, Any], dict[str, Any]]:
+        """Returns a request's `cb_kwargs`, its `meta` and its extras."""
+        stored: list[Any] = self._context.decode(fields["context"]) if "context" in fields else [{}, {}]
+        keywords, meta, *rest = stored
+        extras = rest[0] if rest else {}
+        if "shared" in extras:
+            self._sharing.receive([keywords, meta], extras["shared"])
+        meta.setdefault("depth", fields.get("depth", 0))
         if "redirects" in fields:
-            request.meta["redirect_urls"] = fields["redirects"]
-        self._provided = _PROVIDED_IN_STREAM if "task_id" in fields else _PROVIDED
+            meta["redirect_urls"] = fields["redirects"]
+        self._provided = self.provided
         if "task_id" in fields:
-            request.meta.update(task_id=fields["task_id"], task_meta=json.loads(fields["task_meta"] or "{}"))
-        return request
-
-    def _listed_statuses(self, meta: dict[str, Any]) -> str:
-        """The statuses that the callback takes, among those that mocra would make a dead letter."""
-        return " ".join(str(status) for status in (429, 503) if handles_status(self._spider, meta, status))
+            self._provided += ("task_id", "task_meta")
+            meta.update(task_id=fields["task_id"], task_meta=json.loads(fields["task_meta"] or "{}"))
+        return keywords, meta, extras
 
     def _options(self, meta: dict[str, Any]) -> Message:
         """What the keys of `meta` that Scrapy interprets mean for the fetch."""
@@ -108,28 +113,65 @@ class RequestCodec:
         return options
 
     def _name(self, callback: Callback) -> str:
-        if isinstance(callback, MethodType) and callback.__self__ is self._spider:
-            function = callback.__func__
-            if function not in self._names:
-                # A decorator may have changed the function's own name.
-                members = (member for kind in type(self._spider).__mro__ for member in vars(kind).items())
-                for name, value in members:
-                    if value is function and getattr(self._spider, name) == callback:
-                        self._names.setdefault(function, name)
-            if function in self._names:
-                return self._names[function]
+        is_bound = isinstance(callback, MethodType) and callback.__self__ is self._spider
+        function = getattr(callback, "__func__", None) if is_bound else callback
+        if function not in self._names:
+            # A decorator may have changed the function's own name.
+            for name, value in self._members():
+                is_match = value is function if is_bound else getattr(value, "__wrapped__", None) is function
+                if is_match and self._find(name) == callback:
+                    self._names.setdefault(function, name)
+        if function in self._names and (is_bound or self._find(self._names[function]) is callback):
+            return self._names[function]
         raise TypeError(
             f"the callback {getattr(callback, '__name__', callback)!r} is not a method of the spider, so it"
             " cannot be stored: use a method, and pass its data in cb_kwargs"
         )
 
-    def _method(self, name: str | None) -> Callback | None:
+    def _members(self) -> Iterator[tuple[str, Any]]:
+        return (member for kind in type(self._spider).__mro__ for member in vars(kind).items())
+
+    def _find(self, name: str) -> Callback | None:
+        method = None if name.startswith("__") else getattr(self._spider, name, None)
+        if isinstance(method, MethodType) and method.__self__ is self._spider:
+            return method
+        is_static = method and isinstance(inspect.getattr_static(self._spider, name, None), staticmethod)
+        return method if is_static else None
+
+    def method(self, name: str | None) -> Callback | None:
         if name is None:
             return None
-        method = None if name.startswith("__") else getattr(self._spider, name, None)
-        if not isinstance(method, MethodType) or method.__self__ is not self._spider:
+        if (method := self._find(name)) is None:
             raise LookupError(f"the request names the callback {name!r}, which the spider does not have")
         return method
+
+
+class RequestCodec(BaseCodec):
+    def encode(self, request: Request, page_url: str | None = None) -> Message:
+        fields = self._encode(request, {})
+        fields["url"] = request.link
+        if request.base is not None and request.base != page_url:
+            fields["base"] = request.base
+        if fields.get("callback") == "parse":
+            del fields["callback"]
+        if request.headers:
+            fields["headers"] = request.headers.flattened()
+        if request.render:
+            fields["render"] = request.render
+        return fields
+
+    def decode(self, fields: Message) -> Request:
+        request = Request(
+            fields["url"],
+            self.method(fields.get("callback")),
+            fields.get("method", "GET"),
+            paired(fields["headers"]) if "headers" in fields else None,
+            fields.get("body"),
+            priority=fields.get("priority", 0),
+            errback=self.method(fields.get("errback")),
+        )
+        request.cb_kwargs, request.meta, _ = self._decode(fields)
+        return request
 
 
 def _text(value: object) -> str:

@@ -38,4 +38,4 @@ def results(returned: Any) -> Iterator[Any]:
 
 
 def not_an_output(value: object) -> TypeError:
-    return TypeError(f"a callback may yield dicts, dataclasses and requests, not a {type(value).__name__}")
+    return TypeError(f"a callback may yield items and requests, not a {type(value).__name__}")

@@ -8,7 +8,6 @@ from functools import cached_property
 from typing import Any
 
 from .errors import CrawlWarning
-from .spider import Spider
 
 _CONTAINERS = (list, dict, set, deque, bytearray)
 # Larger containers are compared by their length, since the check follows every page.
@@ -24,7 +23,7 @@ def _summary(value: Any) -> object:
 class StateWatch:
     """Sees attributes that are assigned, and lists, dicts and sets that change. It does not look deeper."""
 
-    def __init__(self, spider: Spider) -> None:
+    def __init__(self, spider: object) -> None:
         self._spider = spider
         inherited = {name: value for kind in type(spider).__mro__[::-1] for name, value in vars(kind).items()}
         self._shared = {

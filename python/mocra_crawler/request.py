@@ -4,13 +4,39 @@ from __future__ import annotations
 
 import copy
 import json
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, Self
-from urllib.parse import urljoin
+from urllib.parse import quote, urljoin
 
 from .headers import Headers, HeadersLike
 
 Callback = Callable[..., Any]
+# Values by name, or dicts with a "name" and a "value".
+Cookies = Mapping[str, object] | Sequence[Mapping[str, Any]]
+
+_NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
+
+
+def cookie_pairs(cookies: Cookies) -> list[tuple[str, object]]:
+    if isinstance(cookies, Mapping):
+        return list(cookies.items())
+    try:
+        return [(cookie["name"], cookie["value"]) for cookie in cookies]
+    except (KeyError, TypeError):
+        raise TypeError(
+            "a request's cookies must be a dict, or a list of dicts with name and value"
+        ) from None
+
+
+def with_encoded_query(link: str, encoding: str) -> str:
+    """Percent-encodes the query's other characters than ASCII in a page's encoding, as a browser does."""
+    if link.isascii() or encoding.lower().startswith("utf"):
+        return link
+    path, mark, query = link.partition("?")
+    return (
+        path + mark + _NOT_ASCII.sub(lambda text: quote(text[0].encode(encoding, "xmlcharrefreplace")), query)
+    )
 
 
 class Request:
@@ -18,7 +44,7 @@ class Request:
 
     `callback` and `errback` must be methods of the spider. `cb_kwargs` and `meta` are stored with the
     request, so they may hold only data. `cookies` go into the session's jar. `render` overrides `--render`.
-    `url` may be relative if `base` is given.
+    `url` may be relative if `base` is given. Its query and a `body` of text are sent in `encoding`.
     """
 
     def __init__(
@@ -28,7 +54,7 @@ class Request:
         method: str = "GET",
         headers: HeadersLike | None = None,
         body: bytes | str | None = None,
-        cookies: Mapping[str, object] | None = None,
+        cookies: Cookies | None = None,
         meta: Mapping[str, Any] | None = None,
         encoding: str = "utf-8",
         priority: int = 0,
@@ -47,15 +73,13 @@ class Request:
             raise ValueError(f"a request's priority must be a 32-bit integer, not {priority!r}")
         if not (body is None or isinstance(body, bytes | str)):
             raise TypeError(f"a request's body must be bytes or a str, not {type(body).__name__}")
-        if cookies and not isinstance(cookies, Mapping):
-            raise TypeError("a request's cookies must be a dict of names and values")
         # mocra resolves the link, as a browser would. `url` does so only when it is read.
-        self.link, self.base = url, base
+        self.link, self.base = with_encoded_query(url, encoding), base
         self.callback, self.errback = callback, errback
         self.method = method.upper()
         self.headers = Headers(headers)
         self.body = body.encode(encoding) if isinstance(body, str) else body or b""
-        self.cookies = dict(cookies) if cookies else {}
+        self.cookies = dict(cookie_pairs(cookies)) if cookies else {}
         self.meta = dict(meta) if meta else {}
         self.cb_kwargs = dict(cb_kwargs) if cb_kwargs else {}
         self.encoding, self.priority, self.dont_filter, self.render = encoding, priority, dont_filter, render
@@ -92,6 +116,10 @@ class JsonRequest(Request):
                 raise ValueError("a JsonRequest takes either data or a body")
             options = {"method": "POST", **options, "body": json.dumps(data, sort_keys=True)}
         super().__init__(url, callback, **options)
-        self.headers.setdefault("Accept", b"application/json")
-        if self.body:
-            self.headers.setdefault("Content-Type", b"application/json")
+        self.headers.setdefault("Accept", b"application/json, text/javascript, */*; q=0.01")
+        self.headers.setdefault("Content-Type", b"application/json")
+
+    def replace(self, *, data: Any = None, **changes: Any) -> Self:
+        if data is not None:
+            changes = {"body": json.dumps(data, sort_keys=True), **changes}
+        return super().replace(**changes)

@@ -7,21 +7,23 @@ import re
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote, urljoin
+from urllib.parse import urljoin
 
 from .headers import Headers, HeadersLike
-from .request import Callback, Request
+from .request import Callback, Request, with_encoded_query
 
 if TYPE_CHECKING:
     from parsel import Selector, SelectorList
 
 _HTML_SPACE = " \t\n\f\r"
 _OTHER_SCHEME = re.compile(r"(?!https?:)[a-z][a-z0-9+.-]*:", re.IGNORECASE)
-_NOT_ASCII = re.compile(r"[^\x00-\x7f]+")
 
 
 class Response:
-    """A fetched page. Its text and its tree are built when first used, so JSON needs neither."""
+    """A fetched page. Its text and its tree are built when first used, so JSON needs neither.
+
+    `encoding` applies if neither the headers nor the body declare one.
+    """
 
     def __init__(
         self,
@@ -30,10 +32,12 @@ class Response:
         headers: HeadersLike | None = None,
         body: bytes = b"",
         request: Request | None = None,
+        *,
+        encoding: str | None = None,
     ) -> None:
         self.url, self.status, self.body = url, status, body
         self.request = request or Request(url)
-        self._fields = headers
+        self._fields, self._detected = headers, encoding
 
     def __repr__(self) -> str:
         return f"<{self.status} {self.url}>"
@@ -71,6 +75,7 @@ class Response:
             marked
             or encoding.http_content_type_encoding(self._content_type)
             or encoding.html_body_declared_encoding(self.body)
+            or (self._detected and encoding.resolve_encoding(self._detected))
             or _guess_encoding(self.body)
         )
         return name, self.body.removeprefix(mark or b"").decode(name, "replace")
@@ -122,8 +127,8 @@ class Response:
         link = _link(url)
         if link is None:
             raise ValueError(f"there is no link to follow in {url!r}")
-        if "?" in link and not link.isascii():
-            link = self._with_encoded_query(link)
+        if "?" in link and not link.isascii() and "encoding" not in options:
+            link = with_encoded_query(link, self.encoding)
         return Request(link, callback, base=self._base, **options)
 
     def follow_all(
@@ -142,13 +147,6 @@ class Response:
             urls = self.css(css) if css is not None else self.xpath(xpath or "")
         links = (link for link in map(_link, urls) if link is not None and not _OTHER_SCHEME.match(link))
         return (self.follow(link, callback, **options) for link in links)
-
-    def _with_encoded_query(self, link: str) -> str:
-        """A browser sends a link's query in the encoding of its page."""
-        path, _, query = link.partition("?")
-        encoding = "utf-8" if self.encoding.startswith("utf") else self.encoding
-        query = _NOT_ASCII.sub(lambda text: quote(text[0].encode(encoding, "xmlcharrefreplace")), query)
-        return f"{path}?{query}"
 
 
 def _link(source: str | Selector | None) -> str | None:

@@ -18,10 +18,15 @@ if TYPE_CHECKING:
     import socket
 
     from ._frames import Message
+    from ._output import Output
     from ._session import Factory
 
-# mocra's exit codes for a result with dead letters, for one that a limit has cut short, and after a stop.
-_INCOMPLETE = {3: "some pages failed", 4: "a limit was reached", 11: "the crawl was stopped"}
+# mocra's exit codes for an incomplete result.
+_INCOMPLETE = {
+    3: "some pages failed",
+    4: "the crawl ended early, at a limit or after repeated errors",
+    11: "the crawl was stopped",
+}
 
 
 def crawl(spider: type[Spider], /, *options: str, **arguments: Any) -> Generator[dict[str, Any], None, None]:
@@ -36,14 +41,18 @@ def crawl(spider: type[Spider], /, *options: str, **arguments: Any) -> Generator
     import tempfile
 
     from ._requests import paired
+    from ._runner import SpiderRunner
 
     if not (isinstance(spider, type) and issubclass(spider, Spider)):
         raise TypeError(f"crawl takes a subclass of mocra_crawler.Spider, not {spider!r}")
 
-    def create(hello: Message) -> tuple[Spider, str, list[str]]:
+    def create(hello: Message, output: Output) -> SpiderRunner:
         given = dict(paired(hello["arguments"])) | arguments
         # A notebook's code has no file to compare, so a recrawl must read every page again.
-        return spider.from_crawler(Crawler(hello["resumed"]), **given), os.urandom(16).hex(), []
+        digest = os.urandom(16).hex()
+        return SpiderRunner(
+            lambda: (spider.from_crawler(Crawler(hello["resumed"]), **given), digest, []), hello, output
+        )
 
     has_state = any(option.partition("=")[0] in ("--state", "--resume") for option in options)
     paths = [os.environ.get("PYTHONPATH"), os.path.dirname(os.path.dirname(__file__))]

@@ -38,6 +38,11 @@ class SitemapSpider(Spider):
         return entries
 
     def parse_sitemap_file(self, response: Response) -> Iterator[Request | CrawlWarning]:
+        """The callback of sitemaps and robots.txt files."""
+        return self._parse_sitemap(response)
+
+    def _parse_sitemap(self, response: Response) -> Iterator[Request | CrawlWarning]:
+        """Spiders from Scrapy override this name."""
         first_url = response.meta.get("redirect_urls", [response.url])[0]
         if "/robots.txt" in (urlsplit(first_url).path, urlsplit(response.url).path):
             links = re.findall(r"(?im)^\s*sitemap\s*:\s*(\S+)", response.text)

@@ -12,6 +12,7 @@ from typing import Any
 from ._data import encode_item, is_item
 from ._requests import RequestCodec
 from ._results import not_an_output, results
+from ._runner import settings_of
 from .errors import CrawlWarning, Failure
 from .headers import Headers, HeadersLike
 from .request import Callback, Request
@@ -54,7 +55,7 @@ def call(method: Callback, argument: Response | Failure | None = None) -> Output
     if not isinstance(spider, Spider):
         raise TypeError("call takes a method of a spider's instance, such as Shop().parse")
     output = Output()
-    codec = RequestCodec(spider, output.warnings.append)
+    codec = RequestCodec(spider, settings_of(spider), output.warnings.append)
     keywords = argument.cb_kwargs if isinstance(argument, Response) else {}
     for value in results(method() if argument is None else method(argument, **keywords)):
         if isinstance(value, Request):
@@ -67,4 +68,5 @@ def call(method: Callback, argument: Response | Failure | None = None) -> Output
             output.items.append(json.loads(encode_item(value)))
         elif value is not None:
             raise not_an_output(value)
+    codec.finish_call(bool(output.items))
     return output

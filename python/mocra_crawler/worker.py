@@ -8,22 +8,40 @@ import os
 import sys
 from pathlib import Path
 
-from ._description import settings_of
 from ._frames import Channel, Disconnected, Message
-from ._loader import load
+from ._loader import is_scrapy, load
+from ._output import Output
 from ._requests import paired
-from ._session import serve
+from ._runner import SpiderRunner
+from ._session import Runner, serve
 from .spider import Crawler, Spider
 
 INCOMING, OUTGOING = 3, 4
 
 
-def _create(hello: Message) -> tuple[Spider, str, list[str]]:
+def _create(hello: Message, output: Output) -> Runner:
+    path, name = Path(hello["spider"]), hello.get("name")
     logging.basicConfig(level=logging.INFO, format="%(name)s: %(levelname)s: %(message)s")
-    kind, digest, warnings = load(Path(hello["spider"]), hello.get("name"))
-    spider = kind.from_crawler(Crawler(hello["resumed"]), **dict(paired(hello["arguments"])))
-    logging.getLogger().setLevel(settings_of(spider).get("LOG_LEVEL", logging.INFO))
-    return spider, hashlib.sha256(repr([digest, hello["arguments"]]).encode()).hexdigest(), warnings
+    first = [load(path, name)]
+    if is_scrapy(first[0][0]):
+        from ._scrapy.runner import ScrapyRunner
+
+        return ScrapyRunner(first[0][0], first[0][1], hello, output)
+
+    def create() -> tuple[Spider, str, list[str]]:
+        # Loading the file again also renews the attributes of the class.
+        kind, digest, warnings = first.pop() if first else load(path, name)
+        spider = kind.from_crawler(Crawler(hello["resumed"]), **dict(paired(hello["arguments"])))
+        given = [digest, hello["arguments"], *filter(None, [hello.get("settings")])]
+        return spider, hashlib.sha256(repr(given).encode()).hexdigest(), warnings
+
+    runner = SpiderRunner(create, hello, output)
+    logging.getLogger().setLevel(runner.settings.get("LOG_LEVEL", logging.INFO))
+    return runner
+
+
+def _skip_breakpoint(*args: object, **options: object) -> None:
+    print("breakpoint() is skipped in a crawl: debug the callback with mocra parse --spider", file=sys.stderr)
 
 
 def _hand_over(hello: Message) -> None:
@@ -43,15 +61,20 @@ def main() -> None:
         os.set_inheritable(OUTGOING, False)
     except OSError:
         sys.exit("mocra starts this program: run mocra crawl --spider FILE")
-    # Standard input must stay open, because it ends this process with mocra. The spider reads an empty one.
-    os.dup(0)
-    with open(os.devnull) as empty:
-        os.dup2(empty.fileno(), 0)
     channel = Channel(INCOMING, OUTGOING)
     try:
         hello = channel.receive()
     except Disconnected:
         return
+    if hello.get("trial"):
+        # Only the terminal's foreground group, which is mocra's, may read from it.
+        os.setpgid(0, os.getpgid(os.getppid()))
+    else:
+        # Standard input stays open, because it ends this process with mocra. The spider gets an empty one.
+        os.dup(0)
+        with open(os.devnull) as empty:
+            os.dup2(empty.fileno(), 0)
+        sys.breakpointhook = _skip_breakpoint
     if Path(hello["spider"]).is_socket():
         _hand_over(hello)
     else:

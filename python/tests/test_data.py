@@ -1,12 +1,20 @@
+import enum
 import json
 import random
+import sys
+from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from decimal import Decimal
+from zoneinfo import ZoneInfo
 
+import attrs
+import pydantic
 import pytest
+import scrapy
 from mocra_crawler import Request, Spider
-from mocra_crawler._data import ContextCodec, encode_item
+from mocra_crawler._context import ContextCodec
+from mocra_crawler._data import encode_item
 from mocra_crawler.testing import call, page
 
 URL = "https://shop.example/"
@@ -16,6 +24,23 @@ URL = "https://shop.example/"
 class Tea:
     name: str
     tags: list = field(default_factory=list)
+
+
+class Colour(enum.Enum):
+    GREEN = 1
+
+
+class Row(scrapy.Item):
+    name = scrapy.Field()
+
+
+@attrs.define
+class Tin:
+    tea: Tea
+
+
+class Model(pydantic.BaseModel):
+    name: str
 
 
 class Echo(Spider):
@@ -50,6 +75,36 @@ def test_context_survives_with_its_types():
 def test_context_creates_only_dataclasses(name):
     with pytest.raises(TypeError, match="no longer has"):
         ContextCodec(Echo).decode(json.dumps({"$": ["dataclass", [name, {}]]}))
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        Colour.GREEN,
+        Counter("aab"),
+        defaultdict(list, a=[1]),
+        datetime(2024, 10, 27, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin")),
+        Row(name=Row(name="a")),
+        Tin(Tea("a")),
+        Model(name="a"),
+    ],
+)
+def test_context_keeps_the_class_of(value):
+    codec = ContextCodec(Echo)
+    assert repr(codec.decode(codec.encode(value))) == repr(value)
+
+
+@pytest.mark.parametrize("tag", ["item", "enum"])
+@pytest.mark.parametrize("name", [["random", "Random"], ["os", "system"], ["this", "s"]])
+def test_context_creates_and_imports_nothing_else(tag, name):
+    with pytest.raises(TypeError, match="no longer has"):
+        ContextCodec(Echo).decode(json.dumps({"$": [tag, [*name, {}]]}))
+    assert "this" not in sys.modules
+
+
+def test_attrs_and_pydantic_objects_are_items():
+    items = call(Echo(value=[Tin(Tea("a")), Model(name="b")]).parse, page(URL)).items
+    assert items == [{"tea": {"name": "a", "tags": []}}, {"name": "b"}]
 
 
 def test_items_are_valid_json_on_one_line():

@@ -98,3 +98,20 @@ def test_forms_are_submitted_as_a_browser_would():
     assert saved.headers["Referer"] == URL.encode()
     with pytest.raises(ValueError, match="no such form"):
         FormRequest.from_response(response, formnumber=2)
+
+
+def test_a_detected_encoding_yields_to_a_declared_one():
+    assert Response(URL, body="чай".encode("cp1251"), encoding="windows-1251").text == "чай"
+    declared = {"Content-Type": "text/html; charset=koi8-r"}
+    assert Response(URL, headers=declared, body="чай".encode("koi8-r"), encoding="windows-1251").text == "чай"
+
+
+def test_a_query_is_sent_in_the_request_s_encoding():
+    assert Request(f"{URL}/茶?q=茶", encoding="gbk").url == f"{URL}/茶?q=%B2%E8"
+    assert page(URL).follow("?q=茶", encoding="gbk").url == f"{URL}?q=%B2%E8"
+
+
+def test_a_json_request_has_its_type_without_data():
+    request = JsonRequest(URL, method="POST", cookies=[{"name": "a", "value": "b"}])
+    assert request.headers["Content-Type"] == b"application/json" and request.cookies == {"a": "b"}
+    assert request.replace(data={"page": 2}).body == b'{"page": 2}'

@@ -7,9 +7,10 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from mocra_crawler import CloseSpider, DownloadTimeoutError, Request, Spider
+from mocra_crawler import CloseSpider, DownloadTimeoutError, Request, SitemapSpider, Spider
 from mocra_crawler._frames import Channel
 from mocra_crawler._loader import load
+from mocra_crawler._runner import SpiderRunner
 from mocra_crawler._session import serve
 from mocra_crawler.errors import SpiderError
 
@@ -43,11 +44,11 @@ class Shop(Spider):
 def worker(spider):
     """Takes an instance, or a class if the worker may need several."""
 
-    def create(_):
-        return spider() if isinstance(spider, type) else spider, "", []
+    def create(hello, output):
+        return SpiderRunner(lambda: (spider() if isinstance(spider, type) else spider, "", []), hello, output)
 
     ours, theirs = socket.socketpair()
-    arguments = (Channel(theirs.fileno(), theirs.fileno()), {"version": 1}, create)
+    arguments = (Channel(theirs.fileno(), theirs.fileno()), {"version": 1, "revision": 1}, create)
     thread = threading.Thread(target=serve, args=arguments)
     thread.start()
     with theirs:
@@ -74,6 +75,82 @@ def test_the_description():
         assert not description["cookies"] and "FEEDS" in description["warnings"][0]
     with worker(Shop(custom_settings={"ITEM_PIPELINES": {"a.B": 1}})) as (_, refusal):
         assert refusal["type"] == "error" and "ITEM_PIPELINES" in refusal["message"]
+
+
+def test_what_scrapy_accepts_is_described():
+    class Ported(Shop):
+        rules = ()
+
+        def update_settings(self): ...
+
+    spider = Ported("Tea.Shop", allowed_domains=["https://shop.example:8080/teas"])
+    with worker(spider) as (_, description):
+        assert description["name"] == "tea_shop" and description["hosts"][0] == "shop.example"
+        assert description["headers"][1].startswith("text/html") and description["headers"][3] == "en"
+        hooks, domain = description["warnings"]
+        assert hooks.startswith("rules, update_settings: ") and domain.startswith("allowed_domains: https")
+    with worker(Shop("茶")) as (_, one), worker(Shop("湯")) as (_, other):
+        assert one["name"] != other["name"] and one["name"].isascii()
+
+
+def test_an_exception_keeps_the_output_and_names_the_spider_s_line():
+    class Broken(Shop):
+        async def parse(self, response):
+            yield "text"
+            yield {"n": 1}
+
+        async def count(self, response):
+            yield {"n": 2}
+            response.follow(None)
+
+    with worker(Broken()) as (channel, _):
+        for callback, item, error in (("parse", '{"n":1}', "TypeError"), ("count", '{"n":2}', "ValueError")):
+            (reply,) = ask(channel, callback=callback)
+            assert (reply["type"], reply["items"]) == ("error", [item]) and reply["message"].startswith(error)
+        assert re.search(r"\(test_worker.py:\d+\)\n", reply["message"]) and "asyncio" not in reply["message"]
+
+
+def test_a_sitemap_spider_calls_scrapy_s_hook():
+    class Stores(SitemapSpider):
+        name = "stores"
+
+        def _parse_sitemap(self, response):
+            return (one.replace(url=one.url + ".json") for one in super()._parse_sitemap(response))
+
+    with worker(Stores()) as (channel, _):
+        (reply,) = ask(channel, f"{URL}a".encode(), callback="parse_sitemap_file")
+        assert [request["url"] for request in reply["requests"]] == [f"{URL}a.json"]
+
+
+class Tabs(Shop):
+    def parse(self, response):
+        item = {"parts": []}
+        for tab in "ab":
+            yield Request(URL + tab, self.tab, meta={"item": dict(item, tab=tab)})
+
+    def tab(self, response):
+        response.meta["item"]["tab"] = None
+        if response.body:
+            response.meta["item"]["parts"].append(1)
+
+    def late(self, response):
+        item, reused = {}, {}
+        for reused["n"] in range(2):
+            yield Request(URL, cb_kwargs={"reused": reused})
+        yield Request(URL, cb_kwargs={"item": item})
+        item["name"] = "Assam"
+
+
+def test_changes_that_a_copy_of_the_context_misses_are_reported():
+    def warnings(reply):
+        return [(warning["code"], warning["subject"]) for warning in reply.get("warnings", ())]
+
+    with worker(Tabs()) as (channel, _):
+        (reply,) = ask(channel)
+        second = reply["requests"][1]
+        assert warnings(reply) == warnings(ask(channel, **second)[0]) == []
+        assert warnings(ask(channel, b"part", **second)[0]) == [("spider_shared_context", "meta['item']")]
+        assert warnings(ask(channel, callback="late")[0]) == [("spider_late_change", "cb_kwargs['item']")]
 
 
 def test_seeds_come_in_batches():
@@ -156,16 +233,17 @@ def test_task_id_is_the_spider_s_own_outside_a_stream():
         assert '"task_id":7' in own["context"] and "task_" not in streamed["context"]
 
 
-def test_requests_name_the_retried_statuses_that_their_callback_takes():
+def test_requests_name_the_statuses_that_their_callback_takes():
     for attributes, expected in [
         ({}, None),
         ({"handle_httpstatus_list": [404, 503]}, "503"),
         ({"custom_settings": {"HTTPERROR_ALLOW_ALL": True}}, "429 503"),
+        ({"handle_httpstatus_list": [302]}, "302"),
     ]:
         with worker(Shop(start_urls=[URL], **attributes)) as (channel, _):
             assert seeds(channel)["requests"][0].get("statuses") == expected
             (reply,) = ask(channel, callback="stop", context='[{},{"handle_httpstatus_list":[429]}]')
-            assert reply["requests"][0]["statuses"] == "429"
+            assert reply["requests"][0]["statuses"].removeprefix("302 ") == "429"
 
 
 def test_closed_gets_the_reason_of_close_spider():

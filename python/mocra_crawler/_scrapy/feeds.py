@@ -1,0 +1,69 @@
+"""Translates `FEEDS` into mocra's outputs."""
+
+from __future__ import annotations
+
+import datetime
+import os
+import re
+from typing import Any
+from urllib.parse import unquote
+
+from scrapy import Spider
+from scrapy.settings import BaseSettings
+from scrapy.utils.misc import load_object
+
+from .._frames import Message
+from .components import path_of
+
+# mocra chooses a file's format by its name. Any other suffix gives JSON Lines.
+_SUFFIXES = {".csv": "csv", ".json": "json", ".parquet": None, ".sqlite": None, ".warc": None, ".gz": None}
+_LINES = ("jsonlines", "jsonl", "jl")
+# The options of a feed that are applied, or that change only how the same data is spelled.
+_OPTIONS = {"format", "overwrite", "encoding", "indent", "store_empty"}
+
+
+def feeds_of(spider: Spider, settings: BaseSettings) -> tuple[list[Message], list[str]]:
+    """The protocol's `feeds`, and warnings about what mocra cannot write."""
+    declared: dict[Any, Any] = settings.getdict("FEEDS")
+    if settings.get("FEED_URI"):
+        declared = {settings["FEED_URI"]: {"format": settings.get("FEED_FORMAT") or "jsonlines"}} | declared
+    feeds, warnings = [], []
+    for uri, options in declared.items():
+        name = str(uri) if isinstance(uri, os.PathLike) else _expanded(uri, spider, settings)
+        kind, is_output = options.get("format"), name in ("-", "stdout:")
+        path = "-" if is_output else os.path.abspath(_local_path(name))
+        written = _SUFFIXES.get(os.path.splitext(path)[1], "jsonlines")
+        is_lines = kind in _LINES and written in ("jsonlines", "json")
+        is_own = not path_of(settings.getwithbase("FEED_EXPORTERS").get(kind, "")).startswith("scrapy.")
+        if re.match(r"(?!file:)\w+://", name):
+            warnings.append(
+                f"FEEDS: mocra does not write to {name.partition(':')[0]}: name the output with -o"
+            )
+        elif is_own or not (is_lines or kind == written):
+            warnings.append(
+                f"FEEDS: mocra does not write {name} in the format {kind}: name an output with -o"
+            )
+        else:
+            appends = not options.get("overwrite") and not is_output
+            feeds.append({"path": path, "append": appends, "array": kind == "json"})
+            if others := sorted(options.keys() - _OPTIONS):
+                warnings.append(f"FEEDS: these options of {name} have no effect: {', '.join(others)}")
+    if settings.getint("FEED_EXPORT_BATCH_ITEM_COUNT"):
+        warnings.append("FEED_EXPORT_BATCH_ITEM_COUNT has no effect: use --rotate")
+    return feeds, warnings
+
+
+def _local_path(name: str) -> str:
+    return unquote(name.removeprefix("file://")) if name.startswith("file://") else name
+
+
+def _expanded(uri: str, spider: Spider, settings: BaseSettings) -> str:
+    """Fills in placeholders such as %(name)s and %(time)s."""
+    if "%(" not in uri:
+        return uri
+    time = datetime.datetime.now(datetime.UTC).replace(microsecond=0).isoformat().replace(":", "-")
+    values = {name: getattr(spider, name) for name in re.findall(r"%\((\w+)\)", uri) if hasattr(spider, name)}
+    values |= {"time": time, "batch_time": time, "batch_id": 1}
+    if function := settings.get("FEED_URI_PARAMS"):
+        values = load_object(function)(values, spider) or values
+    return uri % values

@@ -1,0 +1,106 @@
+"""Scrapy's requests, responses and items to and from their form in the worker protocol."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from itemadapter import ItemAdapter
+from scrapy import Request, exceptions
+from scrapy.http import Headers, Response, TextResponse
+from scrapy.responsetypes import responsetypes
+from twisted.internet import error as twisted_errors
+from w3lib.encoding import resolve_encoding
+
+from .._data import encode_item
+from .._frames import Message
+from .._requests import BaseCodec, paired
+
+# Stands in for an errback, so that mocra passes a request's failure to the downloader middleware.
+NO_ERRBACK = "-"
+
+
+class ScrapyCodec(BaseCodec):
+    # `depth` is stored, since it belongs to Scrapy's middleware.
+    provided = ("redirect_times", "redirect_urls")
+
+    def encode(self, request: Request) -> Message:
+        extras = {name: value for name in ("dont_filter", "flags") if (value := getattr(request, name))}
+        if request.encoding != "utf-8":
+            extras["encoding"] = request.encoding
+        fields = self._encode(request, extras)
+        fields["url"] = request.url
+        if request.headers:
+            pairs = ((name, value) for name, values in request.headers.items() for value in values)
+            # mocra sets these itself. A page's own server has chosen among the encodings that it offered.
+            kept = (pair for pair in pairs if pair[0] not in (b"Accept-Encoding", b"Content-Length"))
+            fields["headers"] = [text.decode(errors="replace") for pair in kept for text in pair]
+        return fields
+
+    def decode(self, fields: Message) -> Request:
+        keywords, meta, extras = self._decode(fields)
+        if "redirects" in fields:
+            meta["redirect_times"] = len(fields["redirects"])
+        errback = fields.get("errback")
+        return Request(
+            fields["url"],
+            self.method(fields.get("callback")),
+            fields.get("method", "GET"),
+            _headers(fields["headers"]) if "headers" in fields else None,
+            fields.get("body"),
+            meta=meta,
+            encoding=extras.get("encoding", "utf-8"),
+            priority=fields.get("priority", 0),
+            dont_filter=extras.get("dont_filter", False),
+            errback=None if errback == NO_ERRBACK else self.method(errback),
+            flags=extras.get("flags"),
+            cb_kwargs=keywords,
+        )
+
+
+def _headers(texts: list[str]) -> dict[str, list[str]]:
+    fields: dict[str, list[str]] = {}
+    for name, value in paired(texts):
+        fields.setdefault(name.lower(), []).append(value)
+    return fields
+
+
+def response_of(message: Message, request: Request) -> Response:
+    fields = _headers(message["headers"])
+    # mocra has decoded the body.
+    fields.pop("content-encoding", None)
+    headers, body = Headers(fields), message["body"]
+    kind = responsetypes.from_args(headers=headers, url=request.url, body=body)
+    options: dict[str, Any] = {}
+    # windows-1252 is also mocra's fallback, so Scrapy's own guess may be better.
+    if message.get("encoding") not in (None, "windows-1252") and issubclass(kind, TextResponse):
+        options["encoding"] = resolve_encoding(message["encoding"])
+    return kind(request.url, status=message["status"], headers=headers, body=body, request=request, **options)
+
+
+def download_error(kind: str, message: str) -> Exception:
+    """The exception that the installed Scrapy raises for such an error. Older versions raise Twisted's."""
+    names = ("DownloadFailedError", "ConnectionLost")
+    if kind.startswith("timeout_") or kind == "slow":
+        names = ("DownloadTimeoutError", "TimeoutError")
+    elif kind == "dns":
+        names = ("CannotResolveHostError", "DNSLookupError")
+    elif kind == "connect":
+        names = ("DownloadConnectionRefusedError", "ConnectionRefusedError")
+    error: Exception = (getattr(exceptions, names[0], None) or getattr(twisted_errors, names[1]))(message)
+    return error
+
+
+def item_text(item: Any, exported: Mapping[str, str] | None) -> str:
+    """Applies the fields' serializers. `exported` has the fields to keep, with their names in the output."""
+    if type(item) is dict and exported is None:
+        return encode_item(item)
+    if not ItemAdapter.is_item(item):
+        raise TypeError(f"a callback or a pipeline must give items or requests, not a {type(item).__name__}")
+    adapter, fields = ItemAdapter(item), {}
+    for name in adapter if exported is None else filter(adapter.__contains__, exported):
+        serializer = adapter.get_field_meta(name).get("serializer")
+        fields[exported[name] if exported else name] = (
+            serializer(adapter[name]) if serializer else adapter[name]
+        )
+    return encode_item(fields)

@@ -1,0 +1,54 @@
+"""Passes items through the item pipelines to mocra."""
+
+from __future__ import annotations
+
+import logging
+from typing import Any
+
+from scrapy import Spider, signals
+from scrapy.exceptions import DropItem
+from scrapy.http import Response
+from twisted.python.failure import Failure
+
+from .._output import Output
+from .components import methods_of, resolved
+from .messages import item_text
+
+
+class Pipelines:
+    def __init__(self, pipelines: list[Any], spider: Spider, output: Output) -> None:
+        self._pipelines, self._spider, self._output = pipelines, spider, output
+        self._methods = methods_of(pipelines, "process_item", 1, spider)
+        self._crawler: Any = spider.crawler
+        fields = self._crawler.settings.getdictorlist("FEED_EXPORT_FIELDS") or None
+        self._exported = {name: name for name in fields} if isinstance(fields, list) else fields
+
+    async def open(self) -> None:
+        for method in methods_of(self._pipelines, "open_spider", 0, self._spider):
+            await resolved(method())
+
+    async def close(self) -> None:
+        """Closes every pipeline, even after one has failed."""
+        for method in methods_of(self._pipelines[::-1], "close_spider", 0, self._spider):
+            try:
+                await resolved(method())
+            except Exception as error:
+                self._output.fail(error)
+
+    async def process(self, item: Any, response: Response | None) -> None:
+        send, place = self._crawler.signals.send, {"response": response, "spider": self._spider}
+        try:
+            for method in self._methods:
+                item = await resolved(method(item))
+            self._output.add_item(item_text(item, self._exported))
+        except DropItem as reason:
+            if entry := self._crawler.logformatter.dropped(item, reason, response, self._spider):
+                arguments = entry["args"] if isinstance(entry["args"], tuple) else (entry["args"],)
+                logging.getLogger("scrapy.core.scraper").log(entry["level"], entry["msg"], *arguments)
+            await send(signals.item_dropped, item=item, exception=reason, **place)
+        except Exception as error:
+            failure = Failure(error)  # type: ignore[no-untyped-call]
+            await send(signals.item_error, item=item, failure=failure, **place)
+            raise
+        else:
+            await send(signals.item_scraped, item=item, **place)
