@@ -10,6 +10,7 @@ import json
 import os
 import random
 import resource
+import shutil
 import socket
 import statistics
 import subprocess
@@ -21,7 +22,9 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 SPIDERS = HERE / "peers/python_spiders.py"
-TARGETS = {"json": 0.15, "shop": 0.4}
+PROJECT = HERE / "peers/scrapy_project.py"
+# The row "project" runs one Scrapy project, unchanged, under both engines.
+TARGETS = {"json": 0.15, "shop": 0.4, "project": 0.6}
 CONCURRENCY = 16
 # How much memory may grow from the second quarter of a slow crawl to its last.
 GROWTH_MAX = 1.15
@@ -84,6 +87,8 @@ class Bench:
 
     def spider(self, name: str, library: str) -> str:
         """Writes a file with only this spider."""
+        if name == "project":
+            return self.project()
         text = SPIDERS.read_text().replace("from mocra_crawler", f"from {library}")
         (self.folder / f"all_{library}.py").write_text(text)
         base = {"json": "Rows", "shop": "Shop", "slow": "Slow"}[name]
@@ -92,6 +97,16 @@ class Bench:
         path.write_text(
             f"import all_{library}\nclass Run(all_{library}.{base}):\n    start_urls = [{seed!r}]\n"
         )
+        return str(path)
+
+    def project(self) -> str:
+        """Writes a Scrapy project, and returns the file of its spider."""
+        folder = self.folder / "project"
+        folder.mkdir(exist_ok=True)
+        (folder / "scrapy.cfg").write_text("[settings]\ndefault = shop\n")
+        (folder / "shop.py").write_text(PROJECT.read_text())
+        path = folder / "run.py"
+        path.write_text(f"import shop\nclass Run(shop.Shop):\n    start_urls = ['{self.url}/0.html']\n")
         return str(path)
 
     def mocra(self, name: str) -> list[str]:
@@ -115,7 +130,9 @@ class Bench:
     def cpu_ms(self, command: list[str]) -> float:
         """Per page. mocra waits for its workers, so their time is part of its children's."""
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        subprocess.run(command, env=self.environment, check=True)
+        # Scrapy finds its project from the working directory.
+        folder = next(Path(part).parent for part in command if part.endswith(".py"))
+        subprocess.run(command, env=self.environment, cwd=folder, check=True)
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
         return 1000 * seconds / int(self.options.pages)
@@ -175,6 +192,9 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", nargs="+", choices=[*TARGETS, "slow"], default=[*TARGETS, "slow"])
     options = parser.parse_args()
+    options.mocra, options.python = (
+        os.path.abspath(shutil.which(one) or one) for one in (options.mocra, options.python)
+    )
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         write_site(folder / "site", options.pages)

@@ -296,10 +296,11 @@ start_process_tests() {
         Queues/{quick,streams,shard_streams} Reachability/{outages,lists,certificates,shared_connections} \
         Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
         Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
-        Python/{commands,parity,failures} ScrapeAPI/{quick,reports} Accounts/{quick,isolation,regions} \
-        Content/{content,bodies,documents,links,files,modules}; do
+        Python/{commands,parity,failures,debugging} ScrapeAPI/{quick,reports} \
+        Accounts/{quick,isolation,regions} Content/{content,bodies,documents,links,files,modules}; do
         start_suite "$suite.py"
     done
+    start_suite Python/projects.py --only under_both_engines
     start_suite Cluster/node_faults.py --only lost_the_broker
     start_suite Cluster/lost_tails.py --only running_owners
     start_suite Publishers/identity.py --only 'every_request|unused_features'

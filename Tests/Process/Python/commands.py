@@ -13,6 +13,7 @@ from support import (
     FLAGS,
     ROOT,
     WALK,
+    Reply,
     children,
     crawl,
     environment,
@@ -123,6 +124,39 @@ def item(self, response):
     assert numbers(crawl(lab, write_spider(lab, body, url)).items) == [1, 1]
 
 
+def test_a_callback_takes_the_redirects_that_it_asks_for(lab):
+    def answer(request):
+        if request.path == "/refresh":
+            return page('<meta http-equiv="refresh" content="0; url=/end">')
+        return page("") if request.path in ("/0", "/end") else redirect("/end")
+
+    body = """
+def parse(self, response):
+    yield response.follow("/listed", self.item, meta={"handle_httpstatus_list": [302]})
+    yield response.follow("/other", self.item, meta={"handle_httpstatus_list": [301]})
+    yield response.follow("/refresh", self.item, meta={"dont_redirect": True})
+    yield response.follow("/error", meta={"dont_redirect": True}, errback=self.failed)
+def item(self, response):
+    yield {"page": f"{response.url.rpartition('/')[2]} {response.status}"}
+def failed(self, failure):
+    return self.item(failure.value.response)
+"""
+    items = crawl(lab, write_spider(lab, body, site(lab, answer).url)).items
+    assert sorted(item["page"] for item in items) == ["end 200", "error 302", "listed 302", "refresh 200"]
+
+
+def test_a_spider_gets_the_encoding_that_mocra_detects(lab):
+    texts = {
+        "/0": ("Мы продаём свежий чай и кофе с доставкой по всему городу. ", "cp1251"),
+        "/1": ("これはおいしいお茶です。", "shift_jis"),
+    }
+    replies = {path: Reply(text.encode(name) * 9, kind="text/html") for path, (text, name) in texts.items()}
+    url = site(lab, lambda request: replies[request.path]).url
+    body = "def parse(self, response):\n    yield {'text': response.text}\n    yield response.follow('/1')\n"
+    items = crawl(lab, write_spider(lab, body, url)).items
+    assert [item["text"] for item in items] == [text * 9 for text, _ in texts.values()], items
+
+
 def test_each_scheduled_run_loads_the_spider_again(lab):
     server = tree(lab, 1)
     body = PLAIN + "custom_settings = {'USER_AGENT': open('agent').read()}\n"
@@ -152,17 +186,16 @@ def parse(self, response):
 
 def test_what_cannot_run_is_refused(lab):
     files = {
-        "old.py": "import scrapy\nclass Old(scrapy.Spider):\n    name = 'old'\n",
+        "old.py": "import sys\nsys.modules['scrapy'] = None\nimport scrapy\n",
         "syntax.py": "def (:\n",
-        "scrapy.cfg": "",
         "module.toml": "[[modules]]\nname = 'test'\nspider = 'marker.py'\n",
         "marker.py": "open('ran', 'w')\n",
     }
     for name, text in files.items():
         (lab.directory / name).write_text(text)
     for arguments, message in [
-        (["crawl", "--spider", "old.py"], "written for Scrapy"),
-        (["crawl", "--spider", "."], "is a Scrapy project"),
+        (["crawl", "--spider", "old.py"], "install mocra-crawler[scrapy]"),
+        (["crawl", "--spider", "."], "neither a Python file nor a Scrapy project"),
         (["crawl", "--spider", "syntax.py"], 'syntax.py", line 1'),
         (["crawl", "--spider", "missing.py"], "missing.py cannot be read"),
         (["crawl", "--spider", "old.py", "--python", "/bin/false"], "lacks the package mocra-crawler"),

@@ -24,7 +24,7 @@ SHORT_DEADLINE = ["--set", "crawler.module_locker_ttl=2"]
 
 
 def failing_spider(lab, url, statement):
-    """Runs `statement` on page 9, which has no links."""
+    """Runs `statement` after the item of page 9, which has no links."""
     parse = f"""
 def parse(self, response):
     yield from self.walk(response)
@@ -37,17 +37,72 @@ def parse(self, response):
 def test_an_exception_is_a_dead_letter_until_the_spider_is_fixed(lab):
     url, output = tree(lab, 15).url, lab.directory / "items.jsonl"
     crawl(lab, failing_spider(lab, url, "{}['price']"), "-o", output, *NO_RETRY, code=3)
-    assert numbers(parsed(output.read_text())) == [n for n in range(15) if n != 9]
+    assert numbers(parsed(output.read_text())) == list(range(15))
     (line,) = [line for line in mocra(lab, "dlq").output.splitlines() if "/9" in line]
     assert line.endswith("KeyError: 'price' (spider.py:15)"), line
     shown = mocra(lab, "dlq", "show", line.split()[0]).output
     assert "Traceback" in shown and "{}['price']\n" in shown and "_session.py" not in shown, shown
 
-    failing_spider(lab, url, "pass")
+    failing_spider(lab, url, "yield {'n': 15}")
     mocra(lab, "dlq", "requeue", "--all")
     mocra(lab, "crawl", "--resume", ".mocra/test")
-    assert numbers(parsed(output.read_text())) == list(range(15))
+    assert numbers(parsed(output.read_text())) == list(range(16))
     assert "200" in mocra(lab, "why", f"{url}/9").output
+
+
+def test_a_callback_that_remembers_is_not_retried(lab):
+    server, output = tree(lab, 3), lab.directory / "items.jsonl"
+    body = """
+seen = set()
+def parse(self, response):
+    first = 10 * int(response.url[-1])
+    for n in sorted(set(range(first, first + 3)) - self.seen):
+        self.seen.add(n)
+        if n == 10 and not os.path.exists("fixed"):
+            raise ValueError("before any output")
+        yield {"n": n}
+    if first == 0:
+        yield response.follow("/1", dont_filter=True)
+        yield response.follow("/2" if os.path.exists("fixed") else None)
+"""
+    run = crawl(lab, write_spider(lab, body, server.url), "-o", output, code=3)
+    assert numbers(parsed(output.read_text())) == [0, 1, 2] and "dead 2," in run.log, run.log
+    assert [request.path for request in server.seen] == ["/0", "/1"] and "spider_exception" in run.warnings
+    # A requeue that fails again adds nothing.
+    for is_fixed in (False, True):
+        if is_fixed:
+            (lab.directory / "fixed").touch()
+        mocra(lab, "dlq", "requeue", "--all")
+        mocra(lab, "crawl", "--resume", ".mocra/test", code=0 if is_fixed else 3)
+    assert numbers(parsed(output.read_text())) == [0, 1, 2, 10, 11, 12, 20, 21, 22]
+
+
+def test_a_part_of_a_page_removes_no_item_in_a_recrawl(lab):
+    body = """
+item_key = ["n"]
+def parse(self, response):
+    yield from ({"n": n} for n in range(9))
+    assert not os.path.exists("broken")
+    yield {"n": 9}
+"""
+    spider = write_spider(lab, body, tree(lab, 1).url)
+    assert len(crawl(lab, spider, "--changes").items) == 10
+    (lab.directory / "broken").touch()
+    assert crawl(lab, spider, "--changes", code=1).items == []
+
+
+def test_the_seeds_before_an_exception_are_fetched(lab):
+    body = (
+        f"{WALK}parse = walk\ndef start(self):\n    yield Request(self.start_urls[0])\n    raise KeyError\n"
+    )
+    run = crawl(lab, write_spider(lab, body, tree(lab, 1).url), *NO_RETRY, code=4)
+    assert numbers(run.items) == [0] and run.warnings == ["spider_start_failed"], run.log
+
+
+def test_an_exception_in_closed_is_no_success(lab):
+    body = f"{WALK}parse = walk\ndef closed(self, reason):\n    raise OSError('disk full')\n"
+    run = crawl(lab, write_spider(lab, body, tree(lab, 1).url), code=4)
+    assert run.warnings == ["spider_not_closed"] and "failed: OSError: disk full" in run.log, run.log
 
 
 def test_a_crash_a_hang_or_garbage_costs_one_page(lab):
@@ -61,7 +116,8 @@ def test_a_crash_a_hang_or_garbage_costs_one_page(lab):
     ]:
         spider = failing_spider(lab, url, statement)
         run = crawl(lab, spider, "--concurrency", 8, "--fresh", *NO_RETRY, *SHORT_DEADLINE, code=3)
-        assert numbers(run.items) == [n for n in range(15) if n != 9], run.log
+        is_kept = statement.startswith("yield")
+        assert numbers(run.items) == [n for n in range(15) if n != 9 or is_kept], run.log
         assert message in run.log and "dead 1," in run.log, run.log
 
 
