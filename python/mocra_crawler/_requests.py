@@ -68,8 +68,7 @@ class BaseCodec:
             fields["priority"] = request.priority
         if request.dont_filter:
             fields["dont_filter"] = True
-        meta = request.meta and {key: one for key, one in request.meta.items() if key not in self._provided}
-        if meta:
+        if meta := self._stored_meta(request):
             fields.update(self._options(meta))
         if statuses := self.statuses.taken(meta):
             fields["statuses"] = statuses
@@ -79,6 +78,9 @@ class BaseCodec:
                 extras = extras | {"shared": shared}
             fields["context"] = self._context.encode([*context, extras] if extras else context)
         return fields
+
+    def _stored_meta(self, request: Any) -> dict[str, Any]:
+        return {key: one for key, one in request.meta.items() if key not in self._provided}
 
     def _decode(self, fields: Message) -> tuple[dict[str, Any], dict[str, Any], dict[str, Any]]:
         """Returns a request's `cb_kwargs`, its `meta` and its extras."""

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import functools
+import inspect
 from collections.abc import Callable
 from typing import Any
 
-from pydispatch import dispatcher, robustapply  # type: ignore[import-untyped]
+from pydispatch import dispatcher  # type: ignore[import-untyped]
 from scrapy import Request, Spider, signals
 from scrapy.crawler import Crawler
 from scrapy.settings import Settings
@@ -33,6 +35,13 @@ _NEVER_SENT = {
 }
 
 
+@functools.lru_cache(1024)
+def _parameters(receiver: Callable[..., Any]) -> frozenset[str] | None:
+    """The arguments that a receiver takes. None means all."""
+    parameters = inspect.signature(receiver, follow_wrapped=False).parameters
+    return None if any(one.kind is one.VAR_KEYWORD for one in parameters.values()) else frozenset(parameters)
+
+
 class Signals(SignalManager):
     """Reports the receivers of signals that never come, and lets the errors of the others fail a page."""
 
@@ -49,9 +58,13 @@ class Signals(SignalManager):
     async def send(self, signal: object, **arguments: Any) -> None:
         """Calls every receiver, and then raises the first error."""
         errors = []
+        arguments.update(signal=signal, sender=self.sender)
         for receiver in list(dispatcher.liveReceivers(dispatcher.getAllReceivers(self.sender, signal))):
             try:
-                result = robustapply.robustApply(receiver, signal=signal, sender=self.sender, **arguments)
+                names = _parameters(getattr(receiver, "__func__", receiver))
+                result = receiver(
+                    **{key: one for key, one in arguments.items() if names is None or key in names}
+                )
                 if result is not None:
                     await resolved(result)
             except Exception as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping
 from typing import Any
 
@@ -21,8 +22,20 @@ NO_ERRBACK = "-"
 
 
 class ScrapyCodec(BaseCodec):
-    # `depth` is stored, since it belongs to Scrapy's middleware.
     provided = ("redirect_times", "redirect_urls")
+    # The depth that mocra gives the requests of the current page.
+    _next_depth: int | None = None
+
+    def finish_call(self, has_items: bool) -> None:
+        super().finish_call(has_items)
+        self._next_depth = None
+
+    def _stored_meta(self, request: Request) -> dict[str, Any]:
+        meta = super()._stored_meta(request)
+        # Scrapy's depth differs from mocra's only after a retry by a middleware, or a reset.
+        if "depth" in meta and meta["depth"] == self._next_depth:
+            del meta["depth"]
+        return meta
 
     def encode(self, request: Request) -> Message:
         extras = {name: value for name in ("dont_filter", "flags") if (value := getattr(request, name))}
@@ -31,14 +44,15 @@ class ScrapyCodec(BaseCodec):
         fields = self._encode(request, extras)
         fields["url"] = request.url
         if request.headers:
-            pairs = ((name, value) for name, values in request.headers.items() for value in values)
-            # mocra sets these itself. A page's own server has chosen among the encodings that it offered.
+            pairs = ((name, value) for name, values in dict.items(request.headers) for value in values)
+            # mocra offers the encodings that it can decode, and measures the body itself.
             kept = (pair for pair in pairs if pair[0] not in (b"Accept-Encoding", b"Content-Length"))
             fields["headers"] = [text.decode(errors="replace") for pair in kept for text in pair]
         return fields
 
     def decode(self, fields: Message) -> Request:
         keywords, meta, extras = self._decode(fields)
+        self._next_depth = fields.get("depth", 0) + 1
         if "redirects" in fields:
             meta["redirect_times"] = len(fields["redirects"])
         errback = fields.get("errback")
@@ -65,17 +79,21 @@ def _headers(texts: list[str]) -> dict[str, list[str]]:
     return fields
 
 
+_class_of = functools.lru_cache(256)(responsetypes.from_content_type)
+
+
 def response_of(message: Message, request: Request) -> Response:
     fields = _headers(message["headers"])
     # mocra has decoded the body.
     fields.pop("content-encoding", None)
-    headers, body = Headers(fields), message["body"]
-    kind = responsetypes.from_args(headers=headers, url=request.url, body=body)
+    body, kind = message["body"], _class_of(fields.get("content-type", [""])[-1])
+    if kind is Response:
+        kind = responsetypes.from_args(headers=Headers(fields), url=request.url, body=body)
     options: dict[str, Any] = {}
     # windows-1252 is also mocra's fallback, so Scrapy's own guess may be better.
     if message.get("encoding") not in (None, "windows-1252") and issubclass(kind, TextResponse):
         options["encoding"] = resolve_encoding(message["encoding"])
-    return kind(request.url, status=message["status"], headers=headers, body=body, request=request, **options)
+    return kind(request.url, status=message["status"], headers=fields, body=body, request=request, **options)
 
 
 def download_error(kind: str, message: str) -> Exception:

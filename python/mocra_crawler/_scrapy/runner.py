@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import hashlib
 import logging
 import sys
@@ -106,6 +107,8 @@ class ScrapyRunner:
         await crawler.signals.send(signals.engine_started)
         self._report_unserved()
         self._watch = StateWatch(spider)
+        # Every full collection would otherwise visit the objects of Scrapy's many modules.
+        gc.freeze()
 
     def _note_restart(self) -> None:
         if pipelines := self._classes["ITEM_PIPELINES"]:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import AsyncIterator
+import itertools
+from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
 from scrapy import Request, Spider
@@ -11,7 +12,7 @@ from scrapy.http import Response
 from scrapy.utils.misc import arg_to_iter
 from twisted.python.failure import Failure
 
-from .components import method_of, methods_of, resolved
+from .components import is_built_in, method_of, methods_of, resolved
 
 Results = AsyncIterator[Any]
 
@@ -72,11 +73,35 @@ class _Layer:
                 yield value
 
 
+class _RequestFilters:
+    """Adjacent middleware of Scrapy's own that only edits or drops requests. One loop saves CPU time."""
+
+    def __init__(self, middleware: Iterable[Any]) -> None:
+        self._methods = [one.get_processed_request for one in middleware]
+
+    async def apply(self, response: Response, source: Results) -> Results:
+        async for value in source:
+            for method in self._methods if isinstance(value, Request) else ():
+                if (value := method(value, response)) is None:
+                    break
+            else:
+                yield value
+
+
+def _only_filters(middleware: object) -> bool:
+    return is_built_in(middleware) and hasattr(middleware, "get_processed_request")
+
+
 class SpiderMiddleware:
     def __init__(self, middleware: list[Any], spider: Spider) -> None:
         self._spider, self._middleware = spider, middleware
         self._inputs = methods_of(middleware, "process_spider_input", 1, spider)
-        self._layers = [layer for one in middleware[::-1] if (layer := _Layer(one, spider)).is_used]
+        self._layers: list[_Layer | _RequestFilters] = []
+        for only_filters, group in itertools.groupby(middleware[::-1], _only_filters):
+            if only_filters:
+                self._layers.append(_RequestFilters(group))
+            else:
+                self._layers += [layer for one in group if (layer := _Layer(one, spider)).is_used]
 
     async def start(self) -> Results:
         results = iterate(self._spider.start())
