@@ -153,7 +153,11 @@ def test_feeds_are_appended_to_unless_an_output_is_named(lab):
     feeds = {"a.json": {"format": "json", "overwrite": True}, "b.csv": {"format": "csv"}}
     feeds["c.xml"] = {"format": "xml"}
     log = run(lab, *arguments, "-s", f"FEEDS={json.dumps(feeds)}", "-s", "FEED_EXPORT_FIELDS=name").log
-    assert [item["name"] for item in json.loads(take(lab, "a.json"))] == ["Assam", "Sencha"]
+    assert [item["name"] for item in json.loads((lab.directory / "a.json").read_text())] == [
+        "Assam",
+        "Sencha",
+    ]
+    assert "breaks its JSON" in run(lab, *arguments, "-s", 'FEEDS={"a.json": {"format": "json"}}').log
     assert "Sencha" in (table := take(lab, "b.csv")) and "source" not in table and "c.xml" in log, log
 
 

@@ -46,6 +46,8 @@ def feeds_of(spider: Spider, settings: BaseSettings) -> tuple[list[Message], lis
         else:
             appends = not options.get("overwrite") and not is_output
             feeds.append({"path": path, "append": appends, "array": kind == "json"})
+            if appends and kind == "json" and os.path.isfile(path) and os.path.getsize(path):
+                warnings.append(f"FEEDS: a new crawl appends to {name}, which breaks its JSON: set overwrite")
             if others := sorted(options.keys() - _OPTIONS):
                 warnings.append(f"FEEDS: these options of {name} have no effect: {', '.join(others)}")
     if settings.getint("FEED_EXPORT_BATCH_ITEM_COUNT"):
