@@ -297,10 +297,12 @@ start_process_tests() {
         Reachability/{outages,lists,certificates,links,resolvers,connections,frontier} \
         Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
         Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
-        Python/{commands,parity,failures} ScrapeAPI/{quick,reports} Accounts/{quick,isolation,regions} \
-        Bench/{capacity,fetch,results} Content/{archives,content,bodies,documents,links,files,modules}; do
+        Python/{commands,parity,failures,debugging} ScrapeAPI/{quick,reports} \
+        Accounts/{quick,isolation,regions} Bench/{capacity,fetch,results} \
+        Content/{archives,content,bodies,documents,links,files,modules}; do
         start_suite "$suite.py"
     done
+    start_suite Python/projects.py --only under_both_engines
     start_suite Cluster/node_faults.py --only lost_the_broker
     start_suite Cluster/lost_tails.py --only running_owners
     start_suite Publishers/identity.py --only 'every_request|unused_features'

@@ -57,7 +57,7 @@ public final class RequestOutlet {
     }
 
     /// Passes on the buffered requests.
-    func finish() async throws { try await pass(takeRest()) }
+    package func finish() async throws { try await pass(takeRest()) }
 
     /// Removes and returns the buffered requests.
     func takeRest() -> [Request] {
