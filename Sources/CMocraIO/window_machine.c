@@ -28,6 +28,11 @@ static const uint64_t lags_ns[MOCRA_SIGNAL_COUNT] = {2 * SECOND_NS, 12 * SECOND_
 #define DEBT_NS 400000000u
 #define CUT 0.7
 #define GROWTH_MAX 0.25  // per step
+// A crawl begins with lookups and robots.txt, which say little about the link. So the window grows slowly if
+// the rate so far could not bring that many ordinary pages in a few seconds.
+#define GROWTH_UNPROVEN 0.08
+#define PAGE_BYTES 32000.0
+#define BACKLOG_S 4.0
 #define SCARCE_NS (600 * SECOND_NS)
 #define TRIAL_NS (6 * SECOND_NS)
 #define TRIAL_PAUSE_NS_MAX (200 * SECOND_NS)
@@ -36,6 +41,7 @@ static const uint64_t lags_ns[MOCRA_SIGNAL_COUNT] = {2 * SECOND_NS, 12 * SECOND_
 typedef struct reading {
     double target;  // transfers
     bool is_link_full;
+    bool is_crowded;                       // the transfers are far too many, whatever has been tolerated
     double strengths[MOCRA_SIGNAL_COUNT];  // in the units of `thresholds`
     double levels[MOCRA_SIGNAL_COUNT];     // above 1: too high
 } reading;
@@ -90,6 +96,11 @@ static void measure_queue(mocra_window *window, const mocra_window_sample *sampl
     window->group_ns = UINT64_MAX;
 }
 
+// Whether transfers time out more often than a few bad sites explain.
+static bool is_failing(const mocra_window *window) {
+    return window->stalls >= 2.5 && window->stalls >= 0.05 * window->failures.whole;
+}
+
 static void measure(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
     double elapsed = seconds(now - window->stepped_ns);
     double kept = exp(-elapsed / 0.75);
@@ -101,6 +112,8 @@ static void measure(mocra_window *window, const mocra_window_sample *sample, uin
     measure_queue(window, sample, now);
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++)
         window->tolerance[signal] = fmax(1, window->tolerance[signal] * exp(-elapsed / TOLERANCE_FADES_S));
+    double *transfers = &window->tolerance[MOCRA_SIGNAL_TRANSFERS];
+    if (is_failing(window)) *transfers = fmax(1, *transfers * exp(-elapsed / 2));
     window->stepped_ns = now;
 }
 
@@ -112,6 +125,8 @@ static reading read_signals(const mocra_window *window, const mocra_window_sampl
     // Behind a local proxy, timeouts are the only sign of a full link.
     bool is_stalling = window->stalls >= 2.5 && window->stalls >= 0.05 * sample->transfers;
     read.is_link_full = window->queue_ns >= QUEUE_NS || is_lossy || is_stalling || sample->debt_ns > 0;
+    read.is_crowded = (window->queue_ns >= QUEUE_NS || is_failing(window)) &&
+                      sample->transfers > 1.5 * TRANSFERS_SLACK * fmax(TRANSFERS_MIN, fitting);
     read.strengths[MOCRA_SIGNAL_TRANSFERS] = sample->transfers / fmax(fitting, 0.01) / TRANSFERS_SLACK;
     read.strengths[MOCRA_SIGNAL_CONNECTS] = sample->is_blocked ? 1 : share_of(&window->connects);
     read.strengths[MOCRA_SIGNAL_DELAY] = seconds(window->queue_ns);
@@ -147,6 +162,8 @@ static bool was_useless(const mocra_window *window, int signal, double load, dou
     const mocra_window_episode *episode = &window->episodes[signal];
     bool is_halved =
         load <= 0.55 * episode->load || (signal != MOCRA_SIGNAL_TRANSFERS && load <= MOCRA_WINDOW_MIN);
+    // Behind a standing queue, the rate has fallen for another reason: the link is still full.
+    if (signal == MOCRA_SIGNAL_TRANSFERS && window->queue_ns >= QUEUE_NS) return false;
     bool is_tolerable = strength < thresholds[signal] * tolerances_max[signal];
     return now >= episode->began_ns + lags_ns[signal] && is_halved && is_tolerable &&
            strength >= 0.7 * episode->strength && window->rate <= 0.7 * episode->rate;
@@ -156,7 +173,7 @@ static bool undo_if_useless(mocra_window *window, int signal, double load, doubl
     mocra_window_episode *episode = &window->episodes[signal];
     if (episode->began_ns == 0 || !was_useless(window, signal, load, strength, now)) return false;
     window->tolerance[signal] = fmin(tolerances_max[signal], 2.5 * strength / thresholds[signal]);
-    window->size = fmax(window->size, episode->size);
+    window->size = fmax(window->size, fmin(episode->size, 4 * window->size));
     window->near_ns = window->scarce_ns = episode->began_ns = 0;
     return true;
 }
@@ -246,6 +263,8 @@ static void grow(mocra_window *window, const reading *read, const mocra_window_s
     }
     double growth = window->near_ns == 0 ? GROWTH_MAX : fmin(GROWTH_MAX, 0.01 * (1 + quiet * quiet / 2));
     double missing = read->is_link_full && sample->debt_ns == 0 ? read->target - sample->transfers : 0;
+    bool is_unproven = window->size * PAGE_BYTES > BACKLOG_S * window->rate;
+    if (is_unproven) growth = fmin(growth, read->is_link_full ? GROWTH_UNPROVEN / 4 : GROWTH_UNPROVEN);
     window->size += fmax(fmax(growth * window->size, 0.25), fmin(0.1 * missing, GROWTH_MAX * window->size));
 }
 
@@ -254,8 +273,7 @@ void mocra_window_step(mocra_window *window, const mocra_window_sample *sample, 
     measure(window, sample, now);
     reading read = read_signals(window, sample);
     if (read.is_link_full) window->busy_ns = now;
-    if (read.levels[MOCRA_SIGNAL_TRANSFERS] >= (now < window->scarce_ns ? LEVEL_HOLD : LEVEL_HOLD / 2))
-        note_limit(window, MOCRA_LIMIT_LINK, now);
+    if (read.levels[MOCRA_SIGNAL_TRANSFERS] >= LEVEL_HOLD / 2) note_limit(window, MOCRA_LIMIT_LINK, now);
     double level = 0;
     for (int signal = 0; signal < MOCRA_SIGNAL_COUNT; signal++) level = fmax(level, read.levels[signal]);
     if (level >= LEVEL_HOLD || read.levels[MOCRA_SIGNAL_TRANSFERS] >= LEVEL_HOLD / 2 || sample->debt_ns > 0)
@@ -268,7 +286,7 @@ void mocra_window_step(mocra_window *window, const mocra_window_sample *sample, 
                         read.strengths[MOCRA_SIGNAL_FAILURES], now);
     // Connection attempts from before a reduction go on competing until they time out.
     uint64_t lost_ns = window->episodes[MOCRA_SIGNAL_CONNECTS].high_ns;
-    if (read.levels[MOCRA_SIGNAL_TRANSFERS] > 1.5 || read.levels[MOCRA_SIGNAL_DELAY] > 2 ||
+    if (read.is_crowded || read.levels[MOCRA_SIGNAL_TRANSFERS] > 1.5 || read.levels[MOCRA_SIGNAL_DELAY] > 2 ||
         (lost_ns != 0 && now < lost_ns + 3 * SECOND_NS))
         window->troubled_ns = now;
     keep_to_cap(window, sample, now);

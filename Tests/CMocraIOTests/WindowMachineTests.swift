@@ -148,6 +148,34 @@ import Testing
         }
     }
 
+    @Test func aLinkThatSlowsDuringAReductionIsStillFull() {
+        var window = mocra_window()
+        unsafe mocra_window_init(&window, 1)
+        for step in 1...UInt64(80) {
+            // The rate falls in step with the transfers, as if they had been slow for reasons of their own.
+            let transfers = step < 8 ? 1 : 240 - 5 * UInt32(min(step, 40))
+            var sample = mocra_window_sample()
+            (sample.in_flight, sample.transfers, sample.connects) = (transfers, transfers, 8)
+            (sample.bytes, sample.handshake_ns) = (
+                UInt64(transfers) * 1_500, step < 8 ? 1_000_000 : 100_000_000
+            )
+            unsafe mocra_window_step(&window, &sample, step * UInt64(MOCRA_WINDOW_STEP_NS))
+        }
+        #expect(window.size < 20 && window.troubled_ns == window.stepped_ns)
+    }
+
+    @Test func growsSlowlyWhileOnlySmallResponsesArrive() {
+        var window = mocra_window()
+        unsafe mocra_window_init(&window, 1)
+        for step in 1...UInt64(16) {
+            var sample = mocra_window_sample()
+            (sample.in_flight, sample.is_full) = (UInt32(window.size), true)
+            (sample.responses, sample.bytes) = (sample.in_flight, 500 * UInt64(sample.in_flight))
+            unsafe mocra_window_step(&window, &sample, step * UInt64(MOCRA_WINDOW_STEP_NS))
+        }
+        #expect((100...250).contains(window.size))
+    }
+
     @Test func anUnusedWindowDoesNotGrow() {
         var model = LinkModel(seed: 1)
         model.workers = 10

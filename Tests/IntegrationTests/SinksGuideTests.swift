@@ -12,7 +12,7 @@ struct SinksGuideTests {
         let blocks = guide.components(separatedBy: "```sh\n").dropFirst().map {
             $0.components(separatedBy: "```")[0]
         }
-        #expect(blocks.count == 5)
+        #expect(blocks.count == 6)
         let links = (0..<60).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
         let origin = try ScriptedOrigin { request in
             .html("<title>\(request.target)</title><h1>About \(request.target)</h1>" + links)
