@@ -5,8 +5,19 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
-from harness import main, wait_until
-from streams import lines, ready, reload, result, send, stream_module, stream_node, verdicts, wait_for_results
+from streams import (
+    lines,
+    main,
+    ready,
+    reload,
+    result,
+    send,
+    stream_module,
+    stream_node,
+    verdicts,
+    wait_for_results,
+    wait_until,
+)
 
 
 def test_started_tasks_finish_before_new_ones_begin(lab):
