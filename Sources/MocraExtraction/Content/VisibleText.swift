@@ -17,7 +17,7 @@ package struct VisibleText: Sendable {
     /// With white space collapsed.
     package let text: String
     /// The targets of links, the sources and labels of images, and other marks beside the text, one a line.
-    /// The marks are for icons, checkboxes, struck or raised text, and the indentation of code.
+    /// The marks are for icons, checkboxes, struck or raised text, and the lines of code.
     package let references: String
     package let hasPasswordField: Bool
 
@@ -29,6 +29,26 @@ package struct VisibleText: Sendable {
         (text, hasPasswordField) = (reader.text.text, reader.hasPasswordField)
         // A page whose text has not loaded may have the icon of a spinner, and still has to count as blank.
         references = (reader.references + (text.isEmpty ? [] : reader.marks)).joined(separator: "\n")
+    }
+}
+
+/// Finds where the lines of preformatted text begin, however a highlighter has divided it.
+private struct CodeLines {
+    private var wordCount: Int = 0
+    private var isInWord: Bool = false
+    /// The width of the current line's indentation, until its first word.
+    private var indent: Int?
+
+    /// Returns a mark at the first word of a new line.
+    mutating func read(_ byte: UInt8) -> String? {
+        guard byte > UInt8(ascii: " ") else {
+            indent = byte == UInt8(ascii: "\n") ? 0 : indent.map { $0 + 1 }
+            isInWord = false
+            return nil
+        }
+        if !isInWord { wordCount += 1 }
+        defer { (isInWord, indent) = (true, nil) }
+        return indent.map { "<line \(wordCount) \($0)>" }
     }
 }
 
@@ -82,8 +102,10 @@ private struct RegionReader {
     private var selected: [UInt8]
     private var styles: [Style]
     private var bytesLeft: Int = .max
-    /// The cells and list items so far, which tell an icon that has moved from one that has not.
+    /// The cells, list items and blocks of text so far. A mark that moves gets another count.
     private var placeCount: Int = 0
+    private var isBetweenBlocks: Bool = true
+    private var code = CodeLines()
     private var label = [UInt8](repeating: 0, count: Int(MOCRA_CONTENT_LABEL_BYTES_MAX))
     private(set) var text = CollapsedText()
     private(set) var references: [String] = []
@@ -128,7 +150,7 @@ private struct RegionReader {
             if node.previous != 0, case let previous = document.node(node.previous), !previous.is_text,
                 HTMLNode.standsApart(previous)
             {
-                text.separate()
+                separate()
             }
             if isSkipped(number, node) {
                 number = document.node(skipping: number)
@@ -154,21 +176,31 @@ private struct RegionReader {
         return Self.buildNames.contains(element.name) && ["channel", "feed"].contains(element.parent?.name)
     }
 
+    private mutating func separate() {
+        text.separate()
+        isBetweenBlocks = true
+    }
+
     private mutating func add(_ number: UInt32, _ node: mocra_html_node) {
         if node.is_text {
             let before = text.count
             document.collect(node, &text)
             bytesLeft -= text.count - before
+            if isBetweenBlocks, text.count > before {
+                (placeCount, isBetweenBlocks) = (placeCount + 1, false)
+            }
             addStyle(of: node)
             return
         }
         if document.isXML { return addTag(number) }
-        if HTMLNode.standsApart(node) { text.separate() }
+        if HTMLNode.standsApart(node) { separate() }
         let element = mocra_html_element(UInt32(node.element))
         addState(of: number, node)
         if element == MOCRA_HTML_A, let target = document.attribute("href", of: number) {
             references.append(target)
-        } else if element == MOCRA_HTML_IMG, let source = document.attribute("src", of: number) {
+        } else if element == MOCRA_HTML_IMG || isPlayer(number, element),
+            let source = document.attribute("src", of: number)
+        {
             let parts = source.split { $0 == "?" || $0 == "&" }
             let names = parts.dropFirst().filter { Self.imageParameters.contains($0.prefix { $0 != "=" }) }
             references.append((parts.prefix(1) + names).joined(separator: "&"))
@@ -181,13 +213,22 @@ private struct RegionReader {
         }
     }
 
+    private func isPlayer(_ number: UInt32, _ element: mocra_html_element) -> Bool {
+        element == MOCRA_HTML_SOURCE
+            || element == MOCRA_HTML_OTHER
+                && ["video", "audio"].contains(HTMLNode(document: document, number: number).name)
+    }
+
     /// Notes what an element shows without text, as the writers of content read it.
     private mutating func addState(of number: UInt32, _ node: mocra_html_node) {
         let element = mocra_html_element(UInt32(node.element))
         var style = styles[Int(node.parent)]
         if element == MOCRA_HTML_SUP { style.insert(.raised) }
         if element == MOCRA_HTML_SUB { style.insert(.lowered) }
-        if element == MOCRA_HTML_PRE { style.insert(.preformatted) }
+        if element == MOCRA_HTML_PRE {
+            style.insert(.preformatted)
+            code = CodeLines()
+        }
         let tree = unsafe document.tree
         if unsafe mocra_content_is_struck(tree, number) { style.insert(.struck) }
         styles[Int(number)] = style
@@ -195,7 +236,8 @@ private struct RegionReader {
         guard !style.contains(.preformatted) else { return }
         let length = unsafe mocra_content_icon_label(tree, number, &label)
         if length > 0 {
-            marks.append("<icon \(placeCount)> " + String(decoding: label[..<length], as: UTF8.self))
+            let place = "\(placeCount)\(isBetweenBlocks ? "+" : "")"
+            marks.append("<icon \(place)> " + String(decoding: label[..<length], as: UTF8.self))
         }
     }
 
@@ -205,26 +247,14 @@ private struct RegionReader {
         let form = mocra_html_form(UInt32(node.form))
         if style != .preformatted {
             let words = document.decoded(node.content.start..<node.content.end, form)[...].trimmed
-            if !words.isEmpty { marks.append("<\(style.rawValue)> \(words)") }
+            if !words.isEmpty { marks.append("<\(style.rawValue) \(placeCount)> \(words)") }
             return
         }
-        let indents: [Int] = unsafe document.withMeaning(node.content, form) { bytes in
-            var indents: [Int] = []
-            var isInIndent = false
-            for index in 0..<bytes.count {
-                let byte = unsafe bytes[index]
-                if byte == UInt8(ascii: "\n") {
-                    indents.append(0)
-                    isInIndent = true
-                } else if isInIndent, byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") {
-                    indents[indents.count - 1] += 1
-                } else {
-                    isInIndent = false
-                }
-            }
-            return indents
+        var lines = code
+        marks += unsafe document.withMeaning(node.content, form) { bytes in
+            (0..<bytes.count).compactMap { lines.read(unsafe bytes[$0]) }
         }
-        for width in indents where width > 0 { marks.append("<indent \(width)>") }
+        code = lines
     }
 
     /// In XML, names and attributes are data. The order of attributes is not.
