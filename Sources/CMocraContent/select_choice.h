@@ -37,6 +37,8 @@ typedef struct select_box_state {
     uint32_t text_size;
     uint32_t data_size;
     uint32_t sentences;
+    // Blocks with unlinked words that are no heading and stand outside forms, buttons and labels.
+    uint32_t free_blocks;
     bool has_code;
     bool has_table;
     bool has_header_cell;

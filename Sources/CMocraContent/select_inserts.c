@@ -53,9 +53,9 @@ static bool is_member(const select_choice *choice, const select_box *box) {
            (box->totals.blocks == 1 && select_is_title(choice, box->first_block));
 }
 
-// Buttons or fields, with at most an invitation to use them.
+// Buttons or fields, with at most a title. Text beside them may be a command or a whole section.
 static bool is_widget(const select_box *box, const select_box_state *state) {
-    if (box->totals.controls == 0 || state->items > 0) return false;
+    if (box->totals.controls == 0 || state->items > 0 || state->free_blocks > 0) return false;
     if (box->inner_hints & MOCRA_HINT(FORM)) return box->totals.headings <= 1 && state->sentences <= 2;
     // A listing that is no `pre` element may have a button to copy it.
     return state->text_size == 0 && !((box->hints | box->inner_hints) & MOCRA_HINT(TECHNICAL)) &&

@@ -72,16 +72,21 @@ void mocra_select_measure(select_choice *choice) {
         if (is_text_element(outline->boxes[block->container].element) || select_is_sentence(block))
             choice->states[block->box].text_size += block->text.size - block->link_size;
         choice->states[block->box].sentences += select_is_sentence(block);
+        choice->states[block->box].free_blocks +=
+            block->text.words > 0 && block->link_size < block->text.size && !select_is_title(choice, index) &&
+            !(block->inline_hints & MOCRA_HINT(CONTROL));
     }
     for (uint32_t index = outline->box_count; index-- > 1;) {
         const select_box *box = &outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
         uint8_t element = box->element;
+        if (box->hints & (MOCRA_HINT(FORM) | MOCRA_HINT(CONTROL))) state->free_blocks = 0;
         state->is_data = is_data(choice, index);
         if (state->is_data) state->data_size = box->totals.size;
         parent->has_code |= state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
         parent->text_size += state->text_size;
         parent->sentences += state->sentences;
+        parent->free_blocks += state->free_blocks;
         parent->data_size += state->data_size;
         parent->rows += state->rows + (element == MOCRA_HTML_TR);
         parent->cells += state->cells + (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH);
