@@ -136,6 +136,17 @@ static bool is_post(const select_choice *choice, uint32_t index) {
     return (totals->dates > 0) + has_portrait + (((box->hints | box->inner_hints) & names) != 0) >= 2;
 }
 
+// Whether a box is a part of a titled entry, as in a changelog. If the entry names an author, that holds only
+// for the plain text under its heading.
+static bool is_in_entry(const select_choice *choice, const select_box *box, const select_box *post) {
+    static const uint64_t names =
+        MOCRA_HINT(AUTHOR) | MOCRA_HINT(BYLINE) | MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY);
+    if (post->totals.headings == 0) return false;
+    if (((post->hints | post->inner_hints) & names) == 0) return true;
+    return select_box_has(post, choice->layout->blocks[box->first_block].heading) && box->totals.links == 0 &&
+           ((box->hints | box->inner_hints) & names) == 0 && !is_repeated(choice, box);
+}
+
 // The profile, the date line or the signature at either end of a post.
 static bool surrounds_message(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
@@ -147,6 +158,7 @@ static bool surrounds_message(const select_choice *choice, uint32_t index) {
     if (post == 0 || is_amid_text(choice, box, post) || select_chosen_size(choice, box) > 0) return false;
     if (select_chosen_size(choice, &choice->outline->boxes[post]) == 0 && box->totals.links == 0)
         return false;
+    if (is_in_entry(choice, box, &choice->outline->boxes[post])) return false;
     // A message may begin or end with a list.
     bool is_list = state->items > 0 && box->totals.links == 0;
     if (is_list && select_chosen_size(choice, &choice->outline->boxes[box->outer]) > 0 &&

@@ -131,6 +131,17 @@ struct RegionTests {
         #expect(page.has("Kept"), "\(page.markdown)")
     }
 
+    @Test func aChangelogIsNoForum() {
+        let entries = (1...3).map {
+            """
+            <div class=post><time>2024-0\($0)-01</time><h3><a href=#v\($0)>v1.\($0)</a></h3>
+            <div>Fix leak \($0)</div><pre>up \($0)</pre></div>
+            """
+        }
+        let page = SelectedPage("<main><h1>The ferry</h1>\(prose)<h2>Releases</h2>\(entries.joined())</main>")
+        #expect(page.has("2024-02-01") && page.has("Fix leak 2"), "\(page.markdown)")
+    }
+
     @Test func leavingOutCodeOrMuchTextIsDoubtful() {
         func page(_ rest: String) -> SelectedPage {
             SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
