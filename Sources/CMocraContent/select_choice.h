@@ -125,7 +125,7 @@ void mocra_select_keep_sections(select_choice *choice);
 // Adds the notes that the chosen text refers to. Returns 0 or -ENOMEM.
 int mocra_select_add_footnotes(select_choice *choice);
 
-// Whether code or much unlinked text was left out.
+// Whether code, a table of data or much unlinked text was left out.
 bool mocra_select_is_doubtful(const select_choice *choice);
 
 // Chooses blocks by their probabilities, which it smooths in place, and marks their nodes in a zeroed `keep`.

@@ -30,6 +30,8 @@ bool mocra_select_is_doubtful(const select_choice *choice) {
             kept += block->text.size;
         else if (outline->boxes[block->container].element == MOCRA_HTML_PRE && !state->is_concealed)
             return true;
+        else if (state->is_data && size > 0 && !state->is_frame && !is_declared_apart(choice, block))
+            return true;
         else if (!is_declared_apart(choice, block) && (!state->is_frame || select_is_sentence(block)))
             left_out += size;
     }

@@ -65,6 +65,22 @@ static bool is_plainly_content(const select_choice *choice, uint32_t index, cons
     return is_in_body && select_is_sentence(block);
 }
 
+// An article may be one part of the main landmark. Code or a table under a heading of its own is another, and
+// the heading brings the rest of its section along.
+static void keep_data_beside(select_choice *choice, const select_box *bounds) {
+    for (uint32_t index = 0; index < choice->outline->block_count; index++) {
+        uint32_t box = choice->outline->blocks[index].box, heading = choice->layout->blocks[index].heading;
+        const select_box_state *state = &choice->states[box];
+        if (!state->is_data || !state->is_in_main || state->is_frame || state->is_insert) continue;
+        if (select_box_has(bounds, index) || heading == MOCRA_SELECT_NONE || select_box_has(bounds, heading))
+            continue;
+        const select_box_state *title = &choice->states[choice->outline->blocks[heading].box];
+        bool is_comment = state->post != 0 && select_strengths(choice->layout, box)[HINT_COMMENT] != 0;
+        if (title->is_in_main && !title->is_frame && !title->is_insert && !is_comment)
+            choice->chosen[heading] = choice->chosen[index] = true;
+    }
+}
+
 void mocra_select_keep_region(select_choice *choice) {
     const select_outline *outline = choice->outline;
     select_sum_chosen(choice);
@@ -82,6 +98,7 @@ void mocra_select_keep_region(select_choice *choice) {
     }
     for (uint32_t index = first; index <= last; index++)
         choice->chosen[index] |= !select_is_insert(choice, index);
+    keep_data_beside(choice, bounds);
 }
 
 void mocra_select_keep_sections(select_choice *choice) {

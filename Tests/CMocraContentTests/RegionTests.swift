@@ -142,6 +142,15 @@ struct RegionTests {
         #expect(page.has("2024-02-01") && page.has("Fix leak 2"), "\(page.markdown)")
     }
 
+    @Test(arguments: ["<pre>Kept</pre>", "<table><tr><th>Deck<th>Seats<tr><td>Kept<td>10</table>"])
+    func aSectionWithDataStaysBesideTheArticle(data: String) {
+        let article = "<article><h1>The ferry</h1>\(prose)\(prose.uppercased())</article>"
+        let page = SelectedPage("<main>\(article)<section><h2>Fares</h2>\(data)</section></main>")
+        #expect(page.has("Fares") && page.has("Kept") && !page.isDoubtful, "\(page.markdown)")
+        let outside = SelectedPage("<main>\(article)</main><div>\(data)</div>")
+        #expect(outside.has("Kept") || outside.isDoubtful)
+    }
+
     @Test func leavingOutCodeOrMuchTextIsDoubtful() {
         func page(_ rest: String) -> SelectedPage {
             SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
