@@ -32,20 +32,32 @@ static bool has_letters(const write_page *page, uint32_t node) {
     return false;
 }
 
+// Whether a label offers to edit the page itself, and not some other document.
+static bool offers_editing(write_span label) {
+    static const char *const starts[] = {"edit]",          "edit on ",          "edit in ",
+                                         "edit page",      "edit source",       "edit section",
+                                         "edit this page", "edit this section", "edit this article"};
+    label = span_trim(label);
+    label = span_from(label, span_starts(label, "["));
+    for (size_t index = 0; index < sizeof(starts) / sizeof(*starts); index++)
+        if (span_starts(label, starts[index])) return true;
+    return span_is(label, "edit");
+}
+
 // A link to a wiki's or a repository's editor, unless it is a part of a sentence.
 static bool is_edit_link(const write_page *page, uint32_t link) {
     const mocra_html_node *item = &page->nodes[link];
     write_span label = source_of(page, page->nodes[item->last_child].content);
     if (!page->nodes[item->last_child].is_text || label.length > LABEL_BYTES_MAX) return false;
     bool is_in_heading = page->facts[item->parent].role == ROLE_HEADING && item->previous != 0;
-    if (!is_in_heading && (has_letters(page, item->previous) || has_letters(page, item->next))) return false;
-    label = span_trim(label);
-    label = span_from(label, span_starts(label, "["));
-    bool says_edit = span_is(label, "edit") || span_starts(label, "edit ") || span_starts(label, "edit]");
+    if ((!is_in_heading && has_letters(page, item->previous)) || has_letters(page, item->next)) return false;
+    bool says_edit = offers_editing(label);
     if (!says_edit && !is_in_heading) return false;
     write_span url = raw_attribute(page, link, "href");
     // A wiki links the name of a missing page to its editor.
     if (url.length > URL_BYTES_MAX || span_has(url, "redlink=")) return false;
+    // In another language, only the URL shows that the link edits the heading's section.
+    if (!says_edit && !span_has(url, "section=")) return false;
     return span_has(url, "action=edit") || span_has(url, "do=edit") ||
            (says_edit && (span_has(url, "/edit/") || span_has(url, "/_edit")));
 }

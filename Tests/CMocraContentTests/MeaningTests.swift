@@ -41,6 +41,8 @@ struct MeaningTests {
         ("<h2>A <a href='/?action=edit&section=1'>Bearbeiten</a></h2>", "## A"),
         ("<h2>A</h2><span class=mw-editsection>[<a href=/e>edit</a>]</span>", "## A"),
         ("<p>a<p><a href=/ferry/edit/main/a.md>Edit this page</a>", "a"),
+        ("<h2>Use <a href='/?action=edit'>it</a></h2>", "## Use [it](https://e.org/?action=edit)"),
+        ("<ul><li><a href=/d/edit/x>Edit the budget</a></ul>", "- [Edit the budget](https://e.org/d/edit/x)"),
         ("Please <a href='/?do=edit'>edit</a> it", "Please [edit](https://e.org/?do=edit) it"),
     ])
     func markdown(html: String, expected: String) {
