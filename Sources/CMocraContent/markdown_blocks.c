@@ -291,6 +291,10 @@ static markdown_style style_of(write_facts facts) {
     }
 }
 
+static void add_sign(markdown_writer *writer, write_span sign) {
+    if (sign.length > 0) mocra_markdown_add_text(&writer->line, sign);
+}
+
 static bool enter(void *context, uint32_t node) {
     markdown_writer *writer = context;
     write_facts facts = writer->page->facts[node];
@@ -329,9 +333,11 @@ static bool enter(void *context, uint32_t node) {
         return true;
     }
     if (facts.role >= ROLE_BLOCK) return enter_block(writer, node);
-    // Styles do not nest, but 2^2^n must not become 2^2n.
-    if (style_of(facts) == STYLE_SUPERSCRIPT && writer->line.depths[STYLE_SUPERSCRIPT] > 0 &&
-        facts.contents & HAS_TEXT)
+    // A code span holds no styles and styles do not nest, but 2^2^n must not become 22n or 2^2n.
+    if (facts.role == ROLE_SUPERSCRIPT && writer->line.depths[STYLE_CODE] > 0)
+        add_sign(writer, mocra_write_exponent(writer->page, node).opener);
+    else if (style_of(facts) == STYLE_SUPERSCRIPT && writer->line.depths[STYLE_SUPERSCRIPT] > 0 &&
+             facts.contents & HAS_TEXT)
         mocra_markdown_add_text(&writer->line, (write_span){(const uint8_t *)"^", 1});
     if (style_of(facts) != STYLES) mocra_markdown_push_style(&writer->line, style_of(facts));
     return true;
@@ -340,6 +346,8 @@ static bool enter(void *context, uint32_t node) {
 static void leave(void *context, uint32_t node) {
     markdown_writer *writer = context;
     write_facts facts = writer->page->facts[node];
+    if (facts.role == ROLE_SUPERSCRIPT && writer->line.depths[STYLE_CODE] > 0)
+        add_sign(writer, mocra_write_exponent(writer->page, node).closer);
     if (style_of(facts) != STYLES) mocra_markdown_pop_style(&writer->line, style_of(facts));
     if (facts.role == ROLE_SPACED) writer->line.gap = true;
     if (facts.role == ROLE_LINK && node == writer->link) {

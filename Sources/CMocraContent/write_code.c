@@ -55,6 +55,32 @@ static write_span shown_text(const code_pass *pass, uint32_t node) {
     return span_from(text, starts_line && span_starts(text, "\n"));
 }
 
+// A raised text at the start of a word is a label or a line's number.
+static bool has_base(const write_page *page, uint32_t node) {
+    const mocra_html_node *item = &page->nodes[node];
+    write_role parent = page->facts[item->parent].role;
+    if (item->previous == 0) return parent != ROLE_PRE && parent != ROLE_CODE;
+    write_span before = source_of(page, page->nodes[item->previous].content);
+    return before.length > 0 && before.data[before.length - 1] > ' ';
+}
+
+write_exponent mocra_write_exponent(write_page *page, uint32_t node) {
+    static const write_exponent bare = {.opener = {(const uint8_t *)"^", 1}};
+    static const write_exponent enclosed = {{(const uint8_t *)"^(", 2}, {(const uint8_t *)")", 1}};
+    write_facts facts = page->facts[node];
+    const mocra_html_node *item = &page->nodes[node];
+    if (facts.role != ROLE_SUPERSCRIPT || !(facts.contents & HAS_TEXT) || facts.contents & HAS_LINK ||
+        !has_base(page, node))
+        return (write_exponent){0};
+    if (item->first_child != item->last_child || !page->nodes[item->first_child].is_text) return enclosed;
+    write_span index = span_trim(text_of(page, item->first_child));
+    if (index.length == 0 || !mocra_write_needs_mark(index, 0, true)) return (write_exponent){0};
+    write_span after = source_of(page, page->nodes[item->next].content);
+    bool runs_on = page->nodes[item->next].is_text && after.length > 0 &&
+                   (is_letter(after.data[0]) || is_digit(after.data[0]));
+    return runs_on || mocra_write_is_compound(index) ? enclosed : bare;
+}
+
 static bool enter(void *context, uint32_t node) {
     code_pass *pass = context;
     write_page *page = pass->page;
@@ -70,6 +96,9 @@ static bool enter(void *context, uint32_t node) {
     case ROLE_MATH:
         put_code(pass, mocra_write_tex(page, node, &is_display));
         return false;
+    case ROLE_SUPERSCRIPT:
+        put_code(pass, mocra_write_exponent(page, node).opener);
+        break;
     case ROLE_BREAK:
         put_code(pass, (write_span){(const uint8_t *)"\n", 1});
         return false;
@@ -87,6 +116,8 @@ static bool enter(void *context, uint32_t node) {
 static void leave(void *context, uint32_t node) {
     code_pass *pass = context;
     const write_buffer *code = &pass->page->code;
+    if (pass->page->facts[node].role == ROLE_SUPERSCRIPT)
+        put_code(pass, mocra_write_exponent(pass->page, node).closer);
     if (is_line(pass, node) && (pass->is_line_empty || (code->length > 0 && last_byte(code) != '\n')))
         pass->owes_line_feed = true;
 }

@@ -181,6 +181,19 @@ write_span mocra_write_player_label(write_page *page, uint32_t node);
 
 // The text of a code block, without its last line feed.
 write_span mocra_write_code(write_page *page, uint32_t node);
+
+// What stands before and after a superscript in code, which can hold no markup. Both may be empty.
+typedef struct write_exponent {
+    write_span opener;
+    write_span closer;
+} write_exponent;
+
+write_exponent mocra_write_exponent(write_page *page, uint32_t node);
+
+// Whether the text of a superscript or subscript needs a sign before it, and whether it needs parentheses to
+// show where it ends. `index` is not empty.
+bool mocra_write_needs_mark(write_span index, uint8_t base, bool is_raised);
+bool mocra_write_is_compound(write_span index);
 // The language of a code block, in ASCII letters, digits and "+#._-". Empty if the page names none.
 write_span mocra_write_code_language(const write_page *page, uint32_t node);
 

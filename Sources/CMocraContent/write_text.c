@@ -82,7 +82,7 @@ static void enclose(write_buffer *out, size_t start, const char *opening, const 
 
 // Whether raised or lowered text would change the meaning of its base by joining it, as in 2^n and 10^6.
 // Ordinals, signs such as ® and [1], and the numbers of a chemical formula do not.
-static bool needs_mark(write_span index, uint8_t base, bool is_raised) {
+bool mocra_write_needs_mark(write_span index, uint8_t base, bool is_raised) {
     static const char *const suffixes[] = {"st", "nd", "rd", "th", "er", "re", "ère", "ème", "tm", "sm"};
     for (size_t at = 0; is_raised && at < sizeof suffixes / sizeof *suffixes; at++)
         if (span_is(index, suffixes[at])) return false;
@@ -93,8 +93,7 @@ static bool needs_mark(write_span index, uint8_t base, bool is_raised) {
            first == 0xcf || span_starts(index, "−") || span_starts(index, "–");
 }
 
-// Whether an index needs parentheses to show where it ends.
-static bool is_compound(write_span index) {
+bool mocra_write_is_compound(write_span index) {
     if (index.data[0] == '(' && index.data[index.length - 1] == ')') return false;
     for (size_t at = 1; at < index.length; at++) {
         if (is_digit(index.data[at - 1]) && is_letter(index.data[at])) return true;
@@ -109,8 +108,8 @@ static void mark_index(text_writer *writer, size_t start, bool is_raised) {
     write_buffer *out = &writer->page->out;
     if (start == 0 || start >= out->length || out->data[start - 1] <= ' ') return;
     write_span index = span_from(span_of(out), start);
-    if (!needs_mark(index, out->data[start - 1], is_raised)) return;
-    if (is_compound(index))
+    if (!mocra_write_needs_mark(index, out->data[start - 1], is_raised)) return;
+    if (mocra_write_is_compound(index))
         enclose(out, start, is_raised ? "^(" : "_(", ")");
     else
         enclose(out, start, is_raised ? "^" : "_", "");

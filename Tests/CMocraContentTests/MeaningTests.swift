@@ -19,6 +19,8 @@ struct MeaningTests {
 
     @Test(arguments: [
         ("2<sup>2<sup>n</sup></sup>", "2<sup>2^n</sup>"),
+        ("<code>2<sup>31</sup> - x<sup>n+1</sup></code>", "`2^31 - x^(n+1)`"),
+        ("<pre>2<sup>31</sup> - 2<sup>n</sup>k, 1<sup>st</sup></pre>", "```\n2^31 - 2^(n)k, 1st\n```"),
         ("<span style='text-decoration:line-through'>80</span> 60", "~~80~~ 60"),
         ("<div class=line-through>80</div>60", "~~80~~\n\n60"),
         ("<p class=whitespace-pre-wrap>a\nb <span style='white-space:normal'>c\nd</span>", "a  \nb c d"),
