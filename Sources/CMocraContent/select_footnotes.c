@@ -30,18 +30,50 @@ static reference *slot_of(const reference_table *table, uint64_t hash) {
     return NULL;
 }
 
+// The value of a hexadecimal digit, or -1.
+static int hex_value(uint8_t byte) {
+    byte = span_lower(byte);
+    return byte >= '0' && byte <= '9' ? byte - '0' : byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
+}
+
+// A name has the same hash with and without percent-encoding.
 static uint64_t hash_of(byte_span name) {
     uint64_t hash = 0;
-    for (size_t at = 0; at < name.length; at++) hash = (hash + name.data[at]) * UINT64_C(0x9e3779b97f4a7c15);
+    for (size_t at = 0; at < name.length; at++) {
+        uint8_t byte = name.data[at];
+        if (byte == '%' && at + 2 < name.length) {
+            int high = hex_value(name.data[at + 1]), low = hex_value(name.data[at + 2]);
+            if (high >= 0 && low >= 0) {
+                byte = (uint8_t)(high * 16 + low);
+                at += 2;
+            }
+        }
+        hash = (hash + byte) * UINT64_C(0x9e3779b97f4a7c15);
+    }
     return hash | 1;
+}
+
+// Selection does not know the page's URL, so any fragment counts. One of another page rarely has a target.
+static byte_span fragment_of(byte_span url) {
+    size_t at = 0;
+    while (at < url.length && url.data[at] != '#') at++;
+    return at < url.length ? span_from(url, at + 1) : (byte_span){0};
+}
+
+// Whether a text begins with a bracket, a note's sign or a superscript digit.
+static bool begins_as_mark(byte_span text) {
+    static const char *const signs[] = {"[", "(", "*", "†", "⁰", "¹", "²",   "³",
+                                        "⁴", "⁵", "⁶", "⁷", "⁸", "⁹", "&sup"};
+    for (size_t index = 0; index < sizeof signs / sizeof *signs; index++)
+        if (span_starts(text, signs[index])) return true;
+    return false;
 }
 
 // The link around a text that is raised, in brackets or declared to be a note's mark; else 0.
 static uint32_t reference_around(const mocra_html_tree *tree, uint32_t text) {
     byte_span mark = span_of(tree, tree->nodes[text].content);
     if (mark.length > MARK_BYTES_MAX) return 0;
-    bool is_mark =
-        span_starts(mark, "[") || span_starts(mark, "(") || span_starts(mark, "*") || span_starts(mark, "†");
+    bool is_mark = false;
     uint32_t link = 0, node = tree->nodes[text].parent;
     for (unsigned depth = 0; depth < MARK_DEPTH_MAX && node != 0; depth++, node = tree->nodes[node].parent) {
         is_mark |= tree->nodes[node].element == MOCRA_HTML_SUP;
@@ -50,6 +82,7 @@ static uint32_t reference_around(const mocra_html_tree *tree, uint32_t text) {
     enum { TAG_BYTES_MAX = 512 };
     byte_span tag = span_of(tree, tree->nodes[link].attributes);
     if (link == 0 || tag.length > TAG_BYTES_MAX) return 0;
+    is_mark = is_mark || begins_as_mark(mark);
     bool is_number = mark.length > 0 && mark.data[0] >= '0' && mark.data[0] <= '9';
     return is_mark || (is_number && (span_contains(tag, "note") || span_contains(tag, "#fn"))) ? link : 0;
 }
@@ -58,11 +91,12 @@ static void collect_references(const select_choice *choice, reference_table *tab
     const select_outline *outline = choice->outline;
     for (uint32_t node = 1; node < outline->tree->count; node++) {
         uint32_t block = outline->block_of[node];
-        if (!select_is_chosen(choice, block) || outline->blocks[block].fragment_links == 0) continue;
+        if (!select_is_chosen(choice, block) || outline->blocks[block].links == 0) continue;
         uint32_t link = reference_around(outline->tree, node);
-        byte_span target = link != 0 ? span_of_attribute(outline->tree, link, "href") : (byte_span){0};
-        if (target.length < 2 || target.data[0] != '#') continue;
-        uint64_t hash = hash_of(span_from(target, 1));
+        if (link == 0) continue;
+        byte_span target = fragment_of(span_of_attribute(outline->tree, link, "href"));
+        if (target.length == 0) continue;
+        uint64_t hash = hash_of(target);
         reference *slot = slot_of(table, hash);
         if (slot == NULL || slot->hash != 0) continue;
         *slot = (reference){hash, block};
@@ -127,7 +161,7 @@ int mocra_select_add_footnotes(select_choice *choice) {
     bool has_later_gap = false;
     for (uint32_t index = 0; index < outline->block_count; index++) {
         if (choice->chosen[index])
-            links += outline->blocks[index].fragment_links;
+            links += outline->blocks[index].links;
         else
             has_later_gap |= links > 0;
     }

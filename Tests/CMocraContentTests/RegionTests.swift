@@ -98,6 +98,9 @@ struct RegionTests {
 
     @Test(arguments: [
         ("<sup><a href=#n1>1</a></sup>", "<footer><ol><li id=n1><p>Not in May.</ol><p>Imprint</footer>"),
+        ("<sup><a href=page#n1>1</a></sup>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
+        ("<sup><a href=#n%C3%A9>1</a></sup>", "<footer><ol><li id=né>Not in May.</ol><p>Imprint</footer>"),
+        ("<a href=#n1>¹</a>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
         ("<a href=#n1>[1]</a>", "<aside><p><a name=n1></a>Not in May.<p><a href=/>Imprint</a></aside>"),
         (
             "<a role=doc-noteref href=#n1>1</a>",
