@@ -39,6 +39,8 @@ typedef struct select_box_state {
     uint32_t sentences;
     // Blocks with unlinked words that are no heading and stand outside forms, buttons and labels.
     uint32_t free_blocks;
+    // Blocks whose text is all in links.
+    uint32_t link_blocks;
     bool has_code;
     bool has_table;
     bool has_header_cell;

@@ -73,6 +73,8 @@ static bool is_tabular(const select_choice *choice, uint32_t index) {
 static bool is_teaser(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &choice->outline->boxes[index].totals;
     if (totals->teasers > 1 && totals->images > 1 && totals->link_size > totals->size / 5) return true;
+    // A teaser's link stands alone. A link among other words is part of an instruction.
+    if (choice->states[index].link_blocks == 0) return false;
     return totals->images > 0 && totals->link_size > totals->size / 5 &&
            choice->states[index].sentences == 0 && choice->layout->boxes[index].twins > 1 &&
            !is_tabular(choice, index);

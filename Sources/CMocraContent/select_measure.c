@@ -28,7 +28,9 @@ static bool is_data(const select_choice *choice, uint32_t index) {
     const select_box_state *state = &choice->states[index];
     if (box->element == MOCRA_HTML_PRE) return true;
     if (box->element != MOCRA_HTML_TABLE || state->rows < 2 || !select_is_unit(box, state)) return false;
-    return !is_pager(choice, index) && (state->has_header_cell || box->totals.controls == 0);
+    // A table that lays out a form has one text in a row, the field's label.
+    bool has_values = box->totals.controls == 0 || state->free_blocks >= 2 * state->rows;
+    return !is_pager(choice, index) && (state->has_header_cell || has_values);
 }
 
 // Pages repeat their tags, so the results are cached.
@@ -72,6 +74,7 @@ void mocra_select_measure(select_choice *choice) {
         if (is_text_element(outline->boxes[block->container].element) || select_is_sentence(block))
             choice->states[block->box].text_size += block->text.size - block->link_size;
         choice->states[block->box].sentences += select_is_sentence(block);
+        choice->states[block->box].link_blocks += block->link_size == block->text.size;
         choice->states[block->box].free_blocks +=
             block->text.words > 0 && block->link_size < block->text.size && !select_is_title(choice, index) &&
             !(block->inline_hints & MOCRA_HINT(CONTROL));
@@ -87,6 +90,7 @@ void mocra_select_measure(select_choice *choice) {
         parent->text_size += state->text_size;
         parent->sentences += state->sentences;
         parent->free_blocks += state->free_blocks;
+        parent->link_blocks += state->link_blocks;
         parent->data_size += state->data_size;
         parent->rows += state->rows + (element == MOCRA_HTML_TR);
         parent->cells += state->cells + (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH);

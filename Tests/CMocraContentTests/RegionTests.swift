@@ -123,6 +123,7 @@ struct RegionTests {
         "<section><h2>Fares</h2><div>Kept free</div><form><input><button>Go</button></form></section>",
         "<h2>Install</h2><div><span>npm install Kept</span><button>Copy</button></div>",
         "<h2>Bring</h2><div><input type=checkbox checked> Kept</div><div><input type=checkbox> Map</div>",
+        "<form><table><tr><td>Kept<td>10 EUR<td><input><tr><td>Child<td>5 EUR<td><input></table></form>",
         "<div class=decl><a href=/a>Ferry</a> <a href=/b>Kept</a></div>",
         "<div class=itemizedlist><ul><li><img src=/a.png>Fore<li><img src=/b.png>Kept</ul></div>",
         "<div class=related><h2>See also</h2><a href=/a>Tides</a>, <a href=/b>Kept</a></div>",
@@ -152,6 +153,14 @@ struct RegionTests {
         #expect(page.has("Fares") && page.has("Kept") && !page.isDoubtful, "\(page.markdown)")
         let outside = SelectedPage("<main>\(article)</main><div>\(data)</div>")
         #expect(outside.has("Kept") || outside.isDoubtful)
+    }
+
+    @Test func stepsWithPicturesAreNoTeasers() {
+        let steps = (1...3).map {
+            "<div class=step><img src=/\($0).png><div>Open <a href=/\($0)>Settings</a> tab \($0)</div></div>"
+        }
+        let page = SelectedPage("<main><h1>The ferry</h1>\(prose)<h2>Steps</h2>\(steps.joined())</main>")
+        #expect(page.has("tab 1") && page.has("tab 3"), "\(page.markdown)")
     }
 
     @Test func leavingOutCodeOrMuchTextIsDoubtful() {
