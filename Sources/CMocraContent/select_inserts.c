@@ -141,8 +141,7 @@ static bool is_post(const select_choice *choice, uint32_t index) {
 // Whether a box is a part of a titled entry, as in a changelog. If the entry names an author, that holds only
 // for the plain text under its heading.
 static bool is_in_entry(const select_choice *choice, const select_box *box, const select_box *post) {
-    static const uint64_t names =
-        MOCRA_HINT(AUTHOR) | MOCRA_HINT(BYLINE) | MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY);
+    static const uint64_t names = MOCRA_HINT(AUTHOR) | MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY);
     if (post->totals.headings == 0) return false;
     if (((post->hints | post->inner_hints) & names) == 0) return true;
     return select_box_has(post, choice->layout->blocks[box->first_block].heading) && box->totals.links == 0 &&
