@@ -37,6 +37,10 @@ typedef struct select_box_state {
     uint32_t text_size;
     uint32_t data_size;
     uint32_t sentences;
+    // Blocks with unlinked words that are no heading and stand outside forms, buttons and labels.
+    uint32_t free_blocks;
+    // Blocks whose text is all in links.
+    uint32_t link_blocks;
     bool has_code;
     bool has_table;
     bool has_header_cell;
@@ -123,7 +127,7 @@ void mocra_select_keep_sections(select_choice *choice);
 // Adds the notes that the chosen text refers to. Returns 0 or -ENOMEM.
 int mocra_select_add_footnotes(select_choice *choice);
 
-// Whether code or much unlinked text was left out.
+// Whether code, a table of data or much unlinked text was left out.
 bool mocra_select_is_doubtful(const select_choice *choice);
 
 // Chooses blocks by their probabilities, which it smooths in place, and marks their nodes in a zeroed `keep`.

@@ -53,9 +53,9 @@ static bool is_member(const select_choice *choice, const select_box *box) {
            (box->totals.blocks == 1 && select_is_title(choice, box->first_block));
 }
 
-// Buttons or fields, with at most an invitation to use them.
+// Buttons or fields, with at most a title. Text beside them may be a command or a whole section.
 static bool is_widget(const select_box *box, const select_box_state *state) {
-    if (box->totals.controls == 0 || state->items > 0) return false;
+    if (box->totals.controls == 0 || state->items > 0 || state->free_blocks > 0) return false;
     if (box->inner_hints & MOCRA_HINT(FORM)) return box->totals.headings <= 1 && state->sentences <= 2;
     // A listing that is no `pre` element may have a button to copy it.
     return state->text_size == 0 && !((box->hints | box->inner_hints) & MOCRA_HINT(TECHNICAL)) &&
@@ -73,6 +73,8 @@ static bool is_tabular(const select_choice *choice, uint32_t index) {
 static bool is_teaser(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &choice->outline->boxes[index].totals;
     if (totals->teasers > 1 && totals->images > 1 && totals->link_size > totals->size / 5) return true;
+    // A teaser's link stands alone. A link among other words is part of an instruction.
+    if (choice->states[index].link_blocks == 0) return false;
     return totals->images > 0 && totals->link_size > totals->size / 5 &&
            choice->states[index].sentences == 0 && choice->layout->boxes[index].twins > 1 &&
            !is_tabular(choice, index);
@@ -136,6 +138,16 @@ static bool is_post(const select_choice *choice, uint32_t index) {
     return (totals->dates > 0) + has_portrait + (((box->hints | box->inner_hints) & names) != 0) >= 2;
 }
 
+// Whether a box is a part of a titled entry, as in a changelog. If the entry names an author, that holds only
+// for the plain text under its heading.
+static bool is_in_entry(const select_choice *choice, const select_box *box, const select_box *post) {
+    static const uint64_t names = MOCRA_HINT(AUTHOR) | MOCRA_HINT(COMMENT) | MOCRA_HINT(REPLY);
+    if (post->totals.headings == 0) return false;
+    if (((post->hints | post->inner_hints) & names) == 0) return true;
+    return select_box_has(post, choice->layout->blocks[box->first_block].heading) && box->totals.links == 0 &&
+           ((box->hints | box->inner_hints) & names) == 0 && !is_repeated(choice, box);
+}
+
 // The profile, the date line or the signature at either end of a post.
 static bool surrounds_message(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
@@ -147,6 +159,7 @@ static bool surrounds_message(const select_choice *choice, uint32_t index) {
     if (post == 0 || is_amid_text(choice, box, post) || select_chosen_size(choice, box) > 0) return false;
     if (select_chosen_size(choice, &choice->outline->boxes[post]) == 0 && box->totals.links == 0)
         return false;
+    if (is_in_entry(choice, box, &choice->outline->boxes[post])) return false;
     // A message may begin or end with a list.
     bool is_list = state->items > 0 && box->totals.links == 0;
     if (is_list && select_chosen_size(choice, &choice->outline->boxes[box->outer]) > 0 &&

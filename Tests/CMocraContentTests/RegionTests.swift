@@ -98,6 +98,9 @@ struct RegionTests {
 
     @Test(arguments: [
         ("<sup><a href=#n1>1</a></sup>", "<footer><ol><li id=n1><p>Not in May.</ol><p>Imprint</footer>"),
+        ("<sup><a href=page#n1>1</a></sup>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
+        ("<sup><a href=#n%C3%A9>1</a></sup>", "<footer><ol><li id=né>Not in May.</ol><p>Imprint</footer>"),
+        ("<a href=#n1>¹</a>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
         ("<a href=#n1>[1]</a>", "<aside><p><a name=n1></a>Not in May.<p><a href=/>Imprint</a></aside>"),
         (
             "<a role=doc-noteref href=#n1>1</a>",
@@ -117,6 +120,10 @@ struct RegionTests {
         "<div class=code><button>Copy</button><div class=line>sail(Kept)</div></div>",
         "<table><tr><td class=src><a href=/a>Kept</a> <a href=/b>Ferry</a><tr><td><p>Fore<p>Aft</table>",
         "<div class=module-item><a href=/a>is_crossing_cancelled</a> Kept</div>",
+        "<section><h2>Fares</h2><div>Kept free</div><form><input><button>Go</button></form></section>",
+        "<h2>Install</h2><div><span>npm install Kept</span><button>Copy</button></div>",
+        "<h2>Bring</h2><div><input type=checkbox checked> Kept</div><div><input type=checkbox> Map</div>",
+        "<form><table><tr><td>Kept<td>10 EUR<td><input><tr><td>Child<td>5 EUR<td><input></table></form>",
         "<div class=decl><a href=/a>Ferry</a> <a href=/b>Kept</a></div>",
         "<div class=itemizedlist><ul><li><img src=/a.png>Fore<li><img src=/b.png>Kept</ul></div>",
         "<div class=related><h2>See also</h2><a href=/a>Tides</a>, <a href=/b>Kept</a></div>",
@@ -126,6 +133,34 @@ struct RegionTests {
     func aNameOrALinkAloneDropsNothing(part: String) {
         let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(part)\(prose.uppercased())</main>")
         #expect(page.has("Kept"), "\(page.markdown)")
+    }
+
+    @Test func aChangelogIsNoForum() {
+        let entries = (1...3).map {
+            """
+            <div class=post><time>2024-0\($0)-01</time><h3><a href=#v\($0)>v1.\($0)</a></h3>
+            <div>Fix leak \($0)</div><pre>up \($0)</pre></div>
+            """
+        }
+        let page = SelectedPage("<main><h1>The ferry</h1>\(prose)<h2>Releases</h2>\(entries.joined())</main>")
+        #expect(page.has("2024-02-01") && page.has("Fix leak 2"), "\(page.markdown)")
+    }
+
+    @Test(arguments: ["<pre>Kept</pre>", "<table><tr><th>Deck<th>Seats<tr><td>Kept<td>10</table>"])
+    func aSectionWithDataStaysBesideTheArticle(data: String) {
+        let article = "<article><h1>The ferry</h1>\(prose)\(prose.uppercased())</article>"
+        let page = SelectedPage("<main>\(article)<section><h2>Fares</h2>\(data)</section></main>")
+        #expect(page.has("Fares") && page.has("Kept") && !page.isDoubtful, "\(page.markdown)")
+        let outside = SelectedPage("<main>\(article)</main><div>\(data)</div>")
+        #expect(outside.has("Kept") || outside.isDoubtful)
+    }
+
+    @Test func stepsWithPicturesAreNoTeasers() {
+        let steps = (1...3).map {
+            "<div class=step><img src=/\($0).png><div>Open <a href=/\($0)>Settings</a> tab \($0)</div></div>"
+        }
+        let page = SelectedPage("<main><h1>The ferry</h1>\(prose)<h2>Steps</h2>\(steps.joined())</main>")
+        #expect(page.has("tab 1") && page.has("tab 3"), "\(page.markdown)")
     }
 
     @Test func leavingOutCodeOrMuchTextIsDoubtful() {
