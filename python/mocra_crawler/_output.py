@@ -11,6 +11,8 @@ from .errors import CrawlWarning
 
 _CHUNK_COUNT = 1000
 _CHUNK_BYTES = 1 << 20
+# A call's warnings must fit into its last frame. Beyond this number, only new ones are added.
+_WARNINGS_COUNT = 10_000
 
 
 class Output:
@@ -24,6 +26,7 @@ class Output:
         self._items: list[str] = []
         self._requests: list[Message] = []
         self._warnings: list[CrawlWarning] = []
+        self._warned: set[tuple[str, str | None]] = set()
         self._bytes = 0
         self._shown: set[tuple[type, str]] = set()
         self.call: int | None = None
@@ -45,7 +48,10 @@ class Output:
         self.request_count += 1
 
     def warn(self, warning: CrawlWarning) -> None:
-        self._warnings.append(warning)
+        kind = (warning.code, warning.subject)
+        if len(self._warnings) < _WARNINGS_COUNT or kind not in self._warned:
+            self._warnings.append(warning)
+            self._warned.add(kind)
 
     def stop(self, reason: str) -> None:
         self.stop_reason = self.stop_reason or reason
@@ -69,6 +75,7 @@ class Output:
         if self.failure is not None:
             reply |= {"type": "error", "message": self.failure}
         self._warnings, self.failure, self.has_items, self.request_count = [], None, False, 0
+        self._warned.clear()
         self._channel.send(reply)
 
     def _reserve(self, size: int) -> None:

@@ -226,6 +226,27 @@ def parse(self, response):
     assert "spider_not_closed" in last.warnings and "cannot flush" in last.log, last.log
 
 
+def test_drops_on_a_repeated_page_are_counted(lab):
+    head = """
+class Stored:
+    def process_item(self, item, spider):
+        if os.path.exists(name := f"seen-{item['n']}"):
+            raise scrapy.exceptions.DropItem("seen")
+        if item["n"] == 3 and not os.path.exists("crashed"):
+            os.mkdir("crashed")
+            os._exit(1)
+        os.mkdir(name)
+        return item
+"""
+    body = """
+custom_settings = {"ITEM_PIPELINES": {Stored: 1}}
+def parse(self, response):
+    yield from ({"n": n} for n in range(5))
+"""
+    done = run(lab, lone_spider(lab, site(lab, lambda request: page("")).url, body, head), "--delay", 0)
+    assert done.items == [{"n": 3}, {"n": 4}] and "spider_items_dropped" in done.warnings, done.log
+
+
 def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     server = site(lab, lambda request: page(""), robots="User-agent: *\nDisallow: /1\n")
     body = "def parse(self, response):\n    yield {'url': response.url}\n    yield response.follow('/1')\n"

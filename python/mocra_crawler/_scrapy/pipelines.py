@@ -11,14 +11,27 @@ from scrapy.http import Response
 from twisted.python.failure import Failure
 
 from .._output import Output
-from .components import methods_of, resolved
+from ..errors import CrawlWarning
+from .components import method_of, methods_of, name_of, resolved
 from .messages import item_text
+
+_REPEAT = (
+    "the pipeline has dropped items of pages that another worker may have processed without committing them;"
+    " if it remembers items in a database or a file, the outputs may lack these"
+)
+_REPEAT_REMEDY = "compare the outputs with the pipeline's store, or clear the store and crawl with --fresh"
 
 
 class Pipelines:
     def __init__(self, pipelines: list[Any], spider: Spider, output: Output) -> None:
         self._pipelines, self._spider, self._output = pipelines, spider, output
-        self._methods = methods_of(pipelines, "process_item", 1, spider)
+        self._methods = [
+            (name_of(one), method)
+            for one in pipelines
+            if (method := method_of(one, "process_item", 1, spider))
+        ]
+        #: Whether a page may have been with another worker. The protocol does not say which ones have.
+        self.may_repeat = False
         self._crawler: Any = spider.crawler
         fields = self._crawler.settings.getdictorlist("FEED_EXPORT_FIELDS") or None
         self._exported = {name: name for name in fields} if isinstance(fields, list) else fields
@@ -37,11 +50,14 @@ class Pipelines:
 
     async def process(self, item: Any, response: Response | None) -> None:
         send, place = self._crawler.signals.send, {"response": response, "spider": self._spider}
+        name = ""
         try:
-            for method in self._methods:
+            for name, method in self._methods:  # noqa: B007
                 item = await resolved(method(item))
             self._output.add_item(item_text(item, self._exported))
         except DropItem as reason:
+            if self.may_repeat:
+                self._output.warn(CrawlWarning("spider_items_dropped", _REPEAT, _REPEAT_REMEDY, name))
             if entry := self._crawler.logformatter.dropped(item, reason, response, self._spider):
                 arguments = entry["args"] if isinstance(entry["args"], tuple) else (entry["args"],)
                 logging.getLogger("scrapy.core.scraper").log(entry["level"], entry["msg"], *arguments)

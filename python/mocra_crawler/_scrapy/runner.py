@@ -92,7 +92,8 @@ class ScrapyRunner:
         if is_asyncio_reactor_installed():
             # Starts Twisted's thread pool. The reactor's events run on this loop, during mocra's calls.
             _reactor().startRunning(installSignalHandlers=False)
-        if self._hello["resumed"] or self._hello.get("restarted"):
+        is_restart = bool(self._hello["resumed"] or self._hello.get("restarted"))
+        if is_restart:
             self._note_restart()
         crawler.engine = Engine(spider, self._pending.append, self._output)
         created = {name: components.create(classes, crawler) for name, classes in self._classes.items()}
@@ -100,6 +101,8 @@ class ScrapyRunner:
         # Signals hold their receivers only weakly.
         self._components = created
         self._scraper = Scraper(spider, created, self._codec, self._output)
+        # The calls of a worker that has died also go to those that are still running.
+        self._scraper.pipelines.may_repeat = is_restart or self._hello.get("workers", 1) > 1
         crawler.crawling = True
         await self._scraper.pipelines.open()
         await self._call_stats("open_spider")
@@ -117,7 +120,7 @@ class ScrapyRunner:
                 f"{', '.join(map(components.name_of, pipelines))}: a new worker has restarted the pipelines,"
                 " which have forgotten the earlier items and may get the last ones again"
             )
-            remedy = "mocra's outputs have each page's items once; check what the pipelines count or store"
+            remedy = "check what the pipelines count or store; the outputs lack the items that they drop"
             self._output.warn(CrawlWarning("spider_pipelines_restarted", cause, remedy))
 
     def _take_unserved(self) -> list[tuple[Any, str]]:
