@@ -247,6 +247,26 @@ def parse(self, response):
     assert done.items == [{"n": 3}, {"n": 4}] and "spider_items_dropped" in done.warnings, done.log
 
 
+def test_a_pipeline_s_files_are_flushed_after_each_page(lab):
+    head = """
+import csv
+class Table:
+    def open_spider(self, spider):
+        self.writer = csv.writer(open("table.csv", "w"))
+    def process_item(self, item, spider):
+        self.writer.writerow(item.values())
+        return item
+"""
+    body = """
+custom_settings = {"ITEM_PIPELINES": {Table: 1}}
+def parse(self, response):
+    yield {"size": os.path.getsize("table.csv")}
+    yield response.follow("/1")
+"""
+    done = run(lab, lone_spider(lab, site(lab, lambda request: page("")).url, body, head), "--delay", 0)
+    assert done.items == [{"size": 0}, {"size": 3}], done.items
+
+
 def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     server = site(lab, lambda request: page(""), robots="User-agent: *\nDisallow: /1\n")
     body = "def parse(self, response):\n    yield {'url': response.url}\n    yield response.follow('/1')\n"

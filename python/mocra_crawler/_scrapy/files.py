@@ -1,10 +1,13 @@
-"""Protects the files that a pipeline has written before its worker was restarted."""
+"""Protects the files that a pipeline writes from a kill or a restart of its worker."""
 
 from __future__ import annotations
 
+import builtins
+import io
 import itertools
 import os
 import sys
+import weakref
 from collections.abc import Callable
 from typing import Any
 
@@ -32,3 +35,40 @@ def keep_overwritten_files(warn: Callable[[CrawlWarning], None]) -> None:
             warn(CrawlWarning("spider_file_kept", cause, "join the parts, or open the file for appending"))
 
     sys.addaudithook(inspect)
+
+
+class OpenFiles:
+    """Flushes the project's files, since a kill would lose the buffered items of pages that are done.
+
+    It replaces `open`, because a file may be out of reach of a pipeline's attributes, as in a `csv.writer`.
+    """
+
+    def __init__(self) -> None:
+        self._open = io.open
+        self._files: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+
+    def install(self) -> None:
+        builtins.open = io.open = self
+
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        file = self._open(*arguments, **options)
+        if file.writable():
+            self._files[id(file)] = file
+        return file
+
+    def flush(self, pipelines: list[Any]) -> None:
+        """Flushes every file, and then raises the first error."""
+        # Attributes come first: they may wrap a file in another buffer, as gzip does.
+        owners = (owner for one in pipelines for owner in (one, type(one)))
+        values = [value for owner in owners for value in list(getattr(owner, "__dict__", {}).values())]
+        errors = []
+        for file in values + [reference() for reference in self._files.valuerefs()]:
+            try:
+                if isinstance(file, io.IOBase) and file.writable():
+                    file.flush()
+            except ValueError:
+                pass  # The file is closed or detached.
+            except OSError as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]

@@ -28,7 +28,7 @@ from ..errors import CrawlWarning, SpiderError
 from . import checks, components
 from .crawler import Engine, create_crawler
 from .feeds import feeds_of
-from .files import keep_overwritten_files
+from .files import OpenFiles, keep_overwritten_files
 from .messages import ScrapyCodec
 from .project import project_settings
 from .scraper import Scraper
@@ -68,6 +68,7 @@ class ScrapyRunner:
         self._codec = ScrapyCodec(self._spider, self._own, output.warn)
         # The requests of `crawler.engine.crawl`.
         self._pending: deque[Request] = deque()
+        self._files = OpenFiles()
         if hello.get("run") or hello.get("trial"):
             self._loop.run_until_complete(self._open())
 
@@ -96,6 +97,7 @@ class ScrapyRunner:
         if is_restart:
             self._note_restart()
         crawler.engine = Engine(spider, self._pending.append, self._output)
+        self._files.install()
         created = {name: components.create(classes, crawler) for name, classes in self._classes.items()}
         crawler.extensions = SimpleNamespace(middlewares=created["EXTENSIONS"])
         # Signals hold their receivers only weakly.
@@ -173,6 +175,10 @@ class ScrapyRunner:
         self._run(self._scraper.page(message))
 
     def finish_call(self) -> None:
+        try:
+            self._files.flush(self._components["ITEM_PIPELINES"])
+        except Exception as error:
+            self._output.fail(error)
         self._codec.finish_call(self._output.has_items)
         for warning in self._watch.changes():
             self._output.warn(warning)

@@ -27,7 +27,7 @@ class Archive:
     """Writes a file of its own, as many projects do."""
 
     def __init__(self):
-        self.file = open("archive.txt", "w", buffering=1)
+        self.file = open("archive.txt", "w")
 
     def process_item(self, item, spider=None):
         self.file.write(f"{item['name']}\n")
