@@ -41,7 +41,7 @@ def unsupported(value: object, place: str) -> TypeError:
     return TypeError(f"{place} cannot hold a {name}: {advice}")
 
 
-def _item_value(value: object) -> object:
+def item_value(value: object) -> object:
     if is_item(value):
         return members(value)
     if isinstance(value, datetime.date | datetime.time):
@@ -56,7 +56,7 @@ def _item_value(value: object) -> object:
     raise unsupported(value, "an item")
 
 
-_ITEMS = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_item_value)
+_ITEMS = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=item_value)
 
 
 def encode_item(item: object) -> str:
@@ -64,7 +64,7 @@ def encode_item(item: object) -> str:
     try:
         text = _ITEMS.encode(item)
     except ValueError:
-        lenient = json.dumps(item, default=_item_value)
+        lenient = json.dumps(item, default=item_value)
         text = _ITEMS.encode(json.loads(lenient, parse_constant=lambda _: None))
     if not text.isascii():
         try:

@@ -267,6 +267,26 @@ def parse(self, response):
     assert done.items == [{"size": 0}, {"size": 3}], done.items
 
 
+def test_pipelines_may_return_none_or_add_any_value(lab):
+    head = """
+class Id:
+    def __str__(self):
+        return "id-1"
+class Store:
+    def process_item(self, item, spider):
+        return item | {"_id": Id()} if item else None
+"""
+    body = """
+custom_settings = {"ITEM_PIPELINES": {Store: 1}}
+def parse(self, response):
+    yield {}
+    yield {"text": ["é".encode()], "raw": bytes([255])}
+"""
+    done = run(lab, lone_spider(lab, site(lab, lambda request: page("")).url, body, head), "--delay", 0)
+    assert done.items == [{"text": ["é"], "raw": "/w==", "_id": "id-1"}], done.items
+    assert "spider_item_not_returned" in done.warnings and "spider_field_as_text" in done.warnings, done.log
+
+
 def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     server = site(lab, lambda request: page(""), robots="User-agent: *\nDisallow: /1\n")
     body = "def parse(self, response):\n    yield {'url': response.url}\n    yield response.follow('/1')\n"

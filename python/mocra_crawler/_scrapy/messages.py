@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import base64
 import functools
-from collections.abc import Mapping
+import json
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from itemadapter import ItemAdapter
@@ -13,9 +15,10 @@ from scrapy.responsetypes import responsetypes
 from twisted.internet import error as twisted_errors
 from w3lib.encoding import resolve_encoding
 
-from .._data import encode_item
+from .._data import encode_item, item_value
 from .._frames import Message
 from .._requests import BaseCodec, paired
+from ..errors import CrawlWarning
 
 # Stands in for an errback, so that mocra passes a request's failure to the downloader middleware.
 NO_ERRBACK = "-"
@@ -109,10 +112,10 @@ def download_error(kind: str, message: str) -> Exception:
     return error
 
 
-def item_text(item: Any, exported: Mapping[str, str] | None) -> str:
+def item_text(item: Any, exported: Mapping[str, str] | None, warn: Callable[[CrawlWarning], None]) -> str:
     """Applies the fields' serializers. `exported` has the fields to keep, with their names in the output."""
     if type(item) is dict and exported is None:
-        return encode_item(item)
+        return _encoded(item, warn)
     if not ItemAdapter.is_item(item):
         raise TypeError(f"a callback or a pipeline must give items or requests, not a {type(item).__name__}")
     adapter, fields = ItemAdapter(item), {}
@@ -121,4 +124,34 @@ def item_text(item: Any, exported: Mapping[str, str] | None) -> str:
         fields[exported[name] if exported else name] = (
             serializer(adapter[name]) if serializer else adapter[name]
         )
-    return encode_item(fields)
+    return _encoded(fields, warn)
+
+
+def _encoded(fields: dict[str, Any], warn: Callable[[CrawlWarning], None]) -> str:
+    try:
+        return encode_item(fields)
+    except TypeError:
+        return encode_item({name: _plain(name, value, warn) for name, value in fields.items()})
+
+
+def _plain(name: str, field: object, warn: Callable[[CrawlWarning], None]) -> Any:
+    """Turns what JSON lacks into text. Scrapy accepts any value, such as the `_id` that pymongo adds."""
+
+    def convert(value: object) -> object:
+        try:
+            return value.decode() if isinstance(value, bytes | bytearray) else item_value(value)
+        except UnicodeDecodeError as error:
+            cause = "bytes that are not UTF-8 are written as Base64"
+            text = base64.b64encode(error.object).decode()
+        except TypeError:
+            # A selector is a forgotten `.get()`.
+            if "Selector" in type(value).__name__:
+                raise
+            cause, text = f"a value of type {type(value).__name__} is written as its str()", str(value)
+        warn(CrawlWarning("spider_field_as_text", cause, "convert or remove the field", f"field {name}"))
+        return text
+
+    try:
+        return json.loads(json.dumps(field, default=convert))
+    except TypeError as error:
+        raise TypeError(f"field {name!r}: {error}") from None

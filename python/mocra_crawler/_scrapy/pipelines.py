@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Any
 
+from itemadapter import is_item
 from scrapy import Spider, signals
 from scrapy.exceptions import DropItem
 from scrapy.http import Response
@@ -20,6 +21,8 @@ _REPEAT = (
     " if it remembers items in a database or a file, the outputs may lack these"
 )
 _REPEAT_REMEDY = "compare the outputs with the pipeline's store, or clear the store and crawl with --fresh"
+_NONE = "process_item has returned None, so later pipelines and the outputs do not get the item"
+_NONE_REMEDY = "return the item, or raise DropItem"
 
 
 class Pipelines:
@@ -52,9 +55,14 @@ class Pipelines:
         send, place = self._crawler.signals.send, {"response": response, "spider": self._spider}
         name = ""
         try:
-            for name, method in self._methods:  # noqa: B007
-                item = await resolved(method(item))
-            self._output.add_item(item_text(item, self._exported))
+            for name, method in self._methods:
+                given, item = item, await resolved(method(item))
+                if item is None and given is not None:
+                    self._output.warn(CrawlWarning("spider_item_not_returned", _NONE, _NONE_REMEDY, name))
+            if item is not None:
+                if name and type(item) is not dict and not is_item(item):
+                    raise TypeError(f"{name}.process_item gave a {type(item).__name__} instead of an item")
+                self._output.add_item(item_text(item, self._exported, self._output.warn))
         except DropItem as reason:
             if self.may_repeat:
                 self._output.warn(CrawlWarning("spider_items_dropped", _REPEAT, _REPEAT_REMEDY, name))
