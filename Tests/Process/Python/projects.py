@@ -287,6 +287,22 @@ def parse(self, response):
     assert "spider_item_not_returned" in done.warnings and "spider_field_as_text" in done.warnings, done.log
 
 
+def test_ignored_settings_and_headers_are_named(lab):
+    body = """
+custom_settings = {"USER_AGENT": None, "FEEDS": {"a.jl": {"format": "jl", "encoding": "latin-1"}}}
+def parse(self, response):
+    yield {"n": 1}
+    yield response.follow("/1", headers={"Accept-Language": None})
+"""
+    names = ["FEED_EXPORT_INDENT", "RANDOMIZE_DOWNLOAD_DELAY", "COOKIES_DEBUG", "DUPEFILTER_DEBUG"]
+    settings = [f"{name}=1" for name in names] + ["FEED_EXPORT_ENCODING=utf-8-sig"]
+    spider = lone_spider(lab, site(lab, lambda request: page("")).url, body)
+    done = run(lab, spider, "--delay", 0, *(part for one in settings for part in ("-s", one)))
+    for text in [*names, "FEED_EXPORT_ENCODING", "no effect: encoding", "User-Agent to None"]:
+        assert text in done.log, (text, done.log)
+    assert "spider_header_sent" in done.warnings, done.log
+
+
 def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     server = site(lab, lambda request: page(""), robots="User-agent: *\nDisallow: /1\n")
     body = "def parse(self, response):\n    yield {'url': response.url}\n    yield response.follow('/1')\n"

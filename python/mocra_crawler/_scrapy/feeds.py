@@ -18,7 +18,7 @@ from .components import path_of
 # mocra chooses a file's format by its name. Any other suffix gives JSON Lines.
 _SUFFIXES = {".csv": "csv", ".json": "json", ".parquet": None, ".sqlite": None, ".warc": None, ".gz": None}
 _LINES = ("jsonlines", "jsonl", "jl")
-# The options of a feed that are applied, or that change only how the same data is spelled.
+# The options of a feed that are applied, or that `_spelling` checks.
 _OPTIONS = {"format", "overwrite", "encoding", "indent", "store_empty"}
 
 
@@ -48,11 +48,21 @@ def feeds_of(spider: Spider, settings: BaseSettings) -> tuple[list[Message], lis
             feeds.append({"path": path, "append": appends, "array": kind == "json"})
             if appends and kind == "json" and os.path.isfile(path) and os.path.getsize(path):
                 warnings.append(f"FEEDS: a new crawl appends to {name}, which breaks its JSON: set overwrite")
-            if others := sorted(options.keys() - _OPTIONS):
+            if others := sorted(options.keys() - _OPTIONS) + _spelling(options):
                 warnings.append(f"FEEDS: these options of {name} have no effect: {', '.join(others)}")
     if settings.getint("FEED_EXPORT_BATCH_ITEM_COUNT"):
         warnings.append("FEED_EXPORT_BATCH_ITEM_COUNT has no effect: use --rotate")
+    indent = settings["FEED_EXPORT_INDENT"] not in (None, 0, "0", "None")
+    defaults = {"encoding": settings["FEED_EXPORT_ENCODING"], "indent": indent}
+    for option in _spelling(defaults):
+        warnings.append(f"FEED_EXPORT_{option.upper()} has no effect: mocra writes UTF-8 without indentation")
     return feeds, warnings
+
+
+def _spelling(options: dict[str, Any]) -> list[str]:
+    """The options that ask for something else than UTF-8 without indentation."""
+    is_utf8 = re.sub(r"[-_]", "", str(options.get("encoding") or "utf8")).lower() == "utf8"
+    return ["encoding"] * (not is_utf8) + ["indent"] * bool(options.get("indent"))
 
 
 def _local_path(name: str) -> str:

@@ -22,12 +22,18 @@ from ..errors import CrawlWarning
 
 # Stands in for an errback, so that mocra passes a request's failure to the downloader middleware.
 NO_ERRBACK = "-"
+# mocra sends these with every request.
+ALWAYS_SENT = ("Accept", "Accept-Encoding", "User-Agent")
+_SENT = "a request sets the header to None, but mocra sends its default value"
+_SENT_REMEDY = "give it a value, or remove it from DEFAULT_REQUEST_HEADERS if it is there"
 
 
 class ScrapyCodec(BaseCodec):
     provided = ("redirect_times", "redirect_urls")
     # The depth that mocra gives the requests of the current page.
     _next_depth: int | None = None
+    #: The headers that mocra adds to a request that lacks them, in lower case.
+    default_headers: frozenset[bytes] = frozenset()
 
     def finish_call(self, has_items: bool) -> None:
         super().finish_call(has_items)
@@ -47,6 +53,9 @@ class ScrapyCodec(BaseCodec):
         fields = self._encode(request, extras)
         fields["url"] = request.url
         if request.headers:
+            for name, values in dict.items(request.headers):
+                if not values and name.lower() in self.default_headers:
+                    self._warn(CrawlWarning("spider_header_sent", _SENT, _SENT_REMEDY, name.decode()))
             pairs = ((name, value) for name, values in dict.items(request.headers) for value in values)
             # mocra offers the encodings that it can decode, and measures the body itself.
             kept = (pair for pair in pairs if pair[0] not in (b"Accept-Encoding", b"Content-Length"))

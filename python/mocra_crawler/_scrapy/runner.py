@@ -25,11 +25,12 @@ from .._output import Output
 from .._requests import paired
 from .._state import StateWatch
 from ..errors import CrawlWarning, SpiderError
+from ..headers import to_bytes
 from . import checks, components
 from .crawler import Engine, create_crawler
 from .feeds import feeds_of
 from .files import OpenFiles, keep_overwritten_files
-from .messages import ScrapyCodec
+from .messages import ALWAYS_SENT, ScrapyCodec
 from .project import project_settings
 from .scraper import Scraper
 from .settings import SCRAPY_KEYS, ignored_settings, own_settings
@@ -66,11 +67,16 @@ class ScrapyRunner:
         checks.refuse_unsupported(settings, self._classes["ITEM_PIPELINES"], hello.get("workers", 1))
         self._warnings = checks.unserved_signals(self._spider, self._take_unserved())
         self._codec = ScrapyCodec(self._spider, self._own, output.warn)
+        sent = [name for name, value in self._default_headers().items() if value is not None]
+        self._codec.default_headers = frozenset(to_bytes(name).lower() for name in (*sent, *ALWAYS_SENT))
         # The requests of `crawler.engine.crawl`.
         self._pending: deque[Request] = deque()
         self._files = OpenFiles()
         if hello.get("run") or hello.get("trial"):
             self._loop.run_until_complete(self._open())
+
+    def _default_headers(self) -> dict[Any, Any]:
+        return dict(self._crawler.settings.getdict("DEFAULT_REQUEST_HEADERS"))
 
     def describe(self) -> Message:
         description = describe(self._spider, self._own, SCRAPY_KEYS)
@@ -81,6 +87,10 @@ class ScrapyRunner:
         warnings += self._warnings + checks.code_warnings(self._spider, sum(self._classes.values(), []))
         if ignored := ignored_settings(self._own):
             warnings.append(f"these Scrapy settings have no effect in mocra: {', '.join(ignored)}")
+        headers = {"User-Agent": self._crawler.settings["USER_AGENT"]} | self._default_headers()
+        unset = {to_bytes(name).decode().title() for name, value in headers.items() if value is None}
+        for name in sorted(unset.intersection(ALWAYS_SENT)):
+            warnings.append(f"the settings set the header {name} to None, but mocra sends its own value")
         code = code_digest(set(sys.modules), self._project) if self._project else ""
         given = [self._digest, code, self._hello["arguments"], self._hello.get("settings")]
         digest = hashlib.sha256(repr(given).encode()).hexdigest()

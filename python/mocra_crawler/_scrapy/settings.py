@@ -30,9 +30,10 @@ _REPLACED = (
     "AUTOTHROTTLE_",
     "COMPRESSION_",
     "CONCURRENT_REQUESTS",
+    "COOKIES_DEBUG",
     "DNS",
     "DOWNLOAD",
-    "DUPEFILTER_CLASS",
+    "DUPEFILTER_",
     "HTTPCACHE_ENABLED",
     "HTTPPROXY_",
     "ITEM_PROCESSOR",
@@ -78,4 +79,8 @@ def ignored_settings(own: dict[str, Any]) -> list[str]:
     handled = _HANDLED if filters_duplicates(own) else {*_HANDLED, "DUPEFILTER_CLASS"}
     names = (name for name in own if name.startswith(_REPLACED) and name not in handled)
     known = (name for name in names if name in defaults or name == "CONCURRENT_REQUESTS_PER_IP")
-    return sorted(name for name in known if own[name] != defaults.get(name))
+    ignored = [name for name in known if own[name] != defaults.get(name)]
+    # Scrapy's default is on, so a project that asks for it has the default value.
+    if is_on(own.get("RANDOMIZE_DOWNLOAD_DELAY", False)):
+        ignored.append("RANDOMIZE_DOWNLOAD_DELAY")
+    return sorted(ignored)
