@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import functools
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from itemadapter import ItemAdapter
@@ -153,8 +153,8 @@ def _plain(name: str, field: object, warn: Callable[[CrawlWarning], None]) -> An
             cause = "bytes that are not UTF-8 are written as Base64"
             text = base64.b64encode(error.object).decode()
         except TypeError:
-            # A selector is a forgotten `.get()`.
-            if "Selector" in type(value).__name__:
+            # A selector is a forgotten `.get()`, and the text of an iterator has none of its values.
+            if "Selector" in type(value).__name__ or isinstance(value, Iterator):
                 raise
             cause, text = f"a value of type {type(value).__name__} is written as its str()", str(value)
         warn(CrawlWarning("spider_field_as_text", cause, "convert or remove the field", f"field {name}"))
