@@ -226,6 +226,83 @@ def parse(self, response):
     assert "spider_not_closed" in last.warnings and "cannot flush" in last.log, last.log
 
 
+def test_drops_on_a_repeated_page_are_counted(lab):
+    head = """
+class Stored:
+    def process_item(self, item, spider):
+        if os.path.exists(name := f"seen-{item['n']}"):
+            raise scrapy.exceptions.DropItem("seen")
+        if item["n"] == 3 and not os.path.exists("crashed"):
+            os.mkdir("crashed")
+            os._exit(1)
+        os.mkdir(name)
+        return item
+"""
+    body = """
+custom_settings = {"ITEM_PIPELINES": {Stored: 1}}
+def parse(self, response):
+    yield from ({"n": n} for n in range(5))
+"""
+    done = run(lab, lone_spider(lab, site(lab, lambda request: page("")).url, body, head), "--delay", 0)
+    assert done.items == [{"n": 3}, {"n": 4}] and "spider_items_dropped" in done.warnings, done.log
+
+
+def test_a_pipeline_s_files_are_flushed_after_each_page(lab):
+    head = """
+import csv
+class Table:
+    def open_spider(self, spider):
+        self.writer = csv.writer(open("table.csv", "w"))
+    def process_item(self, item, spider):
+        self.writer.writerow(item.values())
+        return item
+"""
+    body = """
+custom_settings = {"ITEM_PIPELINES": {Table: 1}}
+def parse(self, response):
+    yield {"size": os.path.getsize("table.csv")}
+    yield response.follow("/1")
+"""
+    done = run(lab, lone_spider(lab, site(lab, lambda request: page("")).url, body, head), "--delay", 0)
+    assert done.items == [{"size": 0}, {"size": 3}], done.items
+
+
+def test_pipelines_may_return_none_or_add_any_value(lab):
+    head = """
+class Id:
+    def __str__(self):
+        return "id-1"
+class Store:
+    def process_item(self, item, spider):
+        return item | {"_id": Id()} if item else None
+"""
+    body = """
+custom_settings = {"ITEM_PIPELINES": {Store: 1}}
+def parse(self, response):
+    yield {}
+    yield {"text": ["é".encode()], "raw": bytes([255])}
+"""
+    done = run(lab, lone_spider(lab, site(lab, lambda request: page("")).url, body, head), "--delay", 0)
+    assert done.items == [{"text": ["é"], "raw": "/w==", "_id": "id-1"}], done.items
+    assert "spider_item_not_returned" in done.warnings and "spider_field_as_text" in done.warnings, done.log
+
+
+def test_ignored_settings_and_headers_are_named(lab):
+    body = """
+custom_settings = {"USER_AGENT": None, "FEEDS": {"a.jl": {"format": "jl", "encoding": "latin-1"}}}
+def parse(self, response):
+    yield {"n": 1}
+    yield response.follow("/1", headers={"Accept-Language": None})
+"""
+    names = ["FEED_EXPORT_INDENT", "RANDOMIZE_DOWNLOAD_DELAY", "COOKIES_DEBUG", "DUPEFILTER_DEBUG"]
+    settings = [f"{name}=1" for name in names] + ["FEED_EXPORT_ENCODING=utf-8-sig"]
+    spider = lone_spider(lab, site(lab, lambda request: page("")).url, body)
+    done = run(lab, spider, "--delay", 0, *(part for one in settings for part in ("-s", one)))
+    for text in [*names, "FEED_EXPORT_ENCODING", "no effect: encoding", "User-Agent to None"]:
+        assert text in done.log, (text, done.log)
+    assert "spider_header_sent" in done.warnings, done.log
+
+
 def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     server = site(lab, lambda request: page(""), robots="User-agent: *\nDisallow: /1\n")
     body = "def parse(self, response):\n    yield {'url': response.url}\n    yield response.follow('/1')\n"

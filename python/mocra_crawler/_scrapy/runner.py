@@ -25,11 +25,12 @@ from .._output import Output
 from .._requests import paired
 from .._state import StateWatch
 from ..errors import CrawlWarning, SpiderError
+from ..headers import to_bytes
 from . import checks, components
 from .crawler import Engine, create_crawler
 from .feeds import feeds_of
-from .files import keep_overwritten_files
-from .messages import ScrapyCodec
+from .files import OpenFiles, keep_overwritten_files
+from .messages import ALWAYS_SENT, ScrapyCodec
 from .project import project_settings
 from .scraper import Scraper
 from .settings import SCRAPY_KEYS, ignored_settings, own_settings
@@ -66,10 +67,16 @@ class ScrapyRunner:
         checks.refuse_unsupported(settings, self._classes["ITEM_PIPELINES"], hello.get("workers", 1))
         self._warnings = checks.unserved_signals(self._spider, self._take_unserved())
         self._codec = ScrapyCodec(self._spider, self._own, output.warn)
+        sent = [name for name, value in self._default_headers().items() if value is not None]
+        self._codec.default_headers = frozenset(to_bytes(name).lower() for name in (*sent, *ALWAYS_SENT))
         # The requests of `crawler.engine.crawl`.
         self._pending: deque[Request] = deque()
+        self._files = OpenFiles()
         if hello.get("run") or hello.get("trial"):
             self._loop.run_until_complete(self._open())
+
+    def _default_headers(self) -> dict[Any, Any]:
+        return dict(self._crawler.settings.getdict("DEFAULT_REQUEST_HEADERS"))
 
     def describe(self) -> Message:
         description = describe(self._spider, self._own, SCRAPY_KEYS)
@@ -80,6 +87,10 @@ class ScrapyRunner:
         warnings += self._warnings + checks.code_warnings(self._spider, sum(self._classes.values(), []))
         if ignored := ignored_settings(self._own):
             warnings.append(f"these Scrapy settings have no effect in mocra: {', '.join(ignored)}")
+        headers = {"User-Agent": self._crawler.settings["USER_AGENT"]} | self._default_headers()
+        unset = {to_bytes(name).decode().title() for name, value in headers.items() if value is None}
+        for name in sorted(unset.intersection(ALWAYS_SENT)):
+            warnings.append(f"the settings set the header {name} to None, but mocra sends its own value")
         code = code_digest(set(sys.modules), self._project) if self._project else ""
         given = [self._digest, code, self._hello["arguments"], self._hello.get("settings")]
         digest = hashlib.sha256(repr(given).encode()).hexdigest()
@@ -92,14 +103,18 @@ class ScrapyRunner:
         if is_asyncio_reactor_installed():
             # Starts Twisted's thread pool. The reactor's events run on this loop, during mocra's calls.
             _reactor().startRunning(installSignalHandlers=False)
-        if self._hello["resumed"] or self._hello.get("restarted"):
+        is_restart = bool(self._hello["resumed"] or self._hello.get("restarted"))
+        if is_restart:
             self._note_restart()
         crawler.engine = Engine(spider, self._pending.append, self._output)
+        self._files.install()
         created = {name: components.create(classes, crawler) for name, classes in self._classes.items()}
         crawler.extensions = SimpleNamespace(middlewares=created["EXTENSIONS"])
         # Signals hold their receivers only weakly.
         self._components = created
         self._scraper = Scraper(spider, created, self._codec, self._output)
+        # The calls of a worker that has died also go to those that are still running.
+        self._scraper.pipelines.may_repeat = is_restart or self._hello.get("workers", 1) > 1
         crawler.crawling = True
         await self._scraper.pipelines.open()
         await self._call_stats("open_spider")
@@ -117,7 +132,7 @@ class ScrapyRunner:
                 f"{', '.join(map(components.name_of, pipelines))}: a new worker has restarted the pipelines,"
                 " which have forgotten the earlier items and may get the last ones again"
             )
-            remedy = "mocra's outputs have each page's items once; check what the pipelines count or store"
+            remedy = "check what the pipelines count or store; the outputs lack the items that they drop"
             self._output.warn(CrawlWarning("spider_pipelines_restarted", cause, remedy))
 
     def _take_unserved(self) -> list[tuple[Any, str]]:
@@ -170,6 +185,10 @@ class ScrapyRunner:
         self._run(self._scraper.page(message))
 
     def finish_call(self) -> None:
+        try:
+            self._files.flush(self._components["ITEM_PIPELINES"])
+        except Exception as error:
+            self._output.fail(error)
         self._codec.finish_call(self._output.has_items)
         for warning in self._watch.changes():
             self._output.warn(warning)
