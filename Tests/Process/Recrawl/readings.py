@@ -17,6 +17,7 @@ from sites import Reply, Site, links  # noqa: E402
 
 JSON, XML = "application/json", "application/xml"
 TICK = "<i class=fa-check></i>"
+OUTAGE = "<span role=img aria-label=Outage></span>"
 NOTICE = "<h1>Back soon</h1><p>Our engineers are moving the catalogue to new machines."
 
 
@@ -83,7 +84,7 @@ def edited(run: int) -> dict[str, Reply]:
         "/ticked": page(product("peg", more=f"<p><input type=checkbox {['', 'checked'][run - 1]}> Paid")),
         "/moved": page(product("cap", more=f"<table><tr>{'<td>' * run}{TICK}{'<td>' * (3 - run)}</table>")),
         "/row": page(product("mat", more=["<p>A <s>8</s><p>B 8", "<p>A 8<p>B <s>8</s>"][run - 1])),
-        "/block": page(product("rug", more=[f"<p>A {TICK}<p>B", f"<p>A<p>{TICK} B"][run - 1])),
+        "/block": page(product("rug", more=[f"<p>A {OUTAGE}<p>B", f"<p>A<p>{OUTAGE} B"][run - 1])),
         "/lines": page(product("bin", more=["<pre>cd a\nrm b</pre>", "<pre>cd a rm b</pre>"][run - 1])),
         "/nested": page(product("can", more=["<pre>a\n  b\nc</pre>", "<pre>a\nb\n  c</pre>"][run - 1])),
         "/video": page(product("fan", more=f"<video src=take{run}.mp4></video>")),
