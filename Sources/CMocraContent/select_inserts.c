@@ -53,6 +53,19 @@ static bool is_member(const select_choice *choice, const select_box *box) {
            (box->totals.blocks == 1 && select_is_title(choice, box->first_block));
 }
 
+// The heading that begins a box or stands directly before it, unless that is the headline.
+static uint32_t title_of(const select_choice *choice, const select_box *box) {
+    uint32_t heading = choice->layout->blocks[box->first_block].heading;
+    return heading != choice->layout->headline && box->first_block - heading <= 1 ? heading
+                                                                                  : MOCRA_SELECT_NONE;
+}
+
+// A form with one phrase beside it, such as "Sign up", under no heading of its own.
+static bool is_invitation(const select_choice *choice, const select_box *box, const select_box_state *state) {
+    return box->inner_hints & MOCRA_HINT(FORM) && state->free_blocks == 1 && state->sentences == 0 &&
+           box->totals.headings == 0 && title_of(choice, box) == MOCRA_SELECT_NONE;
+}
+
 // Buttons or fields, with at most a title. Text beside them may be a command or a whole section.
 static bool is_widget(const select_box *box, const select_box_state *state) {
     if (box->totals.controls == 0 || state->items > 0 || state->free_blocks > 0) return false;
@@ -78,13 +91,6 @@ static bool is_teaser(const select_choice *choice, uint32_t index) {
     return totals->images > 0 && totals->link_size > totals->size / 5 &&
            choice->states[index].sentences == 0 && choice->layout->boxes[index].twins > 1 &&
            !is_tabular(choice, index);
-}
-
-// The heading that begins a box or stands directly before it, unless that is the headline.
-static uint32_t title_of(const select_choice *choice, const select_box *box) {
-    uint32_t heading = choice->layout->blocks[box->first_block].heading;
-    return heading != choice->layout->headline && box->first_block - heading <= 1 ? heading
-                                                                                  : MOCRA_SELECT_NONE;
 }
 
 static bool lists_stories(const select_totals *totals) {
@@ -216,8 +222,8 @@ static bool is_furniture(const select_choice *choice, uint32_t index) {
     bool is_named = (box->hints & names) != 0 || state->is_frame > choice->states[box->parent].is_frame;
     // A part of a sentence goes with it.
     if (box->is_inline && box->totals.blocks == 1 && !is_named) return false;
-    return is_widget(box, state) || is_teaser(choice, index) || is_link_row(choice, index) ||
-           (is_named && fits_name(choice, index));
+    return is_widget(box, state) || is_invitation(choice, box, state) || is_teaser(choice, index) ||
+           is_link_row(choice, index) || (is_named && fits_name(choice, index));
 }
 
 void mocra_select_find_inserts(select_choice *choice, uint32_t bulk) {

@@ -55,6 +55,8 @@ _HANDLED = {
     "DOWNLOAD_HANDLERS",
     "DOWNLOAD_WARNSIZE",
 }
+# Settings that some versions of Scrapy do not list among their defaults.
+_WITHOUT_DEFAULT = {"CONCURRENT_REQUESTS_PER_IP": 0, "DUPEFILTER_DEBUG": False}
 
 
 def own_settings(spider: Spider, settings: BaseSettings) -> dict[str, Any]:
@@ -78,8 +80,8 @@ def ignored_settings(own: dict[str, Any]) -> list[str]:
     defaults = Settings()
     handled = _HANDLED if filters_duplicates(own) else {*_HANDLED, "DUPEFILTER_CLASS"}
     names = (name for name in own if name.startswith(_REPLACED) and name not in handled)
-    known = (name for name in names if name in defaults or name == "CONCURRENT_REQUESTS_PER_IP")
-    ignored = [name for name in known if own[name] != defaults.get(name)]
+    known = (name for name in names if name in defaults or name in _WITHOUT_DEFAULT)
+    ignored = [name for name in known if own[name] != defaults.get(name, _WITHOUT_DEFAULT.get(name))]
     # Scrapy's default is on, so a project that asks for it has the default value.
     if is_on(own.get("RANDOMIZE_DOWNLOAD_DELAY", False)):
         ignored.append("RANDOMIZE_DOWNLOAD_DELAY")
