@@ -292,9 +292,9 @@ integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests integration Integration
 start_process_tests() {
     local suite
     step "integration tests" integration_tests
-    for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history} \
-        Queues/{quick,streams,mixed_streams,shard_streams} \
-        Reachability/{outages,lists,certificates,links,resolvers,connections,frontier} \
+    for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history,domains} \
+        Queues/{quick,streams,mixed_streams,intake,shard_streams} \
+        Reachability/{outages,lists,certificates,links,resolvers,connections,frontier,steering} \
         Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} Scraping/quick \
         Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
         Python/{commands,parity,failures,debugging} ScrapeAPI/{quick,reports} \

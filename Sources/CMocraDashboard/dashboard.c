@@ -25,6 +25,9 @@ static const unsigned char cluster_js[] = {
 static const unsigned char dom_js[] = {
 #embed "web/dom.js" suffix(, 0)
 };
+static const unsigned char domains_js[] = {
+#embed "web/domains.js" suffix(, 0)
+};
 static const unsigned char format_js[] = {
 #embed "web/format.js" suffix(, 0)
 };
@@ -46,6 +49,7 @@ static const mocra_dashboard_file files[] = {
     {"/dashboard/chart.js", "text/javascript", chart_js},
     {"/dashboard/cluster.js", "text/javascript", cluster_js},
     {"/dashboard/dom.js", "text/javascript", dom_js},
+    {"/dashboard/domains.js", "text/javascript", domains_js},
     {"/dashboard/format.js", "text/javascript", format_js},
     {"/dashboard/metrics.js", "text/javascript", metrics_js},
     {"/dashboard/operations.js", "text/javascript", operations_js},

@@ -14,6 +14,12 @@ package protocol GroupConsumer: Sendable {
     /// A position that this member no longer holds is ignored.
     func acknowledge(_ position: BrokerPosition)
 
+    /// Whether the broker can take a single message back, which Kafka cannot.
+    var canPostpone: Bool { get }
+
+    /// Gives a message back. The broker delivers it to any member after the delay. Only if ``canPostpone``.
+    func postpone(_ position: BrokerPosition, byMs delayMs: Int)
+
     /// Ends the wait that ``GroupEvent/revoking(_:)`` began. Earlier acknowledgements are committed first.
     func handOver()
 

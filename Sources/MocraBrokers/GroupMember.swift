@@ -9,6 +9,8 @@ protocol GroupDriver: AnyObject {
 
     func acknowledge(_ positions: [BrokerPosition])
 
+    func postpone(_ position: BrokerPosition, byMs delayMs: Int)
+
     /// Gives up the partitions of a revocation in progress.
     func handOver()
 
@@ -25,6 +27,7 @@ final class GroupMember: GroupConsumer {
         var events: [GroupEvent] = []
         var waiter: (limit: Int, continuation: CheckedContinuation<GroupEvent?, Never>)?
         var acknowledged: [BrokerPosition] = []
+        var postponed: [(position: BrokerPosition, delayMs: Int)] = []
         var saturatedPartitions = 0
         var isPaused = false
         var isClosed = false
@@ -75,6 +78,7 @@ final class GroupMember: GroupConsumer {
     private static let failureIntervalMs = 10_000
     private static let closeLimitMs = 12_000
 
+    let canPostpone: Bool
     private let state = Mutex(State())
     private let wakeup: Wakeup
     private let ended = Outcome<Void>()
@@ -82,10 +86,10 @@ final class GroupMember: GroupConsumer {
 
     /// Starts the thread, which owns the driver and runs until ``close()``.
     init(
-        wakeup: Wakeup, driver: @escaping @Sendable () -> any GroupDriver,
+        wakeup: Wakeup, canPostpone: Bool, driver: @escaping @Sendable () -> any GroupDriver,
         lag: @escaping @Sendable () async throws(BrokerError) -> [Int32: Int64]
     ) {
-        self.wakeup = wakeup
+        (self.wakeup, self.canPostpone) = (wakeup, canPostpone)
         measureLag = lag
         BlockingCall.detach {
             self.run(driver())
@@ -119,6 +123,11 @@ final class GroupMember: GroupConsumer {
         }
         // It may free the capacity that a receiver waits for. Otherwise the next tick is soon enough.
         if isAwaited { wakeup.signal() }
+    }
+
+    func postpone(_ position: BrokerPosition, byMs delayMs: Int) {
+        state.withLock { $0.postponed.append((position, delayMs)) }
+        wakeup.signal()
     }
 
     func handOver() {
@@ -156,6 +165,9 @@ final class GroupMember: GroupConsumer {
             }
             driver.acknowledge(acknowledged)
             if isClosed { return driver.leave() }
+            for (position, delayMs) in state.withLock({ exchange(&$0.postponed, with: []) }) {
+                driver.postpone(position, byMs: delayMs)
+            }
             if handsOver { driver.handOver() }
             let events = driver.poll(limit: limit)
             let saturatedPartitions = driver.saturatedPartitions

@@ -113,6 +113,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         options.history.adoptsRows = changeOptions.adoptRows
+        options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
             let configuration = try engineConfiguration(plan, state)
             try plan.warnAboutSpiderPoliteness(configuration)
@@ -320,6 +321,8 @@ package struct CrawlCommand: AsyncParsableCommand {
             }
         }
         defer { withExtendedLifetime(signals) {} }
+        let steering = state?.watchOverrides(for: engine, options, isQuiet: isQuiet)
+        defer { steering?.cancel() }
         let progress =
             ProgressReport(
                 engine, options,

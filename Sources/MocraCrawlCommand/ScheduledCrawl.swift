@@ -18,9 +18,12 @@ actor ScheduledCrawl {
         var plan: CrawlPlan
         var state: CrawlState?
         var progress: ProgressReport?
+        var steering: Task<Void, Never>?
     }
     private var runs: [ScheduledRun: Held] = [:]
     private var isInterrupted = false
+    /// The overrides of all runs. Each run reads them from their file before it starts.
+    private let orders: HostOrders = HostOrders()
     /// Set if the crawl tracks changes: all its runs then use this directory, which has their history.
     private var shared: CrawlState?
 
@@ -42,7 +45,8 @@ actor ScheduledCrawl {
         guard !command.changeOptions.confirmRemovals else {
             throw Ending(Ending.wrongUse, "--confirm-removals applies to one pass: omit --every")
         }
-        let runOptions = RunOptions(maxTimeMs: try command.maxTimeMs())
+        var runOptions = RunOptions(maxTimeMs: try command.maxTimeMs())
+        runOptions.hostOrders = orders
         do {
             try scheduler.add(Self.name, cron: cron, options: runOptions) { run in
                 var one = command
@@ -150,8 +154,11 @@ actor ScheduledCrawl {
             (one.storage.state, one.storage.resume) = goesOn ? (nil, shared.path) : (shared.path, nil)
         }
         CrawlPlan.forgetSpiders()
-        let (engine, _, plan, state) = try one.prepare(continued: continued, held: shared)
-        runs[run] = Held(plan: plan, state: state)
+        var (engine, options, plan, state) = try one.prepare(continued: continued, held: shared)
+        let wanted = exchange(&options.hostOrders, with: orders)?.all ?? [:]
+        for name in Set(orders.all.keys).union(wanted.keys) { orders.set(name, wanted[name]) }
+        let steering = state?.watchOverrides(for: engine, options, isQuiet: command.reporting.quiet)
+        runs[run] = Held(plan: plan, state: state, steering: steering)
         return engine
     }
 
@@ -168,11 +175,13 @@ actor ScheduledCrawl {
             runs[run]?.progress = ProgressReport(engine, RunOptions(), form)
         case .ended(let run, let summary):
             let held = runs.removeValue(forKey: run)
+            held?.steering?.cancel()
             await held?.progress?.end()
             command.report(summary)
             end(summary, held)
             tellNext(scheduler)
         case .failed(let run, let error):
+            runs[run]?.steering?.cancel()
             await runs.removeValue(forKey: run)?.progress?.end()
             let reason = (error as? Ending).map { $0.message ?? "it failed" } ?? "\(error)"
             Terminal.printError("mocra: the run of \(run.timeText) failed: \(reason)")

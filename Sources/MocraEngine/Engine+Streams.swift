@@ -56,6 +56,11 @@ extension Engine {
             areOpen: areOpen, lastSequence: lastSequence, deliveredSequence: stream.deliveredSequence)
     }
 
+    /// As `TaskWithdrawals.withdraw`. Nil unless a standing run is active.
+    package func withdraw(_ tasks: [TaskKey]) -> [Bool]? {
+        currentRun?.stream.map { $0.withdrawals.withdraw(tasks, from: $0.ledger) }
+    }
+
     /// Returns whether the run has taken all tasks of the buffer's sequence.
     private func feed(from buffer: TaskBuffer) async -> Bool {
         while let batch = await buffer.next() {

@@ -48,7 +48,7 @@ extension SkipReason {
             "it looks like a crawler trap: longer than frontier.max_url_length, a repeating path, or a"
                 + " pattern that generates links without new content (frontier.trap_guard)"
         case .filter: "frontier.include or frontier.exclude filters it out"
-        case .withdrawn: "an operator dropped its host, with a block list or the node's /frontier API"
+        case .withdrawn: "an operator dropped its host, with a block list, mocra domains or the /frontier API"
         case .nofollow: "the linking page has a nofollow directive"
         case .late: "the join had already started without this part"
         case .laps: "the step reached its iteration limit (lapsMax)"

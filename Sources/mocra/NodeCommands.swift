@@ -73,6 +73,8 @@ struct RunsCommand: AsyncParsableCommand {
     var limit = 20
     @Flag(help: "Cancel the run permanently.")
     var cancel = false
+    @Flag(help: "With --cancel, end a stream's run at once, without results for its tasks.")
+    var force: Bool = false
 
     func run() async throws {
         guard let id else {
@@ -83,7 +85,7 @@ struct RunsCommand: AsyncParsableCommand {
             return
         }
         if cancel {
-            _ = try await node.ask("/runs/\(id)/cancel", method: "POST")
+            _ = try await node.ask("/runs/\(id)/cancel" + (force ? "?force=true" : ""), method: "POST")
             return Terminal.printError("mocra: run \(id) cancelled")
         }
         let run = try await node.ask("/runs/\(id)")

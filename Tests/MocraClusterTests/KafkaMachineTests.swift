@@ -33,11 +33,20 @@ struct KafkaMachineTests {
             #expect(checkpoint.lag(in: 0..<2_000) >= 2_000 - done.count)
         }
         #expect(done.count == 2_000)
-        #expect(repeats == 0 || inFlightMax > OffsetCheckpoint.pendingMax)
+        #expect(repeats == 0)
+    }
+
+    @Test(arguments: [1, 40, 1 << 40] as [Int64]) func aLongListIsCutToFitTheMetadata(distance: Int64) {
+        let pending = (0..<3_000).map { 7 + $0 * distance }
+        let checkpoint = OffsetCheckpoint(next: 7 + 3_000 * distance, pending: pending)
+        #expect(checkpoint.metadata.utf8.count <= 4_096 && checkpoint.pending.count > 350)
+        #expect(checkpoint.next == pending[checkpoint.pending.count])
+        #expect(OffsetCheckpoint(offset: 7, metadata: checkpoint.metadata) == checkpoint)
     }
 
     @Test(arguments: [
         "", "x", "mocra1", "mocra2 5 9", "mocra1 4 9", "mocra1 5 9 7", "mocra1 5 x 9", "mocra1 5 5",
+        "mocra1d 5 0", "mocra1d 5 -1 9", "mocra1d 5 7vvvvvvvvvvvv",
     ])
     func foreignMetadataSkipsNothing(_ metadata: String) {
         #expect(OffsetCheckpoint(offset: 5, metadata: metadata) == OffsetCheckpoint(next: 5, pending: []))

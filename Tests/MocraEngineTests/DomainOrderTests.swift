@@ -106,4 +106,19 @@ struct DomainOrderTests {
             }
         }
     }
+
+    @Test func onlyTheDomainsInUseStayInMemory() {
+        let domains = DomainBudgets(pagesMax: 3)
+        let held = domains.budget(ofHost: "www.held.test")
+        held.began(3)
+        for number in 0..<20_000 { _ = domains.budget(ofHost: "d\(number).test"[...]) }
+        #expect(domains.budget(ofHost: "held.test") === held)
+        let returned = domains.budget(ofHost: "d0.test")
+        #expect(!returned.isLoaded)
+        returned.restore(StoredDomain(pages: 2))
+        returned.restore(StoredDomain(pages: 2))
+        #expect(returned.isLoaded && !returned.isUsed)
+        domains.setBudget(2, of: "d0.test")
+        #expect(returned.isUsed)
+    }
 }

@@ -16,7 +16,7 @@ struct RunBreakerTests {
 
     @Test("runs that fail one after the other let their module rest, until one succeeds")
     func breaker() {
-        var limits = RunTableMachine.Limits()
+        var limits = RunTableLimits()
         limits.breaker = .init(failuresMax: 2, windowMs: 1_000, openMs: 5_000, probesMax: 1)
         var table = RunTableMachine(limits)
         func fail(_ id: String, at ms: Int64) {
@@ -58,7 +58,7 @@ struct RunBreakerTests {
 
     @Test("an account has so many runs at a time, and others go before its next")
     func accounts() {
-        var limits = RunTableMachine.Limits()
+        var limits = RunTableLimits()
         var limit = AccountLimit(match: "free-*")
         limit.runsMax = 1
         limits.accounts = [limit]

@@ -2,6 +2,7 @@
 
 import { get, isKeyRejected } from './api.js';
 import { byId, renderList, renderTable, setBanner, setColumns, setText, wide } from './dom.js';
+import { refreshDomains } from './domains.js';
 import { formatCompact, formatDateTime, formatDuration, formatNumber } from './format.js';
 
 /**
@@ -129,6 +130,7 @@ export async function refreshRun() {
     if (id !== selectedRun()) return;
     renderItems(items, run);
     setBanner('run-message');
+    await refreshDomains(id);
   } catch (error) {
     if (isKeyRejected(error)) throw error;
     if (id === selectedRun()) setBanner('run-message', error);

@@ -77,7 +77,7 @@ final class KafkaBroker: Broker {
         // The member's own requests would wait behind its JoinGroup request for a whole rebalance.
         let observer = Handover(try KafkaClient(.reader, properties: properties, errors: groupErrors))
         return GroupMember(
-            wakeup: wakeup,
+            wakeup: wakeup, canPostpone: false,
             driver: {
                 KafkaGroupDriver(
                     KafkaTopics(client: member.take(), timeoutMs: timeoutMs),

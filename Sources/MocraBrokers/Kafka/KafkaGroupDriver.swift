@@ -81,6 +81,10 @@ import MocraFastPath
         for position in positions { partitions[position.partition]?.window.acknowledge(position.offset) }
     }
 
+    func postpone(_ position: BrokerPosition, byMs delayMs: Int) {
+        preconditionFailure("Kafka cannot take a message back")
+    }
+
     func handOver() {
         if let (numbers, _) = revocation.take() { revoke(numbers) }
     }
@@ -364,7 +368,7 @@ import MocraFastPath
             }
         }
         if codes.contains(RD_KAFKA_RESP_ERR_OFFSET_METADATA_TOO_LARGE), pendingMax > 0 {
-            pendingMax /= 2
+            pendingMax = min(pendingMax, partitions.values.map(\.window.inFlight).max() ?? 0) / 2
             return
         }
         let routine = [

@@ -3,9 +3,13 @@
 /// Kafka commits a single offset, which cannot pass a message that is still in progress. The commit's
 /// metadata therefore lists the unacknowledged offsets, so that the next owner skips the finished ones.
 struct OffsetCheckpoint: Equatable {
-    /// The broker accepts 4,096 bytes of metadata by default, and an offset has at most 19 digits.
-    static let pendingMax = 200
+    /// The broker accepts 4,096 bytes of metadata by default. The driver lowers this if a commit has more.
+    static let pendingMax = 1_600
+    /// Up to this many are written in full, as earlier versions read them. An offset has at most 19 digits.
+    private static let plainMax: Int = 200
     private static let tag = "mocra1"
+    private static let compactTag: String = "mocra1d"
+    private static let bytesMax: Int = 4_000
 
     /// Every message below this offset is acknowledged, except those in `pending`.
     let next: Int64
@@ -14,6 +18,12 @@ struct OffsetCheckpoint: Equatable {
 
     /// Beyond `limit` pending offsets, the checkpoint forgets which later messages are acknowledged.
     init(next: Int64, pending: [Int64], limit: Int = pendingMax) {
+        var (limit, bytes) = (min(limit, pending.count), 0)
+        // The limit holds for `metadata` too.
+        for index in pending.indices.prefix(limit).dropFirst() where limit > Self.plainMax {
+            bytes += 1 + (64 - (pending[index] - pending[index - 1]).leadingZeroBitCount + 4) / 5
+            if bytes > Self.bytesMax { limit = min(limit, index) }
+        }
         self.next = pending.count > limit ? pending[limit] : next
         self.pending = Array(pending.prefix(limit))
     }
@@ -21,8 +31,12 @@ struct OffsetCheckpoint: Equatable {
     /// Ignores metadata that another program wrote, or that does not match the offset.
     init(offset: Int64, metadata: String) {
         let words = metadata.split(separator: " ")
-        let numbers = words.dropFirst().compactMap { Int64($0) }
-        guard words.first == Self.tag[...], numbers.count == words.count - 1, numbers.first == offset,
+        let isCompact = words.first == Self.compactTag[...]
+        var numbers = words.dropFirst().compactMap { Int64($0, radix: isCompact ? 32 : 10) }
+        // An overflow fails the check of their order.
+        for index in numbers.indices.dropFirst() where isCompact { numbers[index] &+= numbers[index - 1] }
+        guard isCompact || words.first == Self.tag[...], numbers.count == words.count - 1,
+            numbers.first == offset,
             let next = numbers.last, zip(numbers, numbers.dropFirst()).allSatisfy(<)
         else {
             self.init(next: offset, pending: [])
@@ -34,9 +48,16 @@ struct OffsetCheckpoint: Equatable {
     /// The offset to commit: the end of the acknowledged prefix.
     var offset: Int64 { pending.first ?? next }
 
-    /// `mocra1 PENDING… NEXT`, or nothing if the offset says it all.
+    /// `mocra1 PENDING… NEXT`, or nothing if the offset says it all. A long list begins with `mocra1d`, and
+    /// has the differences between those numbers in base 32.
     var metadata: String {
-        pending.isEmpty ? "" : ([Self.tag] + (pending + [next]).map { String($0) }).joined(separator: " ")
+        guard !pending.isEmpty else { return "" }
+        let numbers = pending + [next]
+        let words =
+            pending.count <= Self.plainMax
+            ? [Self.tag] + numbers.map { String($0) }
+            : [Self.compactTag] + zip([0] + numbers, numbers).map { String($1 - $0, radix: 32) }
+        return words.joined(separator: " ")
     }
 
     /// How many of the stored messages are not acknowledged.

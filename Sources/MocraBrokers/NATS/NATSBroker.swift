@@ -53,7 +53,7 @@ final class NATSBroker: Broker {
     func join(_ topic: String, options: GroupOptions) async throws(BrokerError) -> any GroupConsumer {
         try check(topic)
         return GroupMember(
-            wakeup: try Wakeup(),
+            wakeup: try Wakeup(), canPostpone: true,
             driver: { [connector] in NATSGroupDriver(connector, topic: topic, options: options) },
             lag: { () async throws(BrokerError) in
                 try await self.call(topic) { connection throws(BrokerError) in

@@ -62,6 +62,12 @@ final class NATSGroupDriver: GroupDriver {
         if sent.count > 2 * Self.sentMax { sent.removeFirst(sent.count - Self.sentMax) }
     }
 
+    /// If the request is lost, the server delivers the message again after `ack_wait`.
+    func postpone(_ position: BrokerPosition, byMs delayMs: Int) {
+        guard let message = held.removeValue(forKey: position.offset) else { return }
+        send("-NAK {\"delay\":\(delayMs * 1_000_000)}", to: message.replySubject)
+    }
+
     /// NATS moves no messages between members.
     func handOver() {}
 

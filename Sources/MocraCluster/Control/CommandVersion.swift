@@ -25,8 +25,13 @@ package enum CommandVersion {
     package static let streams: UInt8 = 4
     /// Introduced routes after `#` as part of a request's identity, for runs that are submitted from then on.
     package static let routes: UInt8 = 4
+    /// Introduced overrides for whole domains, with their budgets.
+    package static let domains: UInt8 = 5
+    /// Introduced the priority and start time of a stream's task, cancellation with results, and batches of
+    /// tasks in the broker.
+    package static let scheduledTasks: UInt8 = 5
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 4
+    package static let supported: UInt8 = 5
 
     /// The version that a node with these settings reports.
     package static func allowed(by raft: RaftConfiguration) -> UInt8 {
@@ -38,6 +43,8 @@ extension ControlCommand {
     /// The version that introduced the command.
     package var version: UInt8 {
         switch self {
+        case .shards(.override(let host, _?)) where host.hasPrefix("*."): CommandVersion.domains
+        case .cancelTasks: CommandVersion.scheduledTasks
         case .renew, .expire, .forget, .submit, .adopt, .claim, .report, .cancel, .setPaused,
             .replaceSettings, .resetSchedule, .fire, .shards, .setBusyRuns, .reopen, .removedLetters:
             CommandVersion.initial

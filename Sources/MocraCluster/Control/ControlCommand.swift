@@ -36,6 +36,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case journal(JournalCommand)
     /// Forgets runs before their retention time, unless one of them has not ended.
     case erase(runs: [String])
+    /// Makes a stream's run give each unfinished task a result, and then end as cancelled.
+    case cancelTasks(run: String)
 }
 
 /// What a command did.

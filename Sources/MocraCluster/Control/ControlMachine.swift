@@ -83,6 +83,11 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             guard let run = runs[id] else { return .unknownRun }
             guard run.phase != .ended else { return .stale }
             cancel(run, .init(time: time))
+        case .cancelTasks(let id):
+            guard var run = runs[id] else { return .unknownRun }
+            guard run.isUnfinished else { return .stale }
+            run.isCancelling = true
+            runs.put(run)
         case .setPaused(let scope, let isPaused):
             if isPaused { paused.insert(scope) } else { paused.remove(scope) }
         case .replaceSettings(let revision, let next):
@@ -99,7 +104,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             nodes[member]?.busyRuns = ids
         case .reopen(let id):
             guard var run = runs[id] else { return .unknownRun }
-            guard run.isSharded == true, run.cancellation == nil else { return .stale }
+            guard run.isSharded == true, run.cancellation == nil, run.isCancelling != true else {
+                return .stale
+            }
             (run.phase, run.owner, run.epoch, run.endedAtMs) = (.queued, nil, nil, nil)
             run.isReopened = true
             runs.put(run)
@@ -147,7 +154,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
 
     /// The scope that pauses a run, if any.
     package static func pause(of run: ControlRun, among paused: Set<String>) -> String? {
-        guard !paused.isEmpty else { return nil }
+        guard !paused.isEmpty, run.isCancelling != true else { return nil }
         return (["namespace"] + run.versions.keys.sorted().map { "module:" + $0 }).first(
             where: paused.contains)
     }
@@ -260,6 +267,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         var run = submitted
         // An older member does not decode these fields.
         if commandVersion < CommandVersion.isolation { (run.account, run.summary) = (nil, nil) }
+        if commandVersion < CommandVersion.scheduledTasks { run.isStream = nil }
         var keys = Set((run.seedDomains ?? []).map { "domain:" + $0 })
         let pinsModules = run.isSharded == true && commandVersion >= CommandVersion.faults
         let candidates = pinsModules ? Array(ShardCandidates(self).nodes.values) : []
@@ -358,9 +366,10 @@ package struct ControlMachine: Codable, Sendable, Equatable {
 
     private mutating func place() {
         var placement = RunPlacementMachine(self)
-        guard placement.hasFreeSlot else { return }
-        let queued = runs.open.filter { $0.phase == .queued }.sorted(by: Self.startsBefore)
-        for var run in placement.takingTurns(queued) {
+        var hasFreeSlot = placement.hasFreeSlot
+        let queued = runs.open.filter { $0.phase == .queued && (hasFreeSlot || $0.isStream == true) }
+        for var run in placement.takingTurns(queued.sorted(by: Self.startsBefore))
+        where hasFreeSlot || run.isStream == true {
             guard case .place(let member) = placement.decide(run) else {
                 placement.reserveAffinity(of: run)
                 continue
@@ -368,7 +377,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             (run.phase, run.owner, run.epoch) = (.active, member, nextEpoch())
             runs.put(run)
             placement.record(run, on: member)
-            guard placement.hasFreeSlot else { return }
+            hasFreeSlot = placement.hasFreeSlot
         }
     }
 

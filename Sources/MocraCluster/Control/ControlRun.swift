@@ -38,6 +38,11 @@ package struct ControlRun: Codable, Sendable, Equatable {
 
     /// True if it is spread over the shards. Its owner then only coordinates it.
     package var isSharded: Bool?
+    /// True for the standing run of a stream, which has a slot of another kind. Nil for one from before
+    /// `CommandVersion.scheduledTasks`.
+    package var isStream: Bool?
+    /// True from the time when an operator has cancelled a stream's tasks.
+    package var isCancelling: Bool?
     /// The cluster's command version when the run was submitted, which fixes its request identities. Nil for
     /// the initial version.
     package var commandVersion: UInt8?

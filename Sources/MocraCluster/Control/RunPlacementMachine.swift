@@ -7,10 +7,14 @@ package struct RunPlacementMachine {
         case wait(reason: String)
     }
 
+    /// A stream's run mostly waits, so a node has this many slots for streams for each of its own.
+    package static let streamSlotsPerRun: Int = 8
+
     private let nodes: [MemberID: ControlNode]
     private let paused: Set<String>
     /// Active runs that occupy a slot.
     private var load: [MemberID: Int] = [:]
+    private var streamLoad: [MemberID: Int] = [:]
     private var activeByAccount: [String?: Int] = [:]
     private var quotasUsed: [String: Int] = [:]
     /// The part of `quotasUsed` that counts only against one account, by key and account.
@@ -35,7 +39,11 @@ package struct RunPlacementMachine {
     var hasFreeSlot: Bool { nodes.keys.contains(where: hasFreeSlot) }
 
     mutating func record(_ run: ControlRun, on member: MemberID) {
-        if run.waitsFor == nil { load[member, default: 0] += 1 }
+        if run.isStream == true {
+            streamLoad[member, default: 0] += 1
+        } else if run.waitsFor == nil {
+            load[member, default: 0] += 1
+        }
         activeByAccount[run.account, default: 0] += 1
         for key in run.quotas.keys { quotasUsed[key, default: 0] += 1 }
         for key in run.accountQuotas ?? [] {
@@ -86,7 +94,8 @@ package struct RunPlacementMachine {
         }
         let required = requiredNodes(for: run)
         let allowed = capable.filter { required.isSubset(of: [$0]) }
-        let best = allowed.filter(hasFreeSlot).min { left, right in
+        let load = run.isStream == true ? streamLoad : load
+        let best = allowed.filter(run.isStream == true ? hasFreeStreamSlot : hasFreeSlot).min { left, right in
             // Compares load ÷ capacity without dividing.
             (load[left, default: 0] * capacity(of: right), left)
                 < (load[right, default: 0] * capacity(of: left), right)
@@ -138,6 +147,10 @@ package struct RunPlacementMachine {
     }
 
     private func capacity(of member: MemberID) -> Int { nodes[member]?.profile.capacity ?? 0 }
+
+    private func hasFreeStreamSlot(_ member: MemberID) -> Bool {
+        isAvailable(member) && streamLoad[member, default: 0] < capacity(of: member) * Self.streamSlotsPerRun
+    }
 
     private func hasFreeSlot(_ member: MemberID) -> Bool {
         isAvailable(member) && load[member, default: 0] < capacity(of: member)

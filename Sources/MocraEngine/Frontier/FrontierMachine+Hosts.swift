@@ -25,8 +25,11 @@ extension FrontierMachine {
     }
 
     /// Restores what the store has about a host. No request to it starts before `instant`.
-    mutating func remember(_ name: Substring, _ known: StoredHost, blockedUntil instant: LoopInstant) {
+    mutating func remember(
+        _ name: Substring, _ known: StoredHost, domain: StoredDomain? = nil, blockedUntil instant: LoopInstant
+    ) {
         let host = hostIndex(named: name)
+        hosts[host].budget.domain?.restore(domain)
         hosts.restore(host, known, blockedUntil: instant)
         reschedule(host)
     }

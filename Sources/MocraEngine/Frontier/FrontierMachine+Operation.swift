@@ -5,6 +5,7 @@ struct FrontierOrder: Sendable, Equatable {
     var delayMs: Int?
     var blockedUntil: LoopInstant?
     var isDropped = false
+    var maxPages: Int?
 }
 
 extension FrontierMachine {

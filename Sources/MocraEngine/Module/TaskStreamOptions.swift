@@ -22,7 +22,10 @@ public struct TaskStreamOptions: Sendable, Equatable {
 /// One URL for a stream's module to crawl.
 public struct StreamTask: Sendable {
     static let idBytesMax: Int = 512
-    static let metaBytesMax: Int = 16 << 10
+    package static let metaBytesMax: Int = 16 << 10
+    package static let priorities: ClosedRange<Int> = -1_000...1_000
+    /// How far ahead `notBefore` may be.
+    package static let waitMsMax: Int64 = 366 * 86_400_000
     /// The members that each item of a task gets.
     package static let itemFields: [String] = ["task_id", "task_meta"]
     /// The members of a task's result, in order.
@@ -38,6 +41,12 @@ public struct StreamTask: Sendable {
     public let url: String
     /// A JSON object on one line. Empty if the task has no metadata.
     package let metaJSON: String
+    /// Among the tasks of one host, those with a higher priority start first. From -1,000 to 1,000.
+    public var priority: Int = 0
+    /// The task does not start before this time, which is at most a year ahead. Nil for now.
+    public var notBefore: WallClockInstant?
+    /// Why the task is refused, if its message could be read only in part.
+    package var problem: String?
 
     /// Creates a task. Its items and its result get `meta` as their `task_meta`.
     public init(id: String, url: String, meta: [String: String] = [:]) {
@@ -61,8 +70,10 @@ package struct StandingRun: Sendable {
     package var idleMs: Int?
     /// Lowers `TaskStreamOptions.maxPages`.
     package var pagesMax: Int?
-    /// Whether another run waits for this one's place. An idle run then completes at once.
+    /// Whether another stream waits for this one's slot. An idle run then completes at once.
     package var isSlotWanted: @Sendable () -> Bool = { false }
+    /// Whether an operator has cancelled its tasks. Each then gets a result, and the run completes.
+    package var isCancelling: @Sendable () -> Bool = { false }
 
     package init(idleMs: Int? = nil, pagesMax: Int? = nil) {
         (self.idleMs, self.pagesMax) = (idleMs, pagesMax)

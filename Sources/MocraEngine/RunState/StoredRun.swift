@@ -91,6 +91,9 @@ package final class StoredRun: Sendable {
 
     // MARK: Reading
 
+    package var queue: QueueReport { QueueReport(frontier: frontier) }
+    package var domains: DomainReport { DomainReport(queue: queue) }
+
     /// The URL's history in each module and step that has found it.
     package func history(of url: WebURL) throws(StoreError) -> [URLHistory] {
         let url = url.withoutCredentials.canonicalized()
@@ -127,20 +130,26 @@ package final class StoredRun: Sendable {
 
     private func history(_ url: WebURL, _ module: String, _ row: SeenRow) throws(StoreError) -> URLHistory {
         var last = row.lastLog
+        var (isDeferred, isDemoted) = (false, false)
         let fate: URLHistory.Fate
         switch row.fate {
         case .done: fate = .done
-        case .filtered(let reason): fate = .filtered(reason)
+        case .filtered(let reason):
+            (fate, isDeferred) = (.filtered(reason), try queue.isDeferred(url, for: reason))
         case .dead(let kind): fate = .dead(kind)
         case .queued(let order, let keyDepth, let sequence):
             let key = FrontierKey(
                 host: frontier.layout.hostKey(url.host), order: order, depth: keyDepth, sequence: sequence)
             let queued = try frontier.queuedRow(key)
             last = queued?.lastLog ?? last
+            isDemoted = queued?.priority == WasteMachine.demotedPriority && queued?.request.priority == 0
             fate = .queued(notBefore: queued?.notBefore, tries: queued?.tries.starts ?? 0)
         }
         let referrers = try extend(ReferrerChain(from: row.parentLog))
         var history = URLHistory(url: url, module: module, fate: fate, depth: row.depth, referrers: referrers)
+        (history.isDeferred, history.isDemoted) = (isDeferred, isDemoted)
+        let domain = DomainBudgets.domain(ofHost: url.host)
+        history.domain = DomainSummary(domain, try StoredDomain(domain, in: store))
         while last > 0, history.fetches.count < Self.stepsMax {
             guard let fetch = try frontier.crawlLog.row(last) else {
                 history.rowsDropped = try frontier.crawlLog.readCut().count

@@ -39,9 +39,9 @@ final class SharedRecentTable<Value: Sendable>: Sendable {
     subscript(key: UInt64) -> Value? { parts[Int(key >> 60)].table.withLock { $0[key] } }
 
     func update<Result: Sendable>(
-        _ key: UInt64, default initial: Value, _ change: @Sendable (inout Value) -> Result
+        _ key: UInt64, default initial: @autoclosure () -> Value, _ change: @Sendable (inout Value) -> Result
     ) -> Result {
-        parts[Int(key >> 60)].table.withLock { $0.update(key, default: initial, change) }
+        parts[Int(key >> 60)].table.withLock { $0.update(key, default: initial(), change) }
     }
 }
 

@@ -210,6 +210,8 @@ final class NodeHealth: Sendable {
         if let cluster { check("raft") { cluster.report.notReadyReason } }
         let isPaused = await manager.table.paused.contains(.node)
         check("pause") { isPaused ? "the node is paused: POST /control/resume" : nil }
+        let streams = await streamCheck()
+        if streams?.status == "failed" { checks["streams"] = streams }
         let status =
             switch phase {
             case .warmingUp: "warming_up"
@@ -218,11 +220,26 @@ final class NodeHealth: Sendable {
             case .open: checks.values.contains { $0.error != nil } ? "not_ready" : "ready"
             }
         for (name, check) in sinkChecks { checks["sink:" + name] = check }
+        checks["streams"] = streams
         let readiness = Readiness(status: status, checks: checks)
         state.withLock { state in
             if state.phase == phase { state.known = (readiness, now) }
         }
         return readiness
+    }
+
+    /// Nil without a stream module. One stream's trouble does not make the node unready for the others.
+    private func streamCheck() async -> Check? {
+        guard manager.setup.modules.contains(where: { $0.traits.stream != nil }) else { return nil }
+        let (failed, all) = await manager.read { table in
+            (table.standingRuns.count { table.hasFailed(standingRun: $0.id) }, table.standingRuns.count)
+        }
+        guard case let refusing = max(failed, manager.intakeRefusals.count), refusing > 0 else {
+            return Check(status: "ok", durationMs: 0)
+        }
+        return Check(
+            status: failed > 0 && failed == all ? "failed" : "degraded", durationMs: 0,
+            error: "streams that take no tasks: \(refusing); see the log")
     }
 
     /// Whether the cluster may place runs on this node.

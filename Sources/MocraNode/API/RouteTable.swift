@@ -16,7 +16,7 @@ struct RouteTable: Sendable {
             DebugRoutes(node: node), ClusterRoutes(node: node), ShardRoutes(node: node),
             CacheRoutes(node: node), ObservationRoutes(node: node), AccountRoutes(node: node),
             RegionRoutes(node: node), IdentityRoutes(node: node), RetryRoutes(node: node),
-            ItemRoutes(node: node),
+            ItemRoutes(node: node), DomainRoutes(node: node),
             StreamRoutes(node: node),
         ]
         if node.manager.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }

@@ -110,8 +110,13 @@ struct ClusterControl: RunDispatcher {
         return nil
     }
 
-    func cancel(_ id: String) async throws(NodeError) {
-        switch try await send(.cancel(run: id, time: WallClockInstant.now().description)) {
+    /// - Parameter reportsTasks: Whether a stream's run first gives each unfinished task a result.
+    func cancel(_ id: String, reportsTasks: Bool = false) async throws(NodeError) {
+        // Another node may just have started the run. Without a quorum, the command fails too.
+        if reportsTasks, record(id) == nil { _ = await refresh() }
+        let isStream = reportsTasks && record(id)?.isStream == true
+        let time = WallClockInstant.now().description
+        switch try await send(isStream ? .cancelTasks(run: id) : .cancel(run: id, time: time)) {
         case .unknownRun: throw .noRun(id)
         case .stale: throw .state("run \(id) has already ended")
         case .done, .run, .queueFull, .unknownModule, .acquired: break

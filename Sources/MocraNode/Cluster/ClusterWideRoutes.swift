@@ -25,10 +25,12 @@ struct ClusterWideRoutes: Sendable {
         case (.get, "/runs/{id}"): route.handle = refreshing(runs.one)
         case (.post, "/runs/{id}/cancel"):
             route.handle = { call in
-                try await cluster.control.cancel(call.place["id"] ?? "")
+                try await cluster.control.cancel(
+                    call.place["id"] ?? "", reportsTasks: try !RunRoutes.isForced(call))
                 return .done
             }
-        case (.get, ItemRoutes.pattern):
+        case (.get, ItemRoutes.pattern), (.get, DomainRoutes.domainsPattern),
+            (.get, DomainRoutes.queuePattern):
             route.handle = refreshing { try await askOwner(local, $0) }
             route.answers.1 = Self.listingUnavailable(local.answers.1)
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
@@ -92,7 +94,11 @@ struct ClusterWideRoutes: Sendable {
         }
         guard let owner = run.isSharded == true ? homeOwner(of: id) : run.owner else {
             guard route.method == .get else { throw NodeError.state("run \(id) is waiting for a node") }
-            return try .json([route.pattern == ItemRoutes.pattern ? "items" : "fetches": [String]()])
+            let lists = [
+                ItemRoutes.pattern: "items", DomainRoutes.domainsPattern: "domains",
+                DomainRoutes.queuePattern: "urls",
+            ]
+            return try .json([lists[route.pattern] ?? "fetches": [String]()])
         }
         if owner == cluster.raft.status.memberID { return try await route.handle(call) }
         let reply = try await cluster.peers.ask(route.method, route.pattern, call, of: [owner]).first
@@ -163,6 +169,7 @@ struct ClusterWideRoutes: Sendable {
         if case .array(let items)? = merged["items"] {
             merged["items"] = .array(items.suffix(try call.limit()))
         }
+        try DomainRoutes.trim(&merged, for: call)
         if !missing.isEmpty { merged["unavailable"] = .array(missing.map(APIValue.string)) }
         return try .json(merged)
     }

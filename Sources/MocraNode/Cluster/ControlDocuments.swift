@@ -22,6 +22,7 @@ extension ControlRun {
         self.init(id: record.id, versions: Dictionary(versions) { first, _ in first }, record: json(record))
         priority = record.priority
         if record.shards != nil { isSharded = true }
+        isStream = record.isStream
         idempotencyKey = record.scopedKey
         if let seeds = record.task?.seeds, !seeds.isEmpty { seedDomains = ModuleTraits.domains(of: seeds) }
         if let job = record.scrapeJob { seedDomains = job.domains }
@@ -80,6 +81,8 @@ extension RunRecord {
             state = .queued
             if run.owner == nil { (node, epoch) = (nil, nil) }
         }
+        isCancelling = run.isUnfinished ? run.isCancelling : nil
+        if run.isCancelling == true, state == .completed { state = .cancelled }
         guard let cancellation = run.cancellation else { return }
         if run.phase == .ended {
             if run.isSharded == true, state == .running {

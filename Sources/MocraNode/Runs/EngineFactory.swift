@@ -35,8 +35,10 @@ final class EngineFactory: Sendable {
     /// The operators' host overrides, for all runs.
     let orders: HostOrders
     let settings: NodeSettings
-    /// Whether a queued run lacks only a slot.
+    /// Whether a queued standing run lacks only a slot.
     let isSlotWanted: Atomic<Bool> = Atomic(false)
+    /// The running standing runs whose tasks an operator has cancelled.
+    let cancellingRuns: Mutex<Set<String>> = Mutex([])
     /// By name.
     let middleware: [String: any Middleware]
     let sharedCache: SharedCache
@@ -135,6 +137,9 @@ final class EngineFactory: Sendable {
             options.standing = StandingRun(idleMs: NodeStreams.idleMs, pagesMax: account?.pagesMax)
             options.standing?.isSlotWanted = { [weak self] in
                 self?.isSlotWanted.load(ordering: .relaxed) ?? false
+            }
+            options.standing?.isCancelling = { [weak self, id = record.id] in
+                self?.cancellingRuns.withLock { $0.contains(id) } ?? false
             }
         }
         options.history = HistoryOptions(

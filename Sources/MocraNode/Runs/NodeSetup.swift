@@ -33,7 +33,7 @@ struct NodeSetup: Sendable {
     }
 }
 
-extension RunTableMachine.Limits {
+extension RunTableLimits {
     init(_ setup: NodeSetup) {
         let configuration = setup.configuration
         self.init(

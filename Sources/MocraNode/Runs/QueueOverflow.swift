@@ -77,7 +77,7 @@ extension ClusterControl {
     func withinModuleQueues(
         _ record: RunRecord, _ order: RunOrder, submit: () async throws(NodeError) -> RunRecord
     ) async throws(NodeError) -> RunRecord {
-        let limits = RunTableMachine.Limits(manager.setup)
+        let limits = RunTableLimits(manager.setup)
         let limited = record.modules.filter { limits.moduleQueues.depths[$0] != nil }
         guard !limited.isEmpty else { return try await submit() }
         let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
@@ -107,7 +107,7 @@ extension ClusterControl {
         Dictionary(client.replica.read(\.runs.waiting).flatMap(\.versions.keys).map { ($0, 1) }) { $0 + $1 }
     }
 
-    private func fullModules(for record: RunRecord, _ limits: RunTableMachine.Limits) -> [String] {
+    private func fullModules(for record: RunRecord, _ limits: RunTableLimits) -> [String] {
         // A repeated request adds no run.
         guard runID(forKey: record.scopedKey) == nil else { return [] }
         let waiting = waitingByModule
@@ -115,7 +115,7 @@ extension ClusterControl {
     }
 
     /// Sheds a run if the policy allows it. Returns the modules whose queues are still full.
-    private func makeSpace(for record: RunRecord, _ limits: RunTableMachine.Limits, mayShed: Bool)
+    private func makeSpace(for record: RunRecord, _ limits: RunTableLimits, mayShed: Bool)
         async throws(NodeError)
         -> [String]
     {

@@ -30,6 +30,7 @@ actor RunManager: RunDispatcher {
     let pulse: NodePulse
     let gates: NodeGates
     let scrapes = ScrapeSlots()
+    let intakeRefusals: IntakeRefusals = IntakeRefusals()
     let log: Logger
     private let onStuck: @Sendable (String) -> Void
     private let thread = NamedThread(name: "mocra-runs")
@@ -93,7 +94,7 @@ actor RunManager: RunDispatcher {
             isInCluster: grants != nil, after: records)
         let paused = try files.paused()
         ownPauses = paused
-        table = RunTableMachine(RunTableMachine.Limits(setup), records, paused: paused)
+        table = RunTableMachine(RunTableLimits(setup), records, paused: paused)
     }
 
     deinit { thread.stop() }
@@ -120,7 +121,7 @@ actor RunManager: RunDispatcher {
     func take(_ setup: NodeSetup) async {
         await runtime.reload()
         factory.replace(setup)
-        table.limits = RunTableMachine.Limits(setup)
+        table.limits = RunTableLimits(setup)
         if isOpen { RunRetention.apply(on: self) }
         resumeForRoom()
         beginNext()
@@ -257,22 +258,24 @@ actor RunManager: RunDispatcher {
         let now = WallClockInstant.now()
         // Many queued runs have the same subject.
         var heldBack: [NodeSettings.Subject: Bool] = [:]
-        while let record = table.next(
-            at: now,
-            unless: { record in
-                if grants?.allows(record.id) == false { return true }
-                let subject = NodeSettings.Subject(record)
-                if let known = heldBack[subject] { return known }
-                let isHeldBack = holdUp(of: subject, at: now) != nil
-                heldBack[subject] = isHeldBack
-                return isHeldBack
-            })
-        {
+        let isHeldBack: (RunRecord) -> Bool = { [self] record in
+            if grants?.allows(record.id) == false { return true }
+            let subject = NodeSettings.Subject(record)
+            if let known = heldBack[subject] { return known }
+            let isHeldBack = holdUp(of: subject, at: now) != nil
+            heldBack[subject] = isHeldBack
+            return isHeldBack
+        }
+        while let record = table.next(at: now, unless: isHeldBack) {
             grants?.recordChanged(record.id)
             resumeForRoom()
             tasks[record.id] = Task { [run = ActiveRun(record)] in await self.execute(run) }
         }
-        factory.isSlotWanted.store(table.lacksSlot, ordering: .relaxed)
+        let waitingStreams = table.lacksStreamSlot ? table.readyStreams(at: now, isHeldBack).count : 0
+        factory.isSlotWanted.store(waitingStreams > 0, ordering: .relaxed)
+        if waitingStreams > 0 {
+            for id in table.endStreamTurns(for: waitingStreams, at: now) { engines[id]?.stop() }
+        }
         scheduleWakeUp()
     }
 
@@ -345,6 +348,7 @@ actor RunManager: RunDispatcher {
     @inline(never) private func startEngine(for record: RunRecord) throws -> Engine {
         let engine = try engine(for: record)
         engines[record.id] = engine
+        if record.isCancelling == true { factory.cancellingRuns.withLock { _ = $0.insert(record.id) } }
         if isStopping || table.isToRest(record.id) { engine.stop() }
         pulse.began(
             record, engine, key: record.id, isNew: record.starts <= 1, deadLetters: record.deadLetters)
@@ -383,6 +387,7 @@ actor RunManager: RunDispatcher {
         log.report(end, of: table.runs[record.id] ?? record)
         resumeWaiters(of: record.id)
         tasks[record.id] = nil
+        if record.isStream == true { factory.cancellingRuns.withLock { _ = $0.remove(record.id) } }
         RunRetention.apply(on: self)
         beginNext()
     }
@@ -466,8 +471,19 @@ actor RunManager: RunDispatcher {
     }
 
     /// The cancellation is durable after the next `records.flush()`.
-    func cancel(_ id: String) throws(NodeError) {
+    ///
+    /// - Parameter reportsTasks: Whether a stream's run first gives each unfinished task a result.
+    func cancel(_ id: String, reportsTasks: Bool = false) throws(NodeError) {
         guard let before = try record(id) else { throw .noRun(id) }
+        if reportsTasks, table.cancelTasks(of: id) {
+            if before.isCancelling != true { save(id) }
+            if before.state == .running { factory.cancellingRuns.withLock { _ = $0.insert(id) } }
+            log.info("cancelling the tasks of run \(id)")
+            return beginNext()
+        }
+        if before.isStream == true, !before.state.isOver, before.starts > 0 {
+            log.warning("run \(id) gives up its unfinished tasks without results")
+        }
         switch table.cancel(id, at: .now()) {
         case .none: throw .state("run \(id) has already ended")
         case .breakOff:

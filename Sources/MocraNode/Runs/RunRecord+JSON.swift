@@ -17,6 +17,7 @@ extension RunRecord {
         writer.field("id", id)
         if let idempotencyKey { writer.field("idempotency_key", idempotencyKey) }
         if let isCancelled { writer.field("is_cancelled", isCancelled) }
+        if let isCancelling { writer.field("is_cancelling", isCancelling) }
         if let isInPostProcess { writer.field("is_in_post_process", isInPostProcess) }
         if let isStream { writer.field("is_stream", isStream) }
         writer.map("meta", meta) { $0.string($1) }

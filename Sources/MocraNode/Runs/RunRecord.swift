@@ -52,6 +52,8 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     public var reason: String?
     /// Set while a cancelled run has not ended yet.
     var isCancelled: Bool?
+    /// Set while a cancelled stream's run writes the results of its tasks.
+    var isCancelling: Bool?
     /// A coordinator of its shards has called `postProcess`, and the run has not ended since.
     var isInPostProcess: Bool?
     /// Set for the standing run of a task stream.

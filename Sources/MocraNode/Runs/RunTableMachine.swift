@@ -1,3 +1,4 @@
+import MocraCluster
 import MocraEngine
 
 /// Decides which of a node's runs start, wait or are refused. It has the runs in memory, by id; the others
@@ -6,31 +7,6 @@ import MocraEngine
 /// Complexity: an event costs O(unfinished runs) at most, and O(log) if one account has runs queued and
 /// the first of them may start.
 struct RunTableMachine: Sendable {
-    struct Limits: Sendable, Equatable {
-        /// The maximum number of concurrent runs.
-        var runningMax = 8
-        /// The maximum number of queued runs.
-        var waitingMax = 1_024
-        var policy = OverflowPolicy.queue
-        var breaker = RunBreakerMachine.Settings()
-        var accounts: [AccountLimit] = []
-        /// Modules that have at most one run at a time.
-        var lockedModules: Set<String> = []
-        /// Modules that have at most one run of each account at a time.
-        var accountLockedModules: Set<String> = []
-        var moduleQueues = ModuleQueueLimits()
-
-        /// The first limit that matches an account, if any.
-        func limit(of account: String) -> AccountLimit? { accounts.first { $0.matches(account) } }
-
-        /// The policy of the modules whose queues are full, or the node's if only its queue is.
-        func policy(whenFull modules: [String]) -> OverflowPolicy {
-            let policies = Set(modules.map { moduleQueues.policies[$0] ?? policy })
-            // Where modules disagree, the caller neither waits nor evicts a run.
-            return policies.count > 1 ? .reject : policies.first ?? policy
-        }
-    }
-
     /// The result of dispatching a run.
     enum Admission: Sendable, Equatable {
         /// It is queued. `dropped` is the run that was shed for it, if any.
@@ -107,12 +83,13 @@ struct RunTableMachine: Sendable {
     private var restsUntil: WallClockInstant?
     /// Until when each standing run that has failed waits, before it resumes.
     private var standingRests: [String: WallClockInstant] = [:]
+    private var streamSlots: StreamSlotMachine = StreamSlotMachine()
     /// Runs that must not start, because another caller has their store open.
     private var held: Set<String> = []
-    var limits: Limits
+    var limits: RunTableLimits
 
     /// Takes the records of an earlier process. Runs that were running are queued again.
-    init(_ limits: Limits, _ records: [RunRecord] = [], paused: Set<PauseScope> = []) {
+    init(_ limits: RunTableLimits, _ records: [RunRecord] = [], paused: Set<PauseScope> = []) {
         self.limits = limits
         self.paused = paused
         for var record in records {
@@ -142,8 +119,12 @@ struct RunTableMachine: Sendable {
 
     func isArchivable(_ id: String) -> Bool { finished.contains(id) && !held.contains(id) }
 
-    /// Whether runs are queued while all slots are taken.
-    var lacksSlot: Bool { runningCount >= limits.runningMax && !queue.isEmpty }
+    var lacksStreamSlot: Bool {
+        streamSlots.running.count >= limits.runningMax * RunPlacementMachine.streamSlotsPerRun
+    }
+
+    /// Whether a standing run has failed, and has not resumed since.
+    func hasFailed(standingRun id: String) -> Bool { standingRests[id] != nil }
 
     var standingRuns: [RunRecord] { standingIDs.values.compactMap { runs[$0] } }
 
@@ -161,6 +142,8 @@ struct RunTableMachine: Sendable {
 
     /// The first pause that affects a run, if any.
     func pause(of record: RunRecord) -> PauseScope? {
+        // It fetches nothing, and must write its results.
+        if record.isCancelling == true { return nil }
         if paused.contains(.node) { return .node }
         return record.modules.map(PauseScope.module).first { paused.contains($0) }
     }
@@ -211,13 +194,21 @@ struct RunTableMachine: Sendable {
     ) -> RunRecord? {
         if isBackingOff(at: now) { return nil }
         restsUntil = nil
-        guard runningCount < limits.runningMax, !queue.isEmpty else { return nil }
-        let (counts, locked) = (runningByLimit, heldLocks)
-        let first = firstInTurn { record in
-            guard locked.isDisjoint(with: locks(of: record)) else { return false }
-            return mayBegin(record, at: now, counts) && !isHeldBack(record)
+        guard !queue.isEmpty else { return nil }
+        var first =
+            lacksStreamSlot
+            ? nil : streamSlots.next(among: readyStreams(at: now, isHeldBack)).flatMap { runs[$0] }
+        if first == nil, runningCount - streamSlots.running.count < limits.runningMax {
+            let (counts, locked) = (runningByLimit, heldLocks)
+            first = firstInTurn { record in
+                guard record.isStream != true, locked.isDisjoint(with: locks(of: record)) else {
+                    return false
+                }
+                return mayBegin(record, at: now, counts) && !isHeldBack(record)
+            }
         }
         guard var next = first else { return nil }
+        if next.isStream == true { streamSlots.began(next.id, at: now) }
         groupBreakers[Group(next)]?.began(next.id, at: now)
         standingRests[next.id] = nil
         (next.state, next.endedAt, next.reason) = (.running, nil, nil)
@@ -225,6 +216,24 @@ struct RunTableMachine: Sendable {
         if next.startedAt == nil { next.startedAt = now.description }
         put(next)
         return next
+    }
+
+    /// The queued standing runs that lack at most a slot.
+    func readyStreams(at now: WallClockInstant, _ isHeldBack: (RunRecord) -> Bool) -> [String] {
+        guard !standingIDs.isEmpty else { return [] }
+        let (counts, locked) = (runningByLimit, heldLocks)
+        return queue.map(\.id).filter { id in
+            guard let record = runs[id], record.isStream == true else { return false }
+            return locked.isDisjoint(with: locks(of: record)) && mayBegin(record, at: now, counts)
+                && (record.isCancelling == true || !isHeldBack(record))
+        }
+    }
+
+    /// Returns the standing runs that must stop, because their turns are over and `count` others wait.
+    mutating func endStreamTurns(for count: Int, at now: WallClockInstant) -> [String] {
+        let over = streamSlots.turns.prefix(count).filter { $0.endsAt <= now && !resting.contains($0.id) }
+        resting.formUnion(over.map(\.id))
+        return over.map(\.id)
     }
 
     /// The first queued run that may start. Within a priority, the account with the fewest running runs wins.
@@ -295,7 +304,8 @@ struct RunTableMachine: Sendable {
     func wakesAt(after now: WallClockInstant) -> WallClockInstant? {
         guard waitingCount > 0 else { return nil }
         if let restsUntil, now < restsUntil { return restsUntil }
-        let rests = standingRests.values.filter { now < $0 }
+        let turns = lacksStreamSlot ? streamSlots.turns.map(\.endsAt) : []
+        let rests = (standingRests.values + turns).filter { now < $0 }
         guard !groupBreakers.isEmpty else { return rests.min() }
         return
             (rests + waiting.compactMap { groupBreakers[Group($0)]?.letsPassAt(after: now, limits.breaker) })
@@ -363,7 +373,7 @@ struct RunTableMachine: Sendable {
         record.isCancelled = nil
         if let figures { record.figures = figures.following(record.figures) }
         switch end {
-        case .outcome(.completed): record.state = .completed
+        case .outcome(.completed): record.state = record.isCancelling == true ? .cancelled : .completed
         case .outcome(.suspended): record.state = .suspended
         case .outcome(.limited(let limit)):
             record.state = .limited
@@ -395,7 +405,7 @@ struct RunTableMachine: Sendable {
             )
             guard isCancelled else { return record }
         }
-        record.endedAt = now.description
+        (record.endedAt, record.isCancelling) = (now.description, nil)
         return record
     }
 
@@ -431,7 +441,7 @@ struct RunTableMachine: Sendable {
         guard var record = runs[id] else { return .none }
         switch record.state {
         case .queued, .suspended:
-            (record.state, record.endedAt) = (.cancelled, now.description)
+            (record.state, record.endedAt, record.isCancelling) = (.cancelled, now.description, nil)
             put(record)
             return .done
         case .running:
@@ -439,6 +449,17 @@ struct RunTableMachine: Sendable {
             return .breakOff
         case .completed, .limited, .stopped, .failed, .cancelled: return .none
         }
+    }
+
+    /// Makes a standing run give each of its tasks a result, and then end as cancelled. False for any other run,
+    /// and for one that has no tasks.
+    mutating func cancelTasks(of id: String) -> Bool {
+        guard let record = runs[id], record.isStream == true, record.starts > 0, !record.state.isOver,
+            record.isCancelled != true
+        else { return false }
+        runs[id]?.isCancelling = true
+        standingRests[id] = nil
+        return true
     }
 
     /// Keeps a run from starting until `release`. Returns false if it is unknown, running or already held.
@@ -497,12 +518,14 @@ struct RunTableMachine: Sendable {
             if old.state == .queued { queue.remove(at: position(of: QueueKey(old))) }
             count(old, by: -1)
             running.remove(id)
+            streamSlots.setRunning(false, id)
             finished.remove(id)
             if let key = old.scopedKey, idsByKey[key] == id { idsByKey[key] = nil }
             if let name = old.streamName, standingIDs[name] == id { standingIDs[name] = nil }
         }
-        guard let record else { return }
+        guard let record else { return streamSlots.forget(id) }
         runs[id] = record
+        if record.isStream == true { streamSlots.setRunning(record.state == .running, id) }
         count(record, by: 1)
         if record.state == .queued { queue.insert(QueueKey(record), at: position(of: QueueKey(record))) }
         if record.state == .running { running.insert(id) }

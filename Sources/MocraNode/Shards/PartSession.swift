@@ -68,6 +68,9 @@ final class PartSession: Sendable {
             var options = manager.factory.options(for: record)
             (options.part, options.lease, options.sharedHosts, options.task) = (part, lease, hosts, nil)
             options.history.lostUntilMs = lostUntilMs
+            options.standing?.isCancelling = { [replica = context.client.replica, id = record.id] in
+                replica.read { $0.runs[id]?.isCancelling == true }
+            }
             let reason = state.withLock { state in
                 state.engine = engine
                 return state.stop

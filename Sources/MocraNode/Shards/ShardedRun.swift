@@ -81,7 +81,8 @@ struct ShardedRun {
         await warnAboutMissingOutput()
         guard await writeManifests(end), await postProcess(end) else { return }
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
-        (record.isInPostProcess, record.endedAt) = (nil, WallClockInstant.now().description)
+        (record.isInPostProcess, record.isCancelling) = (nil, nil)
+        record.endedAt = WallClockInstant.now().description
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
         if end.state == .failed { context.runCounts.runFailed() }
         let figures = record.figures
@@ -137,6 +138,9 @@ struct ShardedRun {
 
     /// Idle shards have queued URLs only for a module that reached its error limit.
     private var completion: PartEnd {
+        if context.client.replica.read({ [id = record.id] in $0.runs[id]?.isCancelling }) == true {
+            return PartEnd(state: .cancelled)
+        }
         if record.figures.ledger.queued > 0 {
             return PartEnd(state: .limited, reason: RunOutcome.Limit.moduleMaxErrors.rawValue)
         }

@@ -1,3 +1,4 @@
+import Logging
 import MocraEngine
 import MocraFastPath
 
@@ -32,15 +33,19 @@ struct NodeStreams: Sendable {
         case blocked(reason: String)
         /// It is about to start, or to end.
         case changing
-        /// Other streams hold the slots, and free them if they are idle.
-        case waitingForSlot
+        /// It will take tasks soon.
+        case waiting(reason: String)
     }
 
     /// A standing run without tasks completes after this time, and so frees its slot and closes its output.
     static let idleMs: Int = 60_000
     /// How long a batch waits for a run that is starting or ending.
     private static let waitMs: Int = 5_000
-    private static let slotReason: String = "its run waits for a slot (crawler.task_concurrency)"
+    /// How many of a stream's cancelled runs are searched for a result.
+    private static let cancelledRunsMax: Int = 20
+    private static let slotReason: String =
+        "its run waits for one of the streams' slots (crawler.task_concurrency)"
+    static let cancellingReason: String = "its run is writing the results of its cancelled tasks"
 
     let manager: RunManager
     let gate: AccountGate
@@ -48,6 +53,9 @@ struct NodeStreams: Sendable {
     let shards: ShardHost?
 
     private var sharded: ShardedStreams? { shards.map { ShardedStreams(context: $0.context, gate: gate) } }
+
+    /// Whether every node that shares the topic can read a batch of tasks. Standalone nodes cannot know.
+    var readsBatches: Bool { sharded?.schedulesTasks ?? true }
 
     /// Errors: `noModule`, and `state` for a module that takes no stream.
     func options(of module: String) throws(NodeError) -> TaskStreamOptions {
@@ -66,7 +74,26 @@ struct NodeStreams: Sendable {
     /// Errors: those of `options` and of a dispatch; `APIFault` 429 and 503 if the batch can succeed later.
     func add(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> Receipt {
         _ = try options(of: name.module)
-        if let sharded { return try await sharded.add(tasks, to: name, reportsRefusals: reportsRefusals) }
+        do {
+            let receipt =
+                if let sharded {
+                    try await sharded.add(tasks, to: name, reportsRefusals: reportsRefusals)
+                } else {
+                    try await addHere(tasks, to: name, reportsRefusals: reportsRefusals)
+                }
+            manager.intakeRefusals.note(receipt.fault?.message, for: name, manager.log)
+            return receipt
+        } catch {
+            if !(error is CancellationError) {
+                manager.intakeRefusals.note(
+                    (error as? APIFault)?.message ?? "\(error)", for: name, manager.log)
+            }
+            throw error
+        }
+    }
+
+    private func addHere(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> Receipt
+    {
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
         var (pauseMs, reason) = (1, "its run is still starting or ending")
         while .now() < deadline {
@@ -86,7 +113,7 @@ struct NodeStreams: Sendable {
                 }
             case .blocked(let reason): throw Self.unavailable(reason)
             case .changing: break
-            case .waitingForSlot: reason = Self.slotReason
+            case .waiting(let cause): reason = cause
             }
             try await Task.sleep(for: .milliseconds(pauseMs))
             pauseMs = min(2 * pauseMs, 50)
@@ -98,7 +125,23 @@ struct NodeStreams: Sendable {
     func result(of id: String, in name: Name) async throws -> [UInt8]? {
         let options = try options(of: name.module)
         if let sharded { return try await sharded.result(of: id, in: name) }
-        guard let run = await manager.read({ $0.standingRun(name)?.id }) else { return nil }
+        if let run = await manager.read({ $0.standingRun(name)?.id }),
+            let json = try await result(of: id, inRun: run, options)
+        {
+            return json
+        }
+        let query = RunQuery(
+            state: .cancelled, module: name.module, accounts: AccountScope(names: [name.account]))
+        for record in try await manager.runs(query, limit: Self.cancelledRunsMax)
+        where record.isStream == true {
+            if let json = try await result(of: id, inRun: record.id, options) { return json }
+        }
+        return nil
+    }
+
+    private func result(of id: String, inRun run: String, _ options: TaskStreamOptions) async throws
+        -> [UInt8]?
+    {
         let (directory, shared) = (RunDirectory(manager.files.directory(of: run)), manager.runtime.store)
         return try await BlockingPool.disk.run {
             do throws(StoreError) {
@@ -129,6 +172,7 @@ struct NodeStreams: Sendable {
 
     private static func target(_ name: Name, on manager: isolated RunManager) -> Target {
         guard let record = manager.table.standingRun(name) else { return .absent }
+        if record.isCancelling == true { return .waiting(reason: cancellingReason) }
         if let entry = manager.settings.disables(NodeSettings.Subject(record)) {
             return .blocked(reason: "\(entry) is disabled")
         }
@@ -137,10 +181,7 @@ struct NodeStreams: Sendable {
         guard record.state == .queued else { return .changing }
         if let scope = manager.table.pause(of: record) { return .blocked(reason: "\(scope) is paused") }
         if let reason = manager.holdUp(of: record, manager.table) { return .blocked(reason: reason) }
-        if manager.table.runningCount >= manager.table.limits.runningMax {
-            let hasStreams = manager.table.standingRuns.contains { $0.state == .running }
-            return hasStreams ? .waitingForSlot : .blocked(reason: slotReason)
-        }
+        if manager.table.lacksStreamSlot { return .waiting(reason: slotReason) }
         guard manager.table.isBackingOff(at: .now()) else { return .changing }
         return .blocked(reason: "the node starts no runs for a moment, after a failure: see its log")
     }

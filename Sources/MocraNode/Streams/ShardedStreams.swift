@@ -17,11 +17,19 @@ struct ShardedStreams: Sendable {
 
     private var replica: ControlReplica { context.client.replica }
 
+    var schedulesTasks: Bool { replica.read(\.commandVersion) >= CommandVersion.scheduledTasks }
+
     /// Stores each task in its shard. Shards that are full or stay unavailable leave their tasks out.
     func add(_ tasks: [StreamTask], to name: NodeStreams.Name, reportsRefusals: Bool) async throws
         -> NodeStreams.Receipt
     {
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
+        let hasDetails = schedulesTasks
+        guard hasDetails || tasks.allSatisfy({ $0.priority == 0 && $0.notBefore == nil }) else {
+            throw NodeStreams.unavailable(
+                "priority and not_before need command version \(CommandVersion.scheduledTasks) in the cluster"
+            )
+        }
         var verdicts = [TaskVerdict?](repeating: nil, count: tasks.count)
         var left = tasks.indices.map {
             (index: $0, shard: TaskKey(id: tasks[$0].id).shard(of: context.count))
@@ -36,7 +44,8 @@ struct ShardedStreams: Sendable {
             }
             let groups = Dictionary(grouping: round, by: \.shard).mapValues { $0.map(\.index) }
             let call = TaskCall(
-                run: run, reportsRefusals: reportsRefusals, groups: groups.mapValues { $0.map { tasks[$0] } })
+                run: run, reportsRefusals: reportsRefusals, groups: groups.mapValues { $0.map { tasks[$0] } },
+                hasDetails: hasDetails)
             var (replies, problem) = (await send(call), String?.none)
             left.removeFirst(round.count)
             for (shard, indices) in groups {
@@ -61,9 +70,18 @@ struct ShardedStreams: Sendable {
 
     /// As `NodeStreams.result`.
     func result(of id: String, in name: NodeStreams.Name) async throws -> [UInt8]? {
-        guard let run = try await standingRun(name).run else { return nil }
+        if let run = try await standingRun(name).run, let json = try await result(of: id, inRun: run.id) {
+            return json
+        }
+        for run in runs(of: name).own.filter(Self.isCancelled).map(\.id).sorted(by: >) {
+            if let json = try await result(of: id, inRun: run) { return json }
+        }
+        return nil
+    }
+
+    private func result(of id: String, inRun run: String) async throws -> [UInt8]? {
         let shard = TaskKey(id: id).shard(of: context.count)
-        let call = EngineCall(run: run.id, shard: shard, request: Array(id.utf8))
+        let call = EngineCall(run: run, shard: shard, request: Array(id.utf8))
         guard
             let reply = await ShardPeers(client: context.client).send(call, as: .taskResult, timeoutMs: 5_000)
         else { throw ClusterWideRoutes.unreachable(["shard \(shard)"]) }
@@ -102,9 +120,11 @@ struct ShardedStreams: Sendable {
                 if let entry = context.manager.settings.disables(subject) {
                     throw NodeStreams.unavailable("\(entry) is disabled")
                 }
-                if run.phase == .active { return run.id }
+                if run.phase == .active, run.isCancelling != true { return run.id }
                 if !run.isUnfinished { try await reopen(run.id) }
-                if case .wait(let reason) = replica.read({ RunPlacementMachine($0).decide(run) }) {
+                if run.isCancelling == true {
+                    problem = NodeStreams.cancellingReason
+                } else if case .wait(let reason) = replica.read({ RunPlacementMachine($0).decide(run) }) {
                     problem = reason
                 }
             } else {
@@ -126,7 +146,8 @@ struct ShardedStreams: Sendable {
 
     /// The control state forgets a cancellation once the run's record has it.
     private static func isCancelled(_ run: ControlRun) -> Bool {
-        run.cancellation != nil || !run.isUnfinished && RunRecord(run)?.state == .cancelled
+        run.cancellation != nil
+            || !run.isUnfinished && (run.isCancelling == true || RunRecord(run)?.state == .cancelled)
     }
 
     /// The run, or else the idempotency key under which all nodes start the same next one.
@@ -137,19 +158,25 @@ struct ShardedStreams: Sendable {
             return (run, nil)
         }
         try await context.client.raft.readBarrier()
+        let (own, freeKey) = runs(of: name)
+        let run = own.filter { !Self.isCancelled($0) }.min { $0.id < $1.id }
+        context.standingRuns.withLock { $0[name] = run?.id }
+        return (run, freeKey)
+    }
+
+    /// The stream's runs, cancelled ones included, and the first idempotency key that no run has.
+    private func runs(of name: NodeStreams.Name) -> (own: [ControlRun], freeKey: String?) {
         var order = name.order
         let stem = "stream \(name.module) "
         order.idempotencyKey = stem
         let prefix = order.scopedKey ?? stem
         let runs = replica.read { $0.runs.all.values.filter { $0.idempotencyKey?.hasPrefix(prefix) == true } }
         // A caller can choose such a key for an ordinary run.
-        let run = runs.filter { run in
-            !Self.isCancelled(run)
-                && RunRecord(run).map { $0.isStream == true && $0.account == name.account } == true
-        }.min { $0.id < $1.id }
-        context.standingRuns.withLock { $0[name] = run?.id }
+        let own = runs.filter {
+            RunRecord($0).map { $0.isStream == true && $0.account == name.account } == true
+        }
         let taken = Set(runs.compactMap(\.idempotencyKey))
-        return (run, (0...).first { !taken.contains("\(prefix)\($0)") }.map { "\(stem)\($0)" })
+        return (own, (0...).first { !taken.contains("\(prefix)\($0)") }.map { "\(stem)\($0)" })
     }
 }
 

@@ -23,7 +23,8 @@ struct StreamRoutes: RouteGroup {
                 ]))),
     ])
     private static let result: APISchema = .openObject([
-        .init("task_id", .string), .init("state", .choice(["pending", "completed", "incomplete", "failed"])),
+        .init("task_id", .string),
+        .init("state", .choice(["pending", "completed", "incomplete", "failed", "cancelled"])),
     ])
     private static let noStream: (Int, String) = (409, "The module takes no stream.")
 
@@ -36,7 +37,8 @@ struct StreamRoutes: RouteGroup {
             APIRoute(
                 method: .post, pattern: "/tasks/batch", access: .write, scope: .accounts,
                 text:
-                    "Add tasks to a module's stream. Each has `url`, and may have `id` and `meta`.",
+                    "Add tasks to a module's stream. Each has `url`, and may have `id`, `meta`,"
+                    + " `priority` and `not_before`.",
                 body: Self.batch, parsesBody: true,
                 others: [RegionDirectory.redirection, (404, "Module not found."), Self.noStream],
                 answers: (202, Self.receipt), handle: add),

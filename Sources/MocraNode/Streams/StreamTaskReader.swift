@@ -1,4 +1,5 @@
 import MocraEngine
+import MocraFastPath
 
 /// Reads tasks from JSON, for the API and for brokers.
 enum StreamTaskReader {
@@ -6,10 +7,10 @@ enum StreamTaskReader {
         let reason: String
     }
 
-    static let fields: [String] = ["id", "url", "meta"]
+    static let fields: [String] = ["id", "url", "meta", "priority", "not_before"]
 
-    /// The root of a document that must be a JSON object with no other members than `known`.
-    static func object(_ bytes: [UInt8], known: [String]) throws(Invalid) -> JSONNode {
+    /// The root of a document that must be a JSON object with no other members than `known`. Nil allows any.
+    static func object(_ bytes: [UInt8], known: [String]?) throws(Invalid) -> JSONNode {
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw Invalid(reason: "invalid UTF-8")
         }
@@ -33,9 +34,39 @@ enum StreamTaskReader {
         guard object["id"]?.isNull ?? true || Self.id(in: object) != nil else {
             throw Invalid(reason: "id must be a string or a number")
         }
-        return StreamTask(
+        var task = StreamTask(
             id: Self.id(in: object) ?? id(), url: url,
             metaJSON: meta.map { String(decoding: $0.json, as: UTF8.self) } ?? "")
+        if let member = object["priority"], !member.isNull {
+            guard let priority = member.int, StreamTask.priorities ~= priority else {
+                throw Invalid(reason: "priority must be an integer from -1000 to 1000")
+            }
+            task.priority = priority
+        }
+        if let member = object["not_before"], !member.isNull {
+            task.notBefore = member.kind == .string ? instant(member.text) : nil
+            guard task.notBefore != nil else {
+                throw Invalid(reason: "not_before must be a time with its zone, such as 2030-01-31T08:00:00Z")
+            }
+        }
+        return task
+    }
+
+    /// An RFC 3339 time.
+    private static func instant(_ text: String) -> WallClockInstant? {
+        let bytes = Array(text.uppercased().utf8)
+        let zoneStart = bytes.count - (bytes.last == UInt8(ascii: "Z") ? 1 : 6)
+        guard zoneStart >= 19, bytes[19..<zoneStart].allSatisfy({ ASCII.isDigit($0) || $0 == 0x2E }),
+            let local = WallClockInstant(archived: String(decoding: bytes[..<zoneStart], as: UTF8.self) + "Z")
+        else { return nil }
+        let zone = String(decoding: bytes[zoneStart...], as: UTF8.self)
+        if zone == "Z" { return local }
+        let parts = zone.dropFirst().split(separator: ":").compactMap { UInt8($0) }
+        guard zone.first == "+" || zone.first == "-", parts.count == 2, parts[0] < 24, parts[1] < 60 else {
+            return nil
+        }
+        let offsetMs = (Int64(parts[0]) * 60 + Int64(parts[1])) * (zone.first == "+" ? 60_000 : -60_000)
+        return WallClockInstant(milliseconds: local.milliseconds - offsetMs)
     }
 
     /// A number counts as its digits.
@@ -49,9 +80,9 @@ enum StreamTaskReader {
         return member.text
     }
 
-    static func check(_ node: JSONNode, known: [String]) throws(Invalid) {
+    static func check(_ node: JSONNode, known: [String]?) throws(Invalid) {
         guard node.kind == .object else { throw Invalid(reason: "expected an object") }
-        guard let name = node.names.first(where: { !known.contains($0) }) else { return }
+        guard let known, let name = node.names.first(where: { !known.contains($0) }) else { return }
         throw Invalid(
             reason: "unknown field \(String(name.prefix(60)).debugDescription), accepted: "
                 + known.joined(separator: ", "))

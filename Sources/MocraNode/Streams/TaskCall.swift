@@ -3,7 +3,8 @@ import MocraEngine
 /// Tasks of one stream for the shards of one node.
 ///
 /// ```
-/// request:  run | reports refusals (1 byte) | per shard: number | count | per task: id | URL | meta
+/// request:  run | flags (1 byte) | per shard: number | count | per task: id | URL | meta
+///   flags bit 0: reports refusals   bit 1: each task continues with: priority | start time, or 0 | problem
 /// response: per shard: number | 0 | count | per task: 0 accepted, 1 duplicate, or 2 and the refusal
 ///                      number | 1 if it is full, or 2 if it is unavailable | reason
 /// ```
@@ -19,16 +20,22 @@ struct TaskCall: Sendable {
     let reportsRefusals: Bool
     /// By shard.
     var groups: [Int: [StreamTask]]
+    /// Needs `CommandVersion.scheduledTasks`.
+    var hasDetails: Bool
 
     var bytes: [UInt8] {
         var writer = RowWriter(capacity: 4_096)
         writer.text(run)
-        writer.byte(reportsRefusals ? 1 : 0)
+        writer.byte((reportsRefusals ? 1 : 0) | (hasDetails ? 2 : 0))
         for (shard, tasks) in groups {
             writer.number(shard)
             writer.number(tasks.count)
             for task in tasks {
                 for text in [task.id, task.url, task.metaJSON] { writer.text(text) }
+                guard hasDetails else { continue }
+                writer.signed(Int64(task.priority))
+                writer.signed(task.notBefore?.milliseconds ?? 0)
+                writer.text(task.problem ?? "")
             }
         }
         return writer.bytes
@@ -85,12 +92,20 @@ struct TaskCall: Sendable {
 extension TaskCall {
     init(_ bytes: [UInt8]) throws(RowError) {
         var reader = unsafe RowReader(bytes.span.bytes)
-        self.init(run: try reader.text(), reportsRefusals: try reader.byte() == 1, groups: [:])
+        let (run, flags) = (try reader.text(), try reader.byte())
+        self.init(run: run, reportsRefusals: flags & 1 != 0, groups: [:], hasDetails: flags & 2 != 0)
         while !reader.isAtEnd {
             let shard = try reader.count()
             for _ in 0..<(try reader.count()) {
-                groups[shard, default: []].append(
-                    StreamTask(id: try reader.text(), url: try reader.text(), metaJSON: try reader.text()))
+                var task = StreamTask(
+                    id: try reader.text(), url: try reader.text(), metaJSON: try reader.text())
+                if hasDetails {
+                    task.priority = Int(try reader.signed())
+                    let (startMs, problem) = (try reader.signed(), try reader.text())
+                    task.notBefore = startMs == 0 ? nil : WallClockInstant(milliseconds: startMs)
+                    task.problem = problem.isEmpty ? nil : problem
+                }
+                groups[shard, default: []].append(task)
             }
         }
     }

@@ -12,6 +12,7 @@ final class TaskQueue: Sendable {
         var consumer: TaskConsumer?
         var streamJob: Task<Void, Never>?
         var streamGroup: (any GroupConsumer)?
+        var streamConsumer: StreamConsumer?
         var streamLag: [Int32: Int64] = [:]
         var isOpen = false
         var isClosed = false
@@ -144,12 +145,12 @@ final class TaskQueue: Sendable {
             do throws(BrokerError) {
                 if !isPrepared { try await prepareTopics() }
                 let group = try await broker.join(letters.streamTopic, options: options)
-                state.withLock { $0.streamGroup = group }
-                defer { state.withLock { $0.streamGroup = nil } }
-                await StreamConsumer(name: name, group, streams, letters, log) {
+                let consumer = StreamConsumer(name: name, broker, group, streams, letters, log) {
                     self.state.withLock { $0.isOpen } && self.runs.dispatcher.mayTakeTasks
                 }
-                .run { self.report($0) }
+                state.withLock { ($0.streamGroup, $0.streamConsumer) = (group, consumer) }
+                defer { state.withLock { ($0.streamGroup, $0.streamConsumer) = (nil, nil) } }
+                await consumer.run { self.report($0) }
             } catch {
                 if !Task.isCancelled { report(error) }
             }
@@ -272,6 +273,7 @@ final class TaskQueue: Sendable {
             configuration.channel.broker?.rawValue ?? "", error, lag
         )
         if error == nil { figures.stream = (letters.streamTopic, state.withLock { $0.streamLag }) }
+        figures.deferredTasks = await state.withLock { $0.streamConsumer }?.deferredCount ?? 0
         let index = await letters.index
         figures.deadLetters = index.entries.count + index.unlisted
         figures.operations["publish"] = await letters.requeuedCount

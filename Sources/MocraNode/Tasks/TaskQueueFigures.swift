@@ -29,6 +29,8 @@ struct TaskQueueFigures: Sendable {
     var broker = ""
     /// The topic of task streams, and its unacknowledged messages by partition.
     var stream: (topic: String, lag: [Int32: Int64]) = ("", [:])
+    /// As `BrokerIntakeMachine.deferredCount`.
+    var deferredTasks: Int = 0
     var topic = ""
     var letterTopic = ""
     /// Nil while the broker is reachable.
@@ -70,6 +72,9 @@ struct TaskQueueFigures: Sendable {
         writer.family("mocra_queue_lag", .gauge, "Unacknowledged tasks of the whole consumer group.")
         writer.samples(lag.mapValues { Int($0) }) { ["topic": topic, "partition": "\($0)"] }
         writer.samples(stream.lag.mapValues { Int($0) }) { ["topic": stream.topic, "partition": "\($0)"] }
+        writer.family(
+            "mocra_stream_deferred_tasks", .gauge, "Tasks in deferred batches that this node has seen.")
+        writer.sample(deferredTasks, ["topic": stream.topic])
         writer.family("mocra_queue_codec_mismatches_total", .counter, "Envelopes not in queue_codec.")
         writer.sample(codecMismatches, ["queue": "task"])
     }

@@ -44,6 +44,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             time.sleep(origin.delay)
             links = "".join(f'<a href="{n}">{n}</a>' for n in (2 * page + 1, 2 * page + 2) if n < pages)
             status, body = 200, ("" if url in origin.broken else f"<h1>{site} {page}</h1>") + links
+        if (address := self.server.server_address[0]) in origin.failing:
+            origin.failed.add(address)
+            status, body = 500, ""
         self.send_response(status)
         self.send_header("Content-Type", "text/html")
         self.send_header("Content-Length", str(len(body)))
@@ -79,6 +82,9 @@ class Origin:
         self.delay = 0.0
         # URLs whose page has no heading, which makes them dead letters.
         self.broken: set[str] = set()
+        # The addresses that respond with 500, and those that have.
+        self.failing: set[str] = set()
+        self.failed: set[str] = set()
         self.gates: dict[str, threading.Event] = {}
         self.servers: dict[int, Server] = {}
         self.lock = threading.Lock()

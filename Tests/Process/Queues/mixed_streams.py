@@ -44,7 +44,7 @@ def test_one_hosts_bad_pages_fail_alone(lab):
 
 def test_an_idle_stream_gives_up_its_slot(lab):
     origin, node = lab.origin(), ready(stream_node(lab, {"crawler": {"task_concurrency": 1}}))
-    for count, account in enumerate(["first", "second", "first"], 1):
+    for count, account in enumerate("abcdefghija", 1):
         task = [{"id": str(count), "url": origin.url(count)}]
         wait_until("a slot", lambda t=task, a=account: send(node, t, account=a).status == 202, 40)
         wait_for_results(lab, count)
@@ -89,7 +89,7 @@ def test_a_result_follows_its_items_and_names_a_refusal(lab):
                     outages.pop()
                     if outages
                     else 413
-                    if any(row["task_id"] == "large" for row in rows)
+                    if any(row["task_id"] == "large" or row["url"].endswith("/long/2/0") for row in rows)
                     else 200
                 )
             accepted.extend((self.path, row) for row in rows if status == 200)
@@ -113,6 +113,20 @@ def test_a_result_follows_its_items_and_names_a_refusal(lab):
     assert results["small"]["state"] == "completed"
     assert (results["large"]["state"], results["large"]["warnings"]) == ("incomplete", ["items_refused"])
     wait_until("the stored result", lambda: result(node, "large")["state"] == "incomplete")
+
+    # The sink refuses the first page's item, and the task ends in another process.
+    origin.hold("long")
+    verdicts(node, [{"id": "long", "url": origin.url(3, "long", 2)}])
+    wait_until(
+        "the refusal", lambda: any('"long"' in each.read_text() for each in lab.directory.rglob("refused-*"))
+    )
+    verdicts(node, [{"id": "after", "url": origin.url(1)}])
+    wait_until("the sink's position to pass it", lambda: len(accepted) == 5)
+    node.kill()
+    origin.release("long")
+    ready(node)
+    wait_until("its result", lambda: any(row.get("state") for _, row in accepted if row["task_id"] == "long"))
+    assert accepted[-1][1]["warnings"] == ["items_refused"], accepted[-1]
 
 
 if __name__ == "__main__":

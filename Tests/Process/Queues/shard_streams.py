@@ -9,7 +9,9 @@ import http.server
 import itertools
 import json
 import threading
+import time
 from collections import Counter
+from datetime import UTC, datetime
 
 from brokers import NATS, Kafka
 from harness import Cluster, main, wait_until
@@ -111,8 +113,19 @@ def test_tasks_get_their_outcomes_from_any_node(lab):
     broker.publish([message], "stream")
     wait_for_results(broker, len(tasks) + 1)
     (run,) = first.runs()
+    start = datetime.fromtimestamp(time.time() + 3600, UTC).isoformat()
+    waiting = [
+        {"id": f"far-{n}", "url": origin.url(n), "not_before": start, "priority": n} for n in range(1, 7)
+    ]
+    verdicts(second, waiting)
     first.post(f"/runs/{run['id']}/cancel")
     first.wait_for_run(run["id"], "cancelled")
+    cancelled = {each["task_id"] for each in published(broker, "results") if each["state"] == "cancelled"}
+    assert cancelled == {each["id"] for each in waiting}
+    assert (result(third, "far-1")["state"], result(third, "published")["state"]) == (
+        "cancelled",
+        "completed",
+    )
     assert verdicts(first, tasks[:1]) == ["accepted"] and len(first.runs()) == 2
 
 

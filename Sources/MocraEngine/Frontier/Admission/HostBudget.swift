@@ -5,8 +5,8 @@ struct HostBudget: Sendable {
     private let pagesMax: Int
     private let bytesMax: Int
     private let timeMsMax: Int
-    /// Nil without a per-domain limit.
-    private let domain: DomainBudget?
+    /// Nil if the run counts no pages by domain.
+    let domain: DomainBudget?
     /// Pages whose first fetch began.
     private var pages = 0
     /// Bytes received for pages: headers and encoded bodies.
@@ -40,8 +40,13 @@ struct HostBudget: Sendable {
         return isAdmitted == true
     }
 
+    /// Its domain's budget may have been raised.
+    mutating func reconsider() { if isAdmitted == false { isAdmitted = nil } }
+
     /// Whether any limit is set.
-    var isLimited: Bool { pagesMax < .max || bytesMax < .max || timeMsMax < .max || domain != nil }
+    var isLimited: Bool {
+        pagesMax < .max || bytesMax < .max || timeMsMax < .max || domain?.isLimited == true
+    }
 
     /// The time since its first fetch, excluding downtime between processes. Units: milliseconds.
     func timeMs(at now: LoopInstant) -> Int {

@@ -1,4 +1,3 @@
-import Glibc
 import MocraFastPath
 import Synchronization
 
@@ -40,7 +39,7 @@ final class BlockLists: Sendable {
     private init(_ paths: [String]) throws(BlockList.Failure) {
         var files: [File] = []
         for path in paths {
-            let stamp = Self.stamp(of: path)
+            let stamp = FileStamp.of(path)
             files.append(
                 File(path: path, list: try BlockList(path: path), readStamp: stamp, lastStamp: stamp))
         }
@@ -66,7 +65,7 @@ final class BlockLists: Sendable {
         guard isDue else { return }
         for (index, earlier) in files.withLock({ $0 }).enumerated() {
             var file = earlier
-            file.lastStamp = Self.stamp(of: file.path)
+            file.lastStamp = FileStamp.of(file.path)
             let reads = file.lastStamp == earlier.lastStamp && file.lastStamp != file.readStamp
             if reads {
                 (file.readStamp, file.failure) = (file.lastStamp, nil)
@@ -80,14 +79,5 @@ final class BlockLists: Sendable {
             if reads { changes.add(1, ordering: .releasing) }
         }
         checkAt.withLock { $0 = LoopInstant.now().advanced(byMs: 200) }
-    }
-
-    private static func stamp(of path: String) -> [Int] {
-        var status = stat()
-        guard unsafe stat(path, &status) == 0 else { return [] }
-        return [
-            Int(truncatingIfNeeded: status.st_ino), status.st_size, status.st_mtim.tv_sec,
-            status.st_mtim.tv_nsec,
-        ]
     }
 }

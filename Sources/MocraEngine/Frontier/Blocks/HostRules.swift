@@ -1,6 +1,8 @@
 /// What operators have set for hosts: overrides by name or by `*.NAME`, and block lists.
 struct HostRules: Sendable {
     var lists: [BlockList] = []
+    /// Set when a stream is cancelled.
+    var dropsAll: Bool = false
     private var hosts: [Substring: FrontierOrder] = [:]
     /// For a name and all its subdomains.
     private var domains: [Substring: FrontierOrder] = [:]
@@ -17,6 +19,9 @@ struct HostRules: Sendable {
         return exchange(&domains[name.dropFirst(2)], with: value)
     }
 
+    /// The budget that an operator has given a registrable domain.
+    func budget(of domain: String) -> Int? { domains[domain[...]]?.maxPages }
+
     /// The most specific delay and pause apply, and any rule that drops the host.
     func order(for host: Substring) -> FrontierOrder {
         var order = hosts[host] ?? FrontierOrder()
@@ -28,7 +33,7 @@ struct HostRules: Sendable {
                 order.isDropped = order.isDropped || wider.isDropped
             }
         }
-        order.isDropped = order.isDropped || lists.contains { $0.contains(host) }
+        order.isDropped = order.isDropped || dropsAll || lists.contains { $0.contains(host) }
         return order
     }
 }

@@ -8,11 +8,25 @@ struct DomainStanding: Sendable {
 
     /// A bitmap of the hashed addresses that link to it, for linear counting.
     private var voters: [4 of UInt64] = [0, 0, 0, 0]
-    /// One more than the number of those addresses, up to about 1,400.
+    /// The domain's initial weight plus the number of those addresses, which is counted up to about 1,400.
     private(set) var weight: Float = 1
     /// Units: pages. Handshakes and wasted requests cost extra.
     var spent: Int32 = 0
     var pages: Int32 = 0
+
+    init(weight: Float = 1) { self.weight = weight }
+
+    init(words: [5 of UInt64]) {
+        voters = [words[1], words[2], words[3], words[4]]
+        spent = Int32(clamping: words[0] >> 32)
+        let stored = Float(bitPattern: UInt32(truncatingIfNeeded: words[0]))
+        weight = 1...1_000_000 ~= stored ? stored : 1
+    }
+
+    /// Its stored form: spending and weight, then the bitmap.
+    var words: [5 of UInt64] {
+        [UInt64(spent) << 32 | UInt64(weight.bitPattern), voters[0], voters[1], voters[2], voters[3]]
+    }
 
     /// The pages of a visit. A handshake and robots.txt make a shorter one too expensive.
     var visitPages: Int { min(max(6, Int(2 * weight)), WorkingSetMachine.visitPages) }
@@ -24,17 +38,31 @@ struct DomainStanding: Sendable {
         let bit = Int(hash >> 32) % Self.voterBits
         let mask: UInt64 = 1 << UInt64(bit % 64)
         guard voters[bit / 64] & mask == 0 else { return }
+        let before = voterCount
         voters[bit / 64] |= mask
+        weight += voterCount - before
+    }
+
+    /// Adds what an earlier process, or an earlier stay in memory, has learnt.
+    mutating func merge(_ stored: DomainStanding) {
+        let before = voterCount
+        for index in 0..<4 { voters[index] |= stored.voters[index] }
+        weight += voterCount - before
+        spent = max(spent, stored.spent)
+    }
+
+    private var voterCount: Float {
         var unset = Self.voterBits
         for index in 0..<4 { unset -= voters[index].nonzeroBitCount }
-        weight = 1 + Float(Self.voterBits) * logf(Float(Self.voterBits) / Float(max(1, unset)))
+        return Float(Self.voterBits) * logf(Float(Self.voterBits) / Float(max(1, unset)))
     }
 }
 
-/// Shares an open crawl's effort between registrable domains, in proportion to the number of addresses that
-/// link to them. Counting linking domains instead would reward link farms, whose domains share few servers.
+/// Shares a crawl's effort between registrable domains, by their ranks and the number of addresses that link
+/// to them. Counting linking domains instead would reward link farms, whose domains share few servers.
 ///
-/// It only orders hosts. A domain that is forgotten, as all are after a restart, starts again as a new one.
+/// It only orders hosts. A domain's standing is stored with its pages, so one that has had none loses its
+/// links when it is forgotten, as all are at a restart.
 ///
 /// Isolation: any thread. Memory: at most half a million domains, in about 60 MB.
 final class DomainWeights: Sendable {
@@ -48,11 +76,25 @@ final class DomainWeights: Sendable {
     private let pages: Atomic<Int> = Atomic(0)
     private let hasOtherDomains: Atomic<Bool> = Atomic(false)
     private let leader: Mutex<Leader> = Mutex(Leader())
+    private let ranks: DomainRanks?
+    private let scale: Float
 
-    subscript(domain: UInt64) -> DomainStanding { domains[domain] ?? DomainStanding() }
+    /// - Parameter isOpen: A closed crawl will fetch all its domains, so its visits are longer, to save
+    ///   handshakes.
+    init(ranks: DomainRanks? = nil, isOpen: Bool = true) { (self.ranks, scale) = (ranks, isOpen ? 1 : 16) }
+
+    subscript(domain: UInt64) -> DomainStanding { domains[domain] ?? initial(domain) }
+
+    private func initial(_ domain: UInt64) -> DomainStanding {
+        DomainStanding(weight: scale * (ranks?.weight(of: domain) ?? 1))
+    }
+
+    func restore(_ stored: DomainStanding, of domain: UInt64) {
+        domains.update(domain, default: initial(domain)) { $0.merge(stored) }
+    }
 
     func charge(_ domain: UInt64, _ cost: Int) {
-        domains.update(domain, default: DomainStanding()) { $0.spent = Int32(clamping: Int($0.spent) + cost) }
+        domains.update(domain, default: initial(domain)) { $0.spent = Int32(clamping: Int($0.spent) + cost) }
     }
 
     /// Counts a page, and its links to other hosts.
@@ -64,11 +106,11 @@ final class DomainWeights: Sendable {
         for link in links where link.host != last {
             last = link.host
             guard case let target = link.domainKey, target != domain else { continue }
-            domains.update(target, default: DomainStanding()) { $0.addVoter(voter) }
+            domains.update(target, default: initial(target)) { $0.addVoter(voter) }
             if !hasOtherDomains.load(ordering: .relaxed) { hasOtherDomains.store(true, ordering: .relaxed) }
         }
         pages.add(1, ordering: .relaxed)
-        let count = domains.update(domain, default: DomainStanding()) { standing in
+        let count = domains.update(domain, default: initial(domain)) { standing in
             standing.pages = Int32(clamping: Int(standing.pages) + 1)
             return Int(standing.pages)
         }
@@ -85,6 +127,6 @@ final class DomainWeights: Sendable {
         return CrawlWarning(
             code: "dominant_domain", subject: leader.name, count: leader.pages,
             cause: "one domain took \(leader.pages * 100 / total)% of the pages of an open crawl",
-            remedy: "limit it with --set frontier.max_pages_per_domain=N, or add it to a --block-list")
+            remedy: "limit it with mocra domains budget \(leader.name) PAGES, or with mocra domains block")
     }
 }

@@ -151,6 +151,7 @@ struct HostMachine: Sendable {
     mutating func heed(_ order: FrontierOrder) {
         politeness.order(delayMs: order.delayMs, blockedUntil: order.blockedUntil)
         isDropped = order.isDropped
+        budget.reconsider()
         if isDropped { forgetRobots() }
     }
 

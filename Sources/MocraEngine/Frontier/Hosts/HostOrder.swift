@@ -1,7 +1,16 @@
+import MocraFastPath
 import Synchronization
 
-/// An operator's override of one host's settings, which applies to active runs too.
+/// An operator's override for one host, or under the name `*.NAME` for a host and its subdomains. It applies
+/// to active runs too.
 package struct HostOrder: Codable, Sendable, Equatable {
+    /// The parts that can be removed one by one, named as in the API.
+    package enum Field: String, Sendable, CaseIterable {
+        case delay = "delay_ms"
+        case block = "dropped_for"
+        case budget = "max_pages"
+    }
+
     /// Replaces `politeness.delay_ms` unless it is nil. A longer Crawl-delay still applies. Units:
     /// milliseconds.
     package var delayMs: Int?
@@ -9,13 +18,38 @@ package struct HostOrder: Codable, Sendable, Equatable {
     package var blockedUntilMs: Int64?
     /// If set, the reason why the host is dropped. Its queued and future URLs are refused.
     package var droppedFor: String?
+    /// Replaces `frontier.max_pages_per_domain` unless it is nil. See `budgetName`.
+    package var maxPages: Int?
 
     /// Creates an override that changes nothing.
     package init() {}
 
+    package mutating func unset(_ field: Field) {
+        switch field {
+        case .delay: delayMs = nil
+        case .block: droppedFor = nil
+        case .budget: maxPages = nil
+        }
+    }
+
     /// Whether it has no effect at `now`.
     package func isEmpty(at now: WallClockInstant) -> Bool {
-        delayMs == nil && droppedFor == nil && (blockedUntilMs ?? 0) <= now.milliseconds
+        delayMs == nil && droppedFor == nil && maxPages == nil && (blockedUntilMs ?? 0) <= now.milliseconds
+    }
+
+    /// `HOST` or `*.HOST`, with the host as a URL has it: in lowercase and IDNA-encoded. Nil if it is invalid.
+    package static func name(_ text: String) -> String? {
+        let prefix = HostRules.isWildcard(text) ? "*." : ""
+        let host = text.dropFirst(prefix.count)
+        guard !host.contains(where: { "/?#@*".contains($0) }), let url = try? WebURL("http://\(host)/"),
+            !url.host.isEmpty, url.path == "/", url.port == nil
+        else { return nil }
+        return prefix + url.host
+    }
+
+    /// `*.` and the registrable domain that a name is in. Only such a name can have a budget.
+    package static func budgetName(for name: String) -> String {
+        "*." + DomainBudgets.domain(ofHost: name.dropFirst(HostRules.isWildcard(name) ? 2 : 0))
     }
 }
 

@@ -13,7 +13,7 @@ struct HostTable: Sendable {
     private(set) var createdCount: Int = 0
 
     private let limits: FrontierLimits
-    /// Nil where domains have no budget.
+    /// Nil if the run counts no pages by domain.
     private let domains: DomainBudgets?
     /// When the process began, if another one crawled before. Each host first waits its delay from then.
     private let restartedAt: LoopInstant?
@@ -51,7 +51,7 @@ struct HostTable: Sendable {
             let delayMs = max(limits.delayMs, order.delayMs ?? 0)
             machine.politeness.block(until: restartedAt.advanced(byMs: delayMs))
         }
-        if hasStoredHosts {
+        if hasStoredHosts || machine.budget.domain?.isLoaded == false {
             machine.isLoading = true
             namesToLoad.append(name)
         }

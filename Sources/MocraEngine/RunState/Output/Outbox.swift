@@ -106,6 +106,8 @@ final class Outbox: Sendable {
     let openedAt: UInt64
     /// A sink that gets a row only once the others have the earlier ones, and what to change in it then.
     let follower: Mutex<(index: Int, amend: @Sendable (ItemBatch) -> ItemBatch)?> = Mutex(nil)
+    /// Adds rows to each commit of the sinks' positions.
+    let positionRows: Mutex<(@Sendable (inout StoreBatch) -> Void)?> = Mutex(nil)
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
@@ -530,6 +532,7 @@ final class Outbox: Sendable {
                     return (state.position, old, state.undeleted)
                 }
                 batch.put(.meta, Self.key, position.bytes)
+                positionRows.withLock { $0 }?(&batch)
                 // Even an empty range would make a new run scan the table, with all other runs' tombstones.
                 if old.all < new.all {
                     batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))

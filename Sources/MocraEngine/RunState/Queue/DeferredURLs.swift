@@ -17,7 +17,7 @@ package struct DeferredURLs {
             self = reason
         }
 
-        fileprivate var skip: SkipReason {
+        var skip: SkipReason {
             switch self {
             case .trap: .trap
             case .budget: .budget
@@ -61,14 +61,22 @@ package struct DeferredURLs {
     /// The next rows. From any thread.
     func read(after last: FrontierKey?) throws(StoreError) -> [Row] {
         var rows: [Row] = []
-        try frontier.store.scanMeta(reason.rawValue, from: last.map { name($0) + [0] }) {
-            name, value throws(RowError) in
-            let bytes = Array(name.suffix(FrontierKey.byteCount))
-            let key = unsafe try FrontierKey(bytes.span.bytes)
-            rows.append((key, try FrontierRow(value)))
+        try scan(from: last ?? FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) {
+            key, value throws(RowError) in
+            if key != last { rows.append((key, try FrontierRow(value))) }
             return rows.count < Self.batchMax
         }
         return rows
+    }
+
+    /// Visits the key and the `FrontierRow` bytes of each row from `start` on, until `visit` returns false.
+    func scan(from start: FrontierKey, _ visit: (FrontierKey, RawSpan) throws(RowError) -> Bool)
+        throws(StoreError)
+    {
+        try frontier.store.scanMeta(reason.rawValue, from: name(start)) { name, value throws(RowError) in
+            let bytes = Array(name.suffix(FrontierKey.byteCount))
+            return try visit(unsafe try FrontierKey(bytes.span.bytes), value)
+        }
     }
 
     /// Queues rows of this partition, and returns them with their new keys.

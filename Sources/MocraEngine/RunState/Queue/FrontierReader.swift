@@ -14,7 +14,7 @@ struct FrontierReader {
     /// What a lane needs from the store.
     struct Query: Sendable {
         var readings: [FrontierWindowMachine.Reading] = []
-        /// Names whose rows of the table `hosts` are wanted.
+        /// Hosts whose own rows and whose domains' rows are wanted.
         var hosts: [String] = []
         var scan: HostCursorMachine.Scan?
 
@@ -24,7 +24,7 @@ struct FrontierReader {
     /// The response to a `Query`, part for part.
     struct QueryResult: Sendable {
         var rows: [Rows] = []
-        var hosts: [(name: String, row: StoredHost?)] = []
+        var hosts: [(name: String, row: StoredHost?, domain: StoredDomain?)] = []
         var page: HostPage?
     }
 
@@ -45,8 +45,9 @@ struct FrontierReader {
         for reading in query.readings { result.rows.append(try rows(reading)) }
         for name in query.hosts {
             let value = try frontier.store.value(.hosts, Array(name.utf8))
-            result.hosts.append(
-                (name, try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }))
+            let row = try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }
+            let domain = try StoredDomain(DomainBudgets.domain(ofHost: name[...]), in: frontier.store)
+            result.hosts.append((name, row, domain))
         }
         if let scan = query.scan {
             result.page = try hosts(scan) { frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane }
@@ -113,14 +114,25 @@ struct FrontierReader {
         )
     }
 
-    /// Charges the pages that hosts have taken in earlier processes to their domains.
-    func restore(_ domains: DomainBudgets) throws(StoreError) {
+    /// The domain rows for a run that has none, because its version counted pages only by host.
+    func missingDomainRows() throws(StoreError) -> StoreBatch? {
+        var (hasRows, pages): (Bool, [String: Int]) = (false, [:])
+        try frontier.store.scanMeta(StoredDomain.prefix) { _, _ in
+            hasRows = true
+            return false
+        }
+        guard !hasRows else { return nil }
         try frontier.store.scan(.hosts, from: [], below: nil, reversed: false) {
             key, value throws(StoreError) in
             let name = unsafe key.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
-            domains.budget(ofHost: name[...]).began(try host(value).pages)
+            if case let count = try host(value).pages, count > 0 {
+                pages[DomainBudgets.domain(ofHost: name[...]), default: 0] += count
+            }
             return true
         }
+        var batch = StoreBatch()
+        for (domain, count) in pages { StoredDomain(pages: count).put(at: StoredDomain.key(domain), &batch) }
+        return pages.isEmpty ? nil : batch
     }
 
     private func host(_ value: RawSpan) throws(StoreError) -> StoredHost {

@@ -24,6 +24,12 @@ package struct URLHistory: Sendable {
     var step: String?
     /// Set if the run tracks changes.
     var revisits: RevisitStatus?
+    /// Whether it was skipped but is kept, and is fetched once the reason is gone.
+    var isDeferred: Bool = false
+    /// Whether it was put behind its host's other URLs.
+    var isDemoted: Bool = false
+    /// Without its queue.
+    var domain: DomainSummary?
 
     /// A readable report of several lines, without a final line feed.
     package func text() -> String {
@@ -52,7 +58,29 @@ package struct URLHistory: Sendable {
             let moment = notBefore.map { "not before \($0)" } ?? "waiting for its host"
             lines.append("  next: \(moment)\(tries > 0 ? ", after \(tries) tries" : "")")
         }
-        return lines.joined(separator: "\n")
+        return (lines + [delayText].compactMap(\.self)).joined(separator: "\n")
+    }
+
+    /// Why the URL is fetched later than others, and what an operator can do about it.
+    private var delayText: String? {
+        guard let domain else { return nil }
+        let name = HumanText.printable(domain.domain)
+        let spending = "pages fetched of \(name): \(HumanText.count(domain.pages))"
+        switch fate {
+        case .queued where isDemoted:
+            return "  deferred behind its host's other URLs: those like it gave copies or noindex pages"
+        case .queued:
+            return domain.weight.map { "  domains take turns by weight; \(spending), at weight \($0)" }
+        case .filtered(.budget) where isDeferred:
+            return "  deferred until its budget is raised, as with mocra domains budget; \(spending)"
+        case .filtered(.withdrawn) where isDeferred:
+            return "  deferred until mocra domains unblock, or a change of the block list, lifts the block"
+        case .filtered(.filter) where isDeferred:
+            return "  deferred until the crawl resumes with URL patterns that allow it"
+        case .filtered(.trap) where isDeferred:
+            return "  deferred until the crawl resumes with frontier.trap_guard=false"
+        case .filtered, .done, .dead: return nil
+        }
     }
 
     private var fateText: String {
@@ -87,6 +115,7 @@ extension URLHistory: JSONRepresentable {
             writer.field("fate", "dead")
             writer.field("reason", kind.rawValue)
         }
+        if isDeferred || isDemoted { writer.field("deferred", true) }
         writer.field("discovered_from", referrers.pages)
         writer.field("reaches_start", referrers.reachesSeed)
         if let shard = referrers.continuation?.shard { writer.field("referrer_shard", shard) }

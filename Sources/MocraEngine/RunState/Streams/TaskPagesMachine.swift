@@ -15,6 +15,9 @@ struct TaskPage: Sendable, Equatable {
         static let incomplete: Flags = Flags(rawValue: 16)
     }
 
+    /// The `error` of a page that was not fetched, because its task was cancelled.
+    static let cancelled: String = "cancelled"
+
     var flags: Flags = []
     var items: Int = 0
     /// The name of its error, or of the reason why it was skipped. Empty if it succeeded.

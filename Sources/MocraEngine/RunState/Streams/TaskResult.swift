@@ -8,6 +8,8 @@ struct TaskResult: JSONRepresentable {
         case incomplete
         /// Its URL could not be crawled.
         case failed
+        /// An operator cancelled it before its last page.
+        case cancelled
         /// It was not accepted.
         case refused
     }
@@ -35,18 +37,23 @@ struct TaskResult: JSONRepresentable {
     ) {
         (self.tag, self.acceptedAt, endedAt) = (tag, acceptedAt, now)
         var counts: (pages: Int, failed: Int, items: Int) = (0, 0, 0)
-        var isIncomplete = false
+        var (isIncomplete, isCancelled) = (false, false)
         for page in pages {
             counts.items += page.items
             warnings.formUnion(page.warnings)
             if page.flags.contains(.incomplete) { isIncomplete = true }
             guard !page.flags.contains(.replaced) else { continue }
+            if page.flags.contains(.own) { own = page }
+            if page.error == TaskPage.cancelled {
+                isCancelled = true
+                continue
+            }
             counts.pages += 1
             if !page.error.isEmpty { counts.failed += 1 }
-            if page.flags.contains(.own) { own = page }
         }
         self.counts = counts
         state = own?.error.isEmpty == false ? .failed : isIncomplete ? .incomplete : .completed
+        if isCancelled { state = .cancelled }
     }
 
     func writeJSON(to writer: inout JSONWriter) {

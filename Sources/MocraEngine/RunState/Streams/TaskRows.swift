@@ -17,6 +17,7 @@ struct TaskRows: Sendable {
     }
 
     private static let (open, page, lost): (String, String, String) = ("task_open", "task_page", "task_lost")
+    private static let refused: String = "task_refused"
 
     let store: any Store
 
@@ -62,7 +63,25 @@ struct TaskRows: Sendable {
         batch.put(.meta, Array("\(lost)/".utf8) + key.bytes, writer.bytes)
     }
 
+    /// Adds or deletes a mark of `TaskRefusals`.
+    static func setRefused(_ isRefused: Bool, _ key: TaskKey, _ batch: inout StoreBatch) {
+        if isRefused {
+            batch.put(.meta, name(refused, key), [])
+        } else {
+            batch.delete(.meta, name(refused, key))
+        }
+    }
+
     // MARK: Reading
+
+    func refusedTasks() throws(StoreError) -> [TaskKey] {
+        var keys: [TaskKey] = []
+        try store.scanMeta(Self.refused) { name, _ throws(RowError) in
+            keys.append(try Self.key(in: name, after: Self.refused))
+            return true
+        }
+        return keys
+    }
 
     /// When each unfinished task was accepted.
     func openTasks() throws(StoreError) -> [TaskKey: WallClockInstant] {

@@ -23,6 +23,9 @@ package struct TaskTag: Sendable, Equatable {
     private static let metaKey: String = "mocra_task_meta"
     /// The page's number in base 36, a space, and the task's host. A task's first request has none.
     private static let pageKey: String = "mocra_task_page"
+    private static let priorityKey: String = "mocra_task_priority"
+    /// A task's priority outweighs those that a module gives its requests, up to this difference.
+    private static let priorityStep: Int = 1 << 16
 
     package let id: String
     /// As `StreamTask.metaJSON`.
@@ -54,6 +57,16 @@ package struct TaskTag: Sendable, Equatable {
         meta[Self.pageKey] = page.map { "\(String($0, radix: 36)) \(home)" }
         (pending.request.meta, pending.request.dontFilter) = (meta, true)
         pending.lineage = .input(Int((page ?? 0) >> 1), of: key.hash)
+    }
+
+    static func priority(of request: Request) -> Int { request.meta[priorityKey].flatMap { Int($0) } ?? 0 }
+
+    /// Gives a request its task's priority, which its own links inherit.
+    static func setPriority(_ priority: Int, of candidate: inout FrontierStore.Candidate) {
+        guard priority != 0, StreamTask.priorities ~= priority else { return }
+        candidate.payload.request.meta[priorityKey] = String(priority)
+        // A request that continues a session must stay first.
+        if candidate.priority.magnitude < 1 << 30 { candidate.priority += priority * priorityStep }
     }
 
     /// Writes `StreamTask.itemFields` into an open object.

@@ -73,8 +73,8 @@ protocol CommitPath: AnyObject {
     /// The frontier dropped a request whose priority it has lowered. It is queued again with that.
     func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier)
 
-    /// Queues the skipped URLs of the lane's hosts that are no longer blocked.
-    func requeueUnblocked(on lane: isolated CrawlLane)
+    /// Queues the lane's URLs that were deferred for this reason, if it no longer applies to them.
+    func requeueDeferred(_ reason: DeferredURLs.Reason, on lane: isolated CrawlLane)
 
     /// The frontier has delayed requests for their module's rate limit.
     func requestsPostponed(_ frontier: inout LaneFrontier)

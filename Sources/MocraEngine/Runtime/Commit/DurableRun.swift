@@ -520,7 +520,7 @@ final class DurableRun: Sendable {
                 candidate.payload.place?.lastLog = log
             }
             try frontier.update(candidate, page.tries, notBefore: notBefore, &batch)
-            if let (name, row) = page.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
+            page.chargeBudgets(&batch)
             frontier.count(page.delta, &batch)
         } then: { [self] in
             rewriteCookies(of: page)

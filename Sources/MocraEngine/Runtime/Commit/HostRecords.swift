@@ -31,18 +31,19 @@ struct HostRecords {
         _ entry: RequestEntry<PendingRequest>, _ budget: HostBudget
     ) -> (name: String, row: StoredHost)? {
         guard budget.isLimited, entry.starts > 0 else { return nil }
-        let (name, tries) = (String(entry.url.host), entry.tries)
+        let name = String(entry.url.host)
         var row = rows[name, default: StoredHost()]
-        // A page counts once, with its first fetch.
-        if tries.starts == 1, tries.retries + tries.localRetries + tries.moduleRetries == 0 { row.pages += 1 }
+        if entry.tries.isFirstFetch { row.pages += 1 }
         row.bytes = budget.bytes
         row.timeMs = budget.timeMs(at: .now())
         rows[name] = row
         return (name, row)
     }
 
-    /// Takes a host's row from the store, or its absence.
-    mutating func loaded(_ name: String, _ stored: StoredHost?, _ frontier: inout LaneFrontier) {
+    /// Takes the rows of a host and its domain from the store, or their absence.
+    mutating func loaded(
+        _ name: String, _ stored: StoredHost?, _ domain: StoredDomain?, _ frontier: inout LaneFrontier
+    ) {
         let (moment, instant) = (WallClockInstant.now(), LoopInstant.now())
         var row = stored ?? StoredHost()
         let waitMs = row.blockedUntil.map { $0.milliseconds - moment.milliseconds } ?? 0
@@ -57,7 +58,7 @@ struct HostRecords {
         if let restartedAt {
             blockedUntil = max(blockedUntil, restartedAt.advanced(byMs: max(row.crawlDelayMs, row.penaltyMs)))
         }
-        frontier.remember(name[...], row, blockedUntil: blockedUntil)
+        frontier.remember(name[...], row, domain: domain, blockedUntil: blockedUntil)
         // A login or a robots.txt that was in flight may have added to the row while it was being read.
         if let early = rows[name] {
             row.blockedUntil = [row.blockedUntil, early.blockedUntil].compactMap(\.self).max()
@@ -81,4 +82,9 @@ struct HostRecords {
         }
         if rows.removeValue(forKey: host.name) != nil { frontier.hosts.hasStoredHosts = true }
     }
+}
+
+extension RequestTries {
+    /// A page counts towards budgets once, with its first fetch.
+    var isFirstFetch: Bool { starts == 1 && retries + localRetries + moduleRetries == 0 }
 }

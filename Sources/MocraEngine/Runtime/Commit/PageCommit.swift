@@ -40,6 +40,8 @@ final class PageCommit: @unchecked Sendable {
     var routed: RoutedInputs = RoutedInputs()
     /// Set if its host's budget has changed.
     var host: (name: String, row: StoredHost)?
+    /// Set if the page counts towards its domain's pages with this commit.
+    var domain: DomainBudget?
     /// The lane's counters since its last commit.
     var delta: RunCounters = RunCounters()
 
@@ -105,11 +107,16 @@ final class PageCommit: @unchecked Sendable {
             let row = SeenRow(fate: .done, depth: candidate.depth, parentLog: place.parentLog, lastLog: log)
             try frontier.putSeen(alias, of: plain, row, &batch)
         }
-        if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
+        chargeBudgets(&batch)
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
         if settlement == .done, let record, record.status > 0 { frontier.count(page: record) }
         for change in changes { try change(frontier, &batch, &items) }
         return log
+    }
+
+    func chargeBudgets(_ batch: inout StoreBatch) {
+        if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
+        domain?.commitPage(&batch)
     }
 
     func log(_ end: LogRow.End, in frontier: FrontierStore, _ batch: inout StoreBatch) -> UInt64? {

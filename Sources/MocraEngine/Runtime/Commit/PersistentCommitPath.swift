@@ -202,7 +202,9 @@ final class PersistentCommitPath: CommitPath {
         on lane: isolated CrawlLane
     ) -> PageCommit {
         let commit = PageCommit(entry, settlement, record)
-        commit.host = hosts.charge(entry, lane.frontier.hosts[entry.host].budget)
+        let budget = lane.frontier.hosts[entry.host].budget
+        commit.host = hosts.charge(entry, budget)
+        if entry.tries.isFirstFetch { commit.domain = budget.domain }
         commit.delta = lane.statistics.takeCounters()
         return commit
     }
@@ -282,7 +284,7 @@ final class PersistentCommitPath: CommitPath {
             followUp(admission, on: lane)
             context.coordinator.removeOutstanding(1)
         case .delivery(.result(let result)):
-            for (name, row) in result.hosts { hosts.loaded(name, row, &lane.frontier) }
+            for (name, row, domain) in result.hosts { hosts.loaded(name, row, domain, &lane.frontier) }
             pager.loaded(result, &lane.frontier)
         }
     }
@@ -356,15 +358,17 @@ final class PersistentCommitPath: CommitPath {
         pager.settled(entry.payload, &frontier)
     }
 
-    func requeueUnblocked(on lane: isolated CrawlLane) {
+    func requeueDeferred(_ reason: DeferredURLs.Reason, on lane: isolated CrawlLane) {
         let coordinator = context.coordinator
         guard !lane.isStopping, coordinator.addOutstandingFromOutside() else { return }
         coordinator.began()
-        let unblocking = Unblocking(
-            durable: durable, lane: lane.index, laneCount: lane.peers.count, rules: lane.frontier.hosts.rules)
+        let requeue = DeferredRequeue(
+            reason: reason, durable: durable, lane: lane.index, laneCount: lane.peers.count)
+        let settings = context.plan.configuration.frontier
+        let check = DeferralCheck(settings, lane.frontier.hosts.rules, durable.frontier)
         Task.detached {
             do throws(StoreError) {
-                try await unblocking.run()
+                try await requeue.run(check)
             } catch {
                 coordinator.end(.failed(.store(error)))
             }

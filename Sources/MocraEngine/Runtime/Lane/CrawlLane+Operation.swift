@@ -49,7 +49,7 @@ extension CrawlLane {
     /// Applies the operator's overrides for this lane's hosts, including hosts that have no URL yet.
     func heed(_ orders: [String: HostOrder]) {
         let (now, moment) = (LoopInstant.now(), WallClockInstant.now())
-        var liftsBlock = false
+        var lifted: Set<DeferredURLs.Reason> = []
         for (name, order) in orders
         where HostRules.isWildcard(name) || KeyLayout.lane(ofHost: name[...], count: peers.count) == index {
             let waitMs = (order.blockedUntilMs ?? 0) - moment.milliseconds
@@ -57,17 +57,31 @@ extension CrawlLane {
                 FrontierOrder(
                     delayMs: order.delayMs,
                     blockedUntil: waitMs > 0 ? now.advanced(byMs: Int(waitMs)) : nil,
-                    isDropped: order.droppedFor != nil), host: name)
+                    isDropped: order.droppedFor != nil, maxPages: order.maxPages), host: name)
             if order.droppedFor != nil { commitPath.expedite(host: name, &frontier) }
-            if previous?.isDropped == true, order.droppedFor == nil { liftsBlock = true }
+            if previous?.isDropped == true, order.droppedFor == nil { lifted.insert(.blocked) }
+            guard let domains = context.politeness.domains, order.maxPages != previous?.maxPages else {
+                continue
+            }
+            domains.setBudget(order.maxPages, of: String(name.dropFirst(2)))
+            if order.maxPages ?? domains.pagesMax > previous?.maxPages ?? domains.pagesMax {
+                lifted.insert(.budget)
+            }
         }
-        if liftsBlock { commitPath.requeueUnblocked(on: self) }
+        for reason in lifted { commitPath.requeueDeferred(reason, on: self) }
     }
 
     func heed(_ lists: [BlockList]) {
         frontier.hosts.rules.lists = lists
         frontier.applyRules()
-        commitPath.requeueUnblocked(on: self)
+        commitPath.requeueDeferred(.blocked, on: self)
+    }
+
+    /// Refuses every queued URL, now and from now on.
+    func dropAllHosts() {
+        frontier.hosts.rules.dropsAll = true
+        frontier.applyRules()
+        if !peers.isEmpty { pump() }
     }
 
     /// Those of the pages that the run's scope and limits allow.

@@ -56,7 +56,10 @@ extension CrawlLane {
             settle(attempt, .deadLetter(.generate, reason.explanation))
         case .filter(let reason):
             statistics.count(attempt.gaps)
-            if attempt.page.isStart, attempt.entry.startedAt == nil || reason != .budget {
+            // A task that is withdrawn has its own result, or goes to another node.
+            if attempt.page.isStart, attempt.entry.startedAt == nil || reason != .budget,
+                attempt.participant == nil || reason != .withdrawn
+            {
                 statistics.note(seed: attempt.url, skipped: reason)
             }
             commitPath.filter(attempt, reason, on: self)

@@ -21,6 +21,9 @@ struct HostControl: Sendable {
         }
     }
 
+    /// The page ends without a request, so no delay follows.
+    func spare() { lane.assumeIsolated { $0.frontier.spared(id) } }
+
     /// Fails the host's queued URLs.
     func abandon(_ failure: FetchFailure) {
         lane.assumeIsolated { lane in

@@ -86,7 +86,7 @@ final class RunContext: Sendable {
         let politeness = RunPoliteness(
             configuration, modules, options,
             robotsCache: Self.robotsCache(plan, options, plan.recordsResponses ? nil : loops),
-            restartedAt: state?.hostsLeftAt)
+            state: state)
         self.politeness = politeness
         let listOverrides = ListInputs.defaultOverrides(modules, configuration)
         limits = RunLimits(

@@ -25,6 +25,8 @@ public struct RunOptions: Sendable, Equatable {
     package var settingsVersions: (profile: UInt32, configuration: UInt32) = (0, 0)
     /// The operator's host overrides.
     package var hostOrders: HostOrders?
+    /// From the seed list. A resumed run without them keeps those that it had.
+    package var domainRanks: DomainRanks?
     /// The directory that contains this run, and is moved and backed up as a whole.
     package var dataRoot: String?
     /// Once it expires, the run sends nothing more and cancels itself.

@@ -14,9 +14,9 @@ final class RunPoliteness: Sendable {
     let addressLimiter: AddressLimiter?
     /// The run's own without a shared runtime, and with an archive, which must record robots.txt itself.
     let robotsCache: RobotsCache.Client
-    /// Limits the pages per domain. Nil if there is no limit.
+    /// Counts and limits the pages per domain. Nil for a stream, and for a run in memory without a limit.
     let domains: DomainBudgets?
-    /// Nil unless the crawl follows links to any number of domains.
+    /// Nil unless the crawl follows links to any number of domains, or its seeds have ranks.
     let weights: DomainWeights?
     /// Nil if delays do not adapt.
     let rateGroups: RateGroups?
@@ -31,9 +31,9 @@ final class RunPoliteness: Sendable {
 
     init(
         _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
-        robotsCache: RobotsCache.Client, restartedAt: LoopInstant?
+        robotsCache: RobotsCache.Client, state: RunState?
     ) {
-        let politeness = configuration.politeness
+        let (politeness, restartedAt) = (configuration.politeness, state?.hostsLeftAt)
         let productToken = RunContext.productToken(of: configuration.download.effectiveUserAgent)
         self.productToken = productToken
         pageRobots = modules.map { module in
@@ -49,10 +49,15 @@ final class RunPoliteness: Sendable {
             fetchesMax: addressLimits.concurrency, delayMs: addressLimits.delayMs, restartedAt: restartedAt)
         addressLimiter = options.runtime?.addresses
         self.robotsCache = robotsCache
-        domains = configuration.frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) }
         let isOpen = modules.contains { $0.listsPages && !$0.isList && $0.scope.isOpen }
-        weights =
-            isOpen && options.standing == nil && configuration.frontier.maxDepth != 0 ? DomainWeights() : nil
+        let (frontier, ranks) = (configuration.frontier, state?.ranks ?? options.domainRanks)
+        let hasWeights = (isOpen || ranks != nil) && options.standing == nil && frontier.maxDepth != 0
+        let weights = hasWeights ? DomainWeights(ranks: ranks, isOpen: isOpen) : nil
+        self.weights = weights
+        domains =
+            options.standing == nil && (state != nil || frontier.maxPagesPerDomain != nil)
+            ? DomainBudgets(
+                pagesMax: frontier.maxPagesPerDomain, weights: weights, isResumed: restartedAt != nil) : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
         sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
         sharedDelayMs = options.sharedDelayMs

@@ -32,7 +32,6 @@ struct RunResumption: Sendable {
         for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
             coordinator.addStartOrigins(try state.frontier.origins(module: index), module: index)
         }
-        if let domains = context.politeness.domains { try FrontierReader(state.frontier).restore(domains) }
         var items: [(sequence: UInt64, items: ItemBatch)] = []
         try opening.forEachItem { items.append(($0, $1)) }
         context.durable?.outbox.restore(items)

@@ -24,6 +24,7 @@ struct RunState: Sendable {
     let sessions: SessionCookies?
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
+    let ranks: DomainRanks?
     /// The inputs of a new run, whose store has no other work. Nil if the store must be read.
     let firstInputs: [(place: StoredStepInput.Place, task: StoredStepInput)]?
 
@@ -166,13 +167,9 @@ struct RunStateOpener {
             let inputs = try await opening.prepare(
                 writer, frontier, modules, startsAgain: options.startsAgain,
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
-            if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
-            if !opening.isNew {
-                try await DeferralReview(
-                    plan: plan, orders: options.hostOrders?.all ?? [:], frontier: frontier
-                )
-                .run(writer)
-            }
+            if !opening.isNew { try await recover(frontier, writer) }
+            if let ranks = options.domainRanks { try await writer.commit { ranks.put(&$0) } }
+            let ranks = opening.isNew ? options.domainRanks : try DomainRanks(in: store)
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)
             let watchesCrashes = lifeCycle.isReplicated && options.hasCode
@@ -201,12 +198,21 @@ struct RunStateOpener {
                 intake: intake,
                 retention: RetentionSchedule(writer, frontier, configuration.store, isNew: opening.isNew),
                 sessions: sessions,
-                seedScope: seedScope,
+                seedScope: seedScope, ranks: ranks,
                 firstInputs: opening.isNew && counted.isEmpty && crashWatch == nil ? inputs : nil)
         } catch {
             await writer.stop()
             throw error
         }
+    }
+
+    /// Completes what an earlier process left half done, and queues the deferred URLs that are allowed now.
+    private func recover(_ frontier: FrontierStore, _ writer: StoreWriter) async throws(StoreError) {
+        try await TransferRecovery(frontier: frontier).run(writer)
+        if !plan.isStanding, let rows = try FrontierReader(frontier).missingDomainRows() {
+            try await writer.commit { $0.append(contentsOf: rows) }
+        }
+        try await DeferralCheck.requeue(plan, options.hostOrders?.all ?? [:], frontier, writer)
     }
 
     /// Counts the crash marks of an earlier process, and begins a new board. Also returns how long the run

@@ -53,6 +53,9 @@ struct TaskIntake: Sendable {
         let receipt = Box<TaskReceipt>()
         try await durable.admit { [verdicts, valid, refused] frontier, batch, records throws(StoreError) in
             receipt.value = refusalWhenFull(hosts: hosts)
+            if receipt.value == nil, !stream.withdrawals.reclaim(valid.lazy.map(\.tag.key)) {
+                receipt.value = .full("some of these tasks are just being given back to their broker")
+            }
             guard receipt.value == nil else { return FrontierStore.Admission() }
             let now = WallClockInstant.now()
             var (verdicts, found): ([TaskVerdict], [FrontierStore.Found]) = (verdicts, [])
@@ -63,7 +66,6 @@ struct TaskIntake: Sendable {
                 found.append((task.candidate, nil))
                 let (key, host) = (task.tag.key, task.candidate.url.host.stableHash)
                 stream.backlog.withLock { $0.opened(key, host: host) }
-                stream.refusals.forget(key)
             }
             for (tag, reason) in refused { frontier.warn(.taskRefused(tag.id, reason: reason), &batch) }
             records = stream.ledger.items(
@@ -83,6 +85,15 @@ struct TaskIntake: Sendable {
     private func candidate(
         for task: StreamTask, _ tag: TaskTag, _ builder: CandidateBuilder, _ rules: AdmissionRules
     ) throws(TaskError) -> FrontierStore.Candidate {
+        if let problem = task.problem { throw TaskError(problem) }
+        guard StreamTask.priorities ~= task.priority else {
+            throw TaskError("priority is \(task.priority), accepted: -1000 to 1000")
+        }
+        if let start = task.notBefore,
+            start.milliseconds > WallClockInstant.now().milliseconds + StreamTask.waitMsMax
+        {
+            throw TaskError("not_before is more than a year ahead")
+        }
         guard (1...StreamTask.idBytesMax).contains(task.id.utf8.count) else {
             throw TaskError("id has \(task.id.utf8.count) bytes, accepted: 1 to \(StreamTask.idBytesMax)")
         }
@@ -91,10 +102,12 @@ struct TaskIntake: Sendable {
         }
         var (request, seen) = (try request(for: task.url), NothingSeen())
         request.dontFilter = true
+        if let start = task.notBefore { request.notBefore = start }
         var candidate = builder.candidates(
             [request], from: RequestSource(module: 0, node: 0), nil, seen: &seen
         ).found[0]
         tag.attach(to: &candidate.payload)
+        TaskTag.setPriority(task.priority, of: &candidate)
         // A list's step reaches any host, but a task must still start within the module's own.
         guard context.isInScope(candidate.url, module: 0, isSeed: true) else {
             throw TaskError(

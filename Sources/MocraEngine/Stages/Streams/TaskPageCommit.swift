@@ -21,6 +21,8 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
         case .deadLetter(let kind, let message):
             (page.error, page.message) = (kind.rawValue, message)
             page.flags.insert(.incomplete)
+        case .filter(.withdrawn) where stream.isCancelled:
+            (page.error, page.message) = (TaskPage.cancelled, "an operator cancelled the stream's run")
         case .filter(let reason): (page.error, page.message) = (reason.rawValue, reason.explanation)
         default:
             (page.items, hasNext) = (attempt.output.items.count, attempt.next != nil)
@@ -71,6 +73,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
         let (key, hadNext) = (report.tag.key, report.hasNext)
         var bytesLeft = stream.otherShard(of: key) == nil ? nil : Self.remoteBytesMax
         var refused: [FrontierStore.Found] = []
+        let priority = TaskTag.priority(of: own.request)
         for (index, found) in commit.found.enumerated() {
             var (candidate, refusal) = found
             let isNext = hadNext && index == 0
@@ -81,6 +84,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
                 report.outcome.noteLimit()
             }
             guard let refusal else {
+                TaskTag.setPriority(priority, of: &candidate)
                 // An unfiltered request is nobody's duplicate.
                 candidate.identity =
                     candidate.identity ?? key.hash.mixed(with: .init(high: number, low: UInt64(index)))

@@ -1,47 +1,65 @@
 import MocraFastPath
 import Synchronization
 
-/// Marks the results of tasks whose items a sink has refused.
+/// Marks the results of tasks whose items a sink has refused. A mark is stored with the sink's position, and
+/// lasts until the task's result is corrected and delivered.
 ///
+/// ```
+/// meta row "task_refused/" | task key: empty
+/// ```
 /// Isolation: any thread.
 final class TaskRefusals: Sendable {
     private struct State {
-        var tasks: RecentTable<Bool> = RecentTable(generationMax: 1 << 16)
-        /// Those whose stored result has not been corrected.
-        var unstored: Set<TaskKey> = []
+        /// With the outbox row after which the mark is not needed. Nil until the stored result is corrected.
+        var tasks: [TaskKey: UInt64?]
+        var unstored: [TaskKey] = []
     }
 
     private static let code: String = "items_refused"
 
-    private let state: Mutex<State> = Mutex(State())
-    private let hasAny: Atomic<Bool> = Atomic(false)
+    private let state: Mutex<State>
+
+    init(_ rows: TaskRows) throws(StoreError) {
+        state = Mutex(
+            State(tasks: Dictionary(uniqueKeysWithValues: try rows.refusedTasks().map { ($0, nil) })))
+    }
+
+    var isEmpty: Bool { state.withLock { $0.tasks.isEmpty } }
 
     func add(item: [UInt8]) {
         guard let key = Self.task(of: item) else { return }
-        state.withLock { state in
-            state.tasks.update(key.hash.low, default: true) { $0 = true }
-            state.unstored.insert(key)
+        state.withLock { if $0.tasks.updateValue(nil, forKey: key) == nil { $0.unstored.append(key) } }
+    }
+
+    /// Adds the new marks to the commit of a sink's position.
+    @Sendable func store(_ batch: inout StoreBatch) {
+        for key in state.withLock({ exchange(&$0.unstored, with: []) }) {
+            TaskRows.setRefused(true, key, &batch)
         }
-        hasAny.store(true, ordering: .releasing)
     }
 
-    /// A new task has taken an expired task's id.
-    func forget(_ key: TaskKey) {
-        guard hasAny.load(ordering: .acquiring), isRefused(key) else { return }
-        state.withLock { $0.tasks.update(key.hash.low, default: false) { $0 = false } }
-    }
-
-    /// The ended tasks whose stored results need `amended`. Each is returned once.
-    func takeUnstored(areOpen: ([TaskKey]) -> [Bool]) -> [TaskKey] {
-        let keys = state.withLock { Array($0.unstored) }
-        let ended = zip(keys, areOpen(keys)).filter { !$1 }.map(\.0)
-        state.withLock { $0.unstored.subtract(ended) }
-        return ended
+    /// Corrects the stored results of the tasks that have ended, and deletes the marks that are not needed.
+    func settle(_ ledger: TaskLedger, deliveredSequence: UInt64, _ batch: inout StoreBatch) throws(StoreError)
+    {
+        store(&batch)
+        let marks = state.withLock { $0.tasks }
+        for case (let key, let sequence?) in marks where sequence <= deliveredSequence {
+            TaskRows.setRefused(false, key, &batch)
+            state.withLock { $0.tasks[key] = nil }
+        }
+        let uncorrected = marks.filter { $0.value == nil }.map(\.key)
+        let (areOpen, lastSequence) = ledger.areOpen(uncorrected)
+        let ended = zip(uncorrected, areOpen).filter { !$1 }.map(\.0)
+        let (rows, now) = (ledger.results, WallClockInstant.now())
+        for (key, result) in zip(ended, try rows.results(of: ended, at: now)) {
+            if let result { rows.put(Self.amended(result), of: key, at: now, &batch) }
+            state.withLock { $0.tasks[key] = lastSequence }
+        }
     }
 
     /// The results as their sink is to get them, once their items were delivered or refused.
     @Sendable func amend(_ results: ItemBatch) -> ItemBatch {
-        guard hasAny.load(ordering: .acquiring) else { return results }
+        guard !isEmpty else { return results }
         var lines: [UInt8] = []
         for line in results.lines.split(separator: 0x0A).map(Array.init) {
             lines += Self.task(of: line).map(isRefused) == true ? Self.amended(line) : line
@@ -53,7 +71,7 @@ final class TaskRefusals: Sendable {
     }
 
     /// A `TaskResult`'s JSON with the warning, and `incomplete` in place of `completed`.
-    static func amended(_ result: [UInt8]) -> [UInt8] {
+    private static func amended(_ result: [UInt8]) -> [UInt8] {
         // Only `task_meta` can contain such text too, and it comes before these members.
         guard let start = result.ranges(of: Array(#","state":""#.utf8)).last?.lowerBound else {
             return result
@@ -69,7 +87,7 @@ final class TaskRefusals: Sendable {
         return Array(result[..<start]) + Array(rest.utf8)
     }
 
-    private func isRefused(_ key: TaskKey) -> Bool { state.withLock { $0.tasks[key.hash.low] == true } }
+    private func isRefused(_ key: TaskKey) -> Bool { state.withLock { $0.tasks[key] != nil } }
 
     private static func task(of line: [UInt8]) -> TaskKey? {
         let document = try? JSONDocument(String(decoding: line, as: UTF8.self))

@@ -20,7 +20,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     let pagesMax: Int
     /// In a sharded run, it has this shard's part of `TaskStreamOptions.maxBacklog`.
     let backlog: Mutex<BacklogShareMachine>
-    let refusals: TaskRefusals = TaskRefusals()
+    let withdrawals: TaskWithdrawals = TaskWithdrawals()
     let ownership: RequestOwnership
     /// Nil unless the run is sharded.
     private let shards: ShardMap?
@@ -30,6 +30,8 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     /// The hosts that a task may visit beside its own. Nil if the module's scope applies instead.
     private let sharedHosts: Set<Substring>?
     private let rows: TaskRows
+    private let refusals: TaskRefusals
+    private let hasCancelled: Atomic<Bool> = Atomic(false)
     private let uploadingSinks: [any ItemUploadingSink]
     private let state: Mutex<State> = Mutex(State())
 
@@ -70,6 +72,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         backlog = Mutex(share)
         sharedHosts = context.modules[0].taskRules.keptInScope.map { Set($0.map(\.host)) }
         rows = TaskRows(store: durable.frontier.store)
+        refusals = try TaskRefusals(rows)
         // A shard's tasks are acknowledged once its journal has them.
         uploadingSinks =
             shards == nil ? context.plan.itemSinks.compactMap { $0 as? any ItemUploadingSink } : []
@@ -86,12 +89,15 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         for case let sink as any ServerSink in context.plan.itemSinks {
             sink.sender.refused.observe { [refusals] in refusals.add(item: $0) }
         }
+        durable.outbox.positionRows.withLock { [refusals] in $0 = refusals.store }
         if let name = options.resultSink, let index = context.routing.names.firstIndex(of: name) {
             durable.outbox.follower.withLock { [refusals] in $0 = (index, refusals.amend) }
         }
     }
 
     var intake: TaskIntake { TaskIntake(stream: self, context: context, durable: durable) }
+
+    var isCancelled: Bool { hasCancelled.load(ordering: .acquiring) }
 
     /// The last outbox row that all sinks have. A part that waits on this disk for its upload does not count.
     var deliveredSequence: UInt64 {
@@ -100,7 +106,11 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
 
     // MARK: Pages
 
-    func addStages(to pipeline: Pipeline) { pipeline.verdict.append(self) }
+    func addStages(to pipeline: Pipeline) {
+        // A shard never gives tasks back.
+        if shards == nil { pipeline.beforeFetch.append(withdrawals) }
+        pipeline.verdict.append(self)
+    }
 
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         // A URL that an operator has added to the run belongs to no task.
@@ -112,6 +122,11 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
                 .generate, "a task cannot pass an input to a step: follow a request instead")
         case .commit where !attempt.output.items.isEmpty:
             attempt.output.replaceItems(with: tag.added(to: attempt.output.items))
+        case .filter(.withdrawn) where withdrawals.isLeaving(tag.key):
+            (attempt.participant, attempt.hasStepSeenFailure) = (WithdrawalCommit(tag.key, self), true)
+            return verdict
+        // A list's step would otherwise report the cancellation as the site's failure.
+        case .filter(.withdrawn) where isCancelled: attempt.hasStepSeenFailure = true
         case .commit, .filter, .deadLetter: break
         case .retry, .putBack, .failRun: return verdict
         }
@@ -175,6 +190,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     func written(_ change: TaskLedger.Change, sequence: UInt64) {
         if change.isLast { backlog.withLock { $0.ended(change.key) } }
         if ledger.written(change, sequence: sequence) { endTask(change.key) }
+        if change.isLast { withdrawals.ended(change.key) }
     }
 
     private func endTask(_ key: TaskKey) {
@@ -198,6 +214,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     func start(_ lanes: [CrawlLane], _ context: RunContext) {
         // A sharded run stays open while any of its shards has work or has had a batch.
         if shards == nil { hold() }
+        cancelIfAsked(lanes)
         do throws(StoreError) {
             for key in try rows.tasksWithoutOpenPages() { endTask(key) }
             for lost in try rows.lostPages() {
@@ -212,7 +229,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         }
         let upkeep = Task {
             async let following: Void = self.followUploads()
-            await self.keepUp()
+            await self.keepUp(lanes)
             await following
         }
         state.withLock { $0.upkeep = upkeep }
@@ -250,9 +267,16 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         }
     }
 
-    /// Deletes expired results, and lets an idle run complete.
-    private func keepUp() async {
+    private func cancelIfAsked(_ lanes: [CrawlLane]) {
+        guard standing.isCancelling(), !hasCancelled.exchange(true, ordering: .releasing) else { return }
+        for lane in lanes { lane.post { $0.dropAllHosts() } }
+    }
+
+    /// Deletes expired results, and lets an idle or cancelled run complete.
+    private func keepUp(_ lanes: [CrawlLane]) async {
         while (try? await Ticks.next(every: .seconds(1))) != nil {
+            cancelIfAsked(lanes)
+            if isCancelled { close() }
             do throws(StoreError) {
                 if let results = try await Self.advance(ledger.results, durable) { ledger.results = results }
             } catch {
@@ -265,16 +289,11 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         }
     }
 
-    /// Corrects the stored results of ended tasks whose items a sink has refused.
     private func storeRefusals() async {
-        let keys = refusals.takeUnstored { ledger.areOpen($0).areOpen }
-        guard !keys.isEmpty else { return }
+        guard !refusals.isEmpty else { return }
         do throws(StoreError) {
-            try await durable.writer.commit { [ledger] batch throws(StoreError) in
-                let (rows, now) = (ledger.results, WallClockInstant.now())
-                for case (let key, let result?) in zip(keys, try rows.results(of: keys, at: now)) {
-                    rows.put(TaskRefusals.amended(result), of: key, at: now, &batch)
-                }
+            try await durable.writer.commit { [self] batch throws(StoreError) in
+                try refusals.settle(ledger, deliveredSequence: durable.outbox.deliveredSequence, &batch)
             }
         } catch {
             context.coordinator.end(.failed(.store(error)))

@@ -51,9 +51,17 @@ struct FrontierRoutes: RouteGroup {
         var delayMs: Int?
         var blockedUntil: String?
         var droppedFor: String?
+        var maxPages: Int?
+
+        static let schema: APISchema = .object([
+            .init("delay_ms", .integer(nil), isRequired: false),
+            .init("blocked_until", .string, isRequired: false),
+            .init("dropped_for", .string, isRequired: false),
+            .init("max_pages", .integer(nil), isRequired: false),
+        ])
 
         init(_ order: HostOrder) {
-            delayMs = order.delayMs
+            (delayMs, maxPages) = (order.delayMs, order.maxPages)
             blockedUntil = order.blockedUntilMs.map { WallClockInstant(milliseconds: $0).description }
             droppedFor = order.droppedFor
         }
@@ -65,13 +73,7 @@ struct FrontierRoutes: RouteGroup {
         .init("next_ms", .integer(nil)), .init("resting", .boolean), .init("fetches", .integer(nil)),
         .init("blocked_ms", .integer(nil)), .init("age_ms", .integer(nil)),
         .init("mean_ms", .integer(nil)), .init("max_ms", .integer(nil)),
-        .init(
-            "order",
-            .object([
-                .init("delay_ms", .integer(nil), isRequired: false),
-                .init("blocked_until", .string, isRequired: false),
-                .init("dropped_for", .string, isRequired: false),
-            ]), isRequired: false),
+        .init("order", ShownOrder.schema, isRequired: false),
     ])
     private static let added: APISchema = .object([
         .init("queued", .integer(nil)), .init("known", .integer(nil)),
@@ -80,6 +82,7 @@ struct FrontierRoutes: RouteGroup {
 
     /// A year. Units: seconds.
     private static let blockSMax = 31_536_000
+    private static let pagesMax: Int = 2_000_000_000
     private static let unknownHost = (
         404, "The host is not in an active run and has no override."
     )
@@ -103,15 +106,22 @@ struct FrontierRoutes: RouteGroup {
                 handle: { call in try .json(try await oneHost(call)) }),
             APIRoute(
                 method: .patch, pattern: "/frontier/{host}", access: .write, scope: .node,
-                text: "Override a host's delay in all runs, block it temporarily, or reset its overrides.",
+                text: "Override the delay or budget of a host or of `*.DOMAIN` in all runs, block it"
+                    + " temporarily, or remove overrides.",
                 body: .object([
                     .init("delay_ms", .integer(0...3_600_000), isRequired: false),
                     .init("block_secs", .integer(0...Self.blockSMax), isRequired: false),
+                    .init("max_pages", .integer(0...Self.pagesMax), isRequired: false),
+                    .init(
+                        "unset", .several(.choice(HostOrder.Field.allCases.map(\.rawValue))),
+                        isRequired: false),
                     .init("reset", .boolean, isRequired: false),
-                ]), others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: change),
+                ]), others: [(404, "Invalid host name."), (409, "Only a registrable domain has a budget.")],
+                answers: (200, Self.host), handle: change),
             APIRoute(
                 method: .delete, pattern: "/frontier/{host}", access: .write, scope: .node,
-                text: "Drop a host's queued and newly discovered URLs until a PATCH with `reset`.",
+                text:
+                    "Skip the queued and new URLs of a host or of `*.DOMAIN`, until a PATCH lifts the block.",
                 parameters: [.init("reason", .text(APIBody.textMax), "The reason to record.")],
                 others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: drop),
             APIRoute(
@@ -130,11 +140,10 @@ struct FrontierRoutes: RouteGroup {
     /// The host in the path, normalized as in a URL: lowercase and IDNA-encoded.
     private func hostName(_ call: APICall) throws(APIFault) -> String {
         let text = call.place["host"] ?? ""
-        guard let url = try? WebURL("http://\(text)/"), !url.host.isEmpty, url.path == "/", url.port == nil
-        else {
+        guard let name = HostOrder.name(text) else {
             throw APIFault(404, "no_host", "\(text.prefix(200).debugDescription) is not a valid host name")
         }
-        return String(url.host)
+        return name
     }
 
     private func shown(_ query: HostQuery, to accounts: AccountScope) async -> [FrontierHost] {
@@ -205,6 +214,19 @@ struct FrontierRoutes: RouteGroup {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         let name = try hostName(call)
         var order = try body.flag("reset") == true ? HostOrder() : manager.orders.all[name] ?? HostOrder()
+        for text in try body.texts("unset") {
+            guard let field = HostOrder.Field(rawValue: text) else {
+                let known = HostOrder.Field.allCases.map(\.rawValue).joined(separator: ", ")
+                throw APIFault(400, "unset", "unset: accepted: \(known)")
+            }
+            order.unset(field)
+        }
+        if let pages = try body.number("max_pages", 0...Self.pagesMax) {
+            if case let domain = HostOrder.budgetName(for: name), domain != name {
+                throw APIFault(409, "state", "only a registrable domain has a budget", hint: "use \(domain)")
+            }
+            order.maxPages = pages
+        }
         if let ms = try body.number("delay_ms", 0...3_600_000) { order.delayMs = ms }
         if let seconds = try body.number("block_secs", 0...Self.blockSMax) {
             order.blockedUntilMs =

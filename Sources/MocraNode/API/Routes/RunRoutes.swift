@@ -67,6 +67,7 @@ struct RunRoutes: RouteGroup {
         .init("platform", .string), .init("priority", .integer(nil)), .init("meta", .map(.string)),
         .init("idempotency_key", .string, isRequired: false),
         .init("is_cancelled", .boolean, isRequired: false),
+        .init("is_cancelling", .boolean, isRequired: false),
         .init("is_in_post_process", .boolean, isRequired: false),
         .init("is_stream", .boolean, isRequired: false),
         .init("state", .choice(RunRecord.State.allCases.map(\.rawValue))), .init("created_at", .string),
@@ -130,10 +131,13 @@ struct RunRoutes: RouteGroup {
             APIRoute(
                 method: .post, pattern: "/runs/{id}/cancel", access: .write, scope: .run,
                 text: "Cancel a run. A cancelled run cannot be resumed.",
+                parameters: [
+                    .init("force", .boolean, "End a stream's run at once, without results for its tasks.")
+                ],
                 others: [(404, "Run not found."), (409, "The run has already ended.")],
                 answers: (200, .done),
                 handle: { call in
-                    try await manager.cancel(call.place["id"] ?? "")
+                    try await manager.cancel(call.place["id"] ?? "", reportsTasks: try !Self.isForced(call))
                     await manager.records.flush()
                     return .done
                 }),
@@ -167,6 +171,13 @@ struct RunRoutes: RouteGroup {
         }
         let record = try await node.gate.dispatch(order)
         return try .json(["run_id": record.id], status: 202)
+    }
+
+    static func isForced(_ call: APICall) throws(APIFault) -> Bool {
+        guard let isForced = Bool(call.query["force"] ?? "false") else {
+            throw APIFault(400, "force", "force: accepted: true or false")
+        }
+        return isForced
     }
 
     static func stateFilter(_ call: APICall) throws(APIFault) -> RunRecord.State? {

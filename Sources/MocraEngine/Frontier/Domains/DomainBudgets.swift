@@ -1,0 +1,127 @@
+import MocraFastPath
+import Synchronization
+
+/// A run's page counts and budgets per registrable domain. Per-host budgets alone are not enough, because
+/// wildcard DNS gives a domain unlimited hosts.
+///
+/// Isolation: any thread. Memory: the domains of the hosts in memory. The others are only in the store.
+final class DomainBudgets: Sendable {
+    private struct State {
+        var budgets: [String: DomainBudget] = [:]
+        /// Operators' budgets, by domain.
+        var overrides: [String: Int] = [:]
+        /// Whether the store may have the row of a domain that is not in `budgets`.
+        var hasStoredDomains: Bool
+        var sweepAt: Int = DomainBudgets.sweepMin
+    }
+
+    private static let sweepMin: Int = 4_096
+
+    /// The budget of a domain without an override.
+    let pagesMax: Int
+    private let weights: DomainWeights?
+    private let state: Mutex<State>
+
+    init(pagesMax: Int?, weights: DomainWeights? = nil, isResumed: Bool = false) {
+        (self.pagesMax, self.weights) = (pagesMax ?? .max, weights)
+        state = Mutex(State(hasStoredDomains: isResumed))
+    }
+
+    /// The budget that all hosts of a domain share. A host without a domain, such as an IP, has its own.
+    func budget(ofHost host: Substring) -> DomainBudget {
+        let domain = Self.domain(ofHost: host)
+        return state.withLock { state in
+            if let known = state.budgets[domain] { return known }
+            if state.budgets.count >= state.sweepAt { Self.dropUnused(&state) }
+            let budget = DomainBudget(
+                domain, pagesMax: state.overrides[domain] ?? pagesMax, weights: weights,
+                isLoaded: !state.hasStoredDomains)
+            state.budgets[domain] = budget
+            return budget
+        }
+    }
+
+    /// Whether the host's domain has used its budget. Adds no entry for a domain that is only linked to.
+    func isUsed(byHost host: Substring) -> Bool {
+        let domain = Self.domain(ofHost: host)
+        return state.withLock { $0.budgets[domain] }?.isUsed ?? (pagesMax <= 0)
+    }
+
+    /// Replaces a domain's budget. Nil restores `pagesMax`.
+    func setBudget(_ pages: Int?, of domain: String) {
+        state.withLock { state in
+            state.overrides[domain] = pages
+            state.budgets[domain]?.setBudget(pages ?? pagesMax)
+        }
+    }
+
+    static func domain(ofHost host: Substring) -> String {
+        // The host came from a URL, so it parses as one again.
+        (try? WebURL("http://\(host)/"))?.registrableDomain.map { String($0) } ?? String(host)
+    }
+
+    /// A commit keeps its domain's budget until it is written, so a later read of the row is current.
+    private static func dropUnused(_ state: inout State) {
+        let unused = state.budgets.indices.compactMap { index in
+            isKnownUniquelyReferenced(&state.budgets.values[index]) ? state.budgets.keys[index] : nil
+        }
+        for domain in unused { state.budgets[domain] = nil }
+        if !unused.isEmpty { state.hasStoredDomains = true }
+        state.sweepAt = max(sweepMin, 2 * state.budgets.count)
+    }
+}
+
+/// The budget of one domain. Lanes that start pages at the same moment can exceed it by one each.
+final class DomainBudget: Sendable {
+    private let rowKey: [UInt8]
+    /// Its key in `weights`.
+    private let key: UInt64
+    private let weights: DomainWeights?
+    private let pagesMax: Atomic<Int>
+    /// Pages whose first fetch has begun, and those of them that are committed.
+    private let pages: Atomic<Int> = Atomic(0)
+    private let committedPages: Atomic<Int> = Atomic(0)
+    private let newHosts: Atomic<Int> = Atomic(0)
+    private let hasRow: Mutex<Bool>
+
+    init(_ domain: String, pagesMax: Int, weights: DomainWeights?, isLoaded: Bool) {
+        (rowKey, key, self.weights) = (StoredDomain.key(domain), domain[...].stableHash, weights)
+        self.pagesMax = Atomic(pagesMax)
+        hasRow = Mutex(isLoaded)
+    }
+
+    /// False until `restore`. No page of the domain may start before that.
+    var isLoaded: Bool { hasRow.withLock { $0 } }
+    var isLimited: Bool { pagesMax.load(ordering: .relaxed) < .max }
+    var isUsed: Bool { pages.load(ordering: .relaxed) >= pagesMax.load(ordering: .relaxed) }
+
+    /// Whether a host without pages may fetch its robots.txt. Twice the budget leaves room for hosts that are
+    /// down or forbid crawling.
+    func admitsHost() -> Bool {
+        if newHosts.add(1, ordering: .relaxed).oldValue / 2 < pagesMax.load(ordering: .relaxed) {
+            return true
+        }
+        newHosts.subtract(1, ordering: .relaxed)
+        return false
+    }
+
+    func began(_ count: Int) { pages.wrappingAdd(count, ordering: .relaxed) }
+
+    /// Takes the domain's row, unless another of its hosts has brought it first.
+    func restore(_ row: StoredDomain?) {
+        hasRow.withLock { hasRow in
+            guard !exchange(&hasRow, with: true), let row else { return }
+            began(row.pages)
+            committedPages.add(row.pages, ordering: .relaxed)
+            if let standing = row.standing { weights?.restore(standing, of: key) }
+        }
+    }
+
+    /// Counts a page in its commit. Where two partitions write the row at once, the next page corrects it.
+    func commitPage(_ batch: inout StoreBatch) {
+        let pages = committedPages.add(1, ordering: .relaxed).newValue
+        StoredDomain(pages: pages, standing: weights?[key]).put(at: rowKey, &batch)
+    }
+
+    fileprivate func setBudget(_ pages: Int) { pagesMax.store(pages, ordering: .relaxed) }
+}

@@ -1,0 +1,119 @@
+import MocraFastPath
+
+/// One URL that a run has not fetched yet.
+package struct WaitingURL: Codable, Sendable {
+    package var url: String
+    package var depth: Int
+    package var priority: Int
+    /// Why it is deferred. Nil if it is queued.
+    package var reason: String?
+    /// Sorts the URLs of a run, also across its shards: by host, and then in fetch order.
+    package var position: String
+}
+
+/// Selects a page of a run's waiting URLs.
+package struct QueueQuery: Sendable {
+    /// Only this host and its subdomains.
+    package var domain: String?
+    /// The deferred URLs, in place of the queued ones.
+    package var isDeferred: Bool = false
+    package var limit: Int = 1_000
+    fileprivate var after: FrontierKey?
+
+    package init() {}
+
+    /// Continues after a `WaitingURL.position`. Returns false for any other text.
+    package mutating func resume(after position: String) -> Bool {
+        let numbers = position.split(separator: "-").compactMap { UInt64($0, radix: 16) }
+        guard numbers.count == 3 else { return false }
+        after = FrontierKey(
+            host: numbers[0], order: UInt32(numbers[1] >> 32), depth: UInt32(truncatingIfNeeded: numbers[1]),
+            sequence: numbers[2])
+        return true
+    }
+}
+
+/// Reads the queued and the deferred URLs of a stored run.
+package struct QueueReport: Sendable {
+    let frontier: FrontierStore
+
+    package func urls(_ query: QueueQuery) throws(StoreError) -> [WaitingURL] {
+        let hosts = query.domain.map(hostKeys) ?? 0...UInt64.max
+        var found: [WaitingURL] = []
+        for reason in query.isDeferred ? DeferredURLs.Reason.allCases.map(Optional.init) : [nil] {
+            let countMax = found.count + query.limit
+            var otherHost: UInt64?
+            try scan(reason, hosts, from: query.after) { key, value throws(RowError) in
+                guard key != query.after, key.host != otherHost else { return true }
+                let row = try FrontierRow(value)
+                if let domain = query.domain, !row.request.url.host.domainSuffixes.contains(domain[...]) {
+                    otherHost = key.host
+                    return true
+                }
+                found.append(
+                    WaitingURL(
+                        url: row.request.url.withoutCredentials.href, depth: row.depth,
+                        priority: row.priority, reason: reason?.skip.rawValue, position: Self.text(of: key)))
+                return found.count < countMax
+            }
+        }
+        return Array(found.sorted { $0.position < $1.position }.prefix(query.limit))
+    }
+
+    /// Whether the run keeps a skipped URL, and so fetches it once the reason is gone.
+    func isDeferred(_ url: WebURL, for skip: SkipReason) throws(StoreError) -> Bool {
+        guard let reason = DeferredURLs.Reason(skip) else { return false }
+        let host = frontier.layout.hostKey(of: url)
+        var isFound = false
+        try scan(reason, host...host) { _, value throws(RowError) in
+            isFound = try FrontierRow(value).request.url == url
+            return !isFound
+        }
+        return isFound
+    }
+
+    /// A range that has the keys of a domain's hosts.
+    func hostKeys(of domain: String) -> ClosedRange<UInt64> {
+        let layout = frontier.layout
+        let shard = KeyLayout.shard(ofHostKey: layout.hostKey(domain[...]))
+        // The hosts below a suffix such as `org` are in all shards.
+        let isOneShard = ["a", "b", "c"].allSatisfy {
+            KeyLayout.shard(ofHostKey: layout.hostKey("\($0).\(domain)"[...])) == shard
+        }
+        guard layout == .sharded, isOneShard else { return 0...UInt64.max }
+        return UInt64(shard) << 56...UInt64(shard) << 56 | UInt64.max >> 8
+    }
+
+    /// Visits the rows of a range of hosts, until `visit` returns false.
+    ///
+    /// - Parameter reason: Nil for the queue.
+    func scan(
+        _ reason: DeferredURLs.Reason?, _ hosts: ClosedRange<UInt64>, from key: FrontierKey? = nil,
+        _ visit: (FrontierKey, RawSpan) throws(RowError) -> Bool
+    ) throws(StoreError) {
+        let first = FrontierKey(host: hosts.lowerBound, order: 0, depth: 0, sequence: 0)
+        let start = max(first, key ?? first)
+        if let reason {
+            return try DeferredURLs(frontier: frontier, reason: reason).scan(from: start) {
+                key, value throws(RowError) in
+                guard hosts.contains(key.host) else { return false }
+                return try visit(key, value)
+            }
+        }
+        try frontier.table.scan(from: start) { key, value throws(StoreError) in
+            guard hosts.contains(key.host) else { return false }
+            do throws(RowError) {
+                return try visit(key, value)
+            } catch {
+                throw .corrupt(path: frontier.store.path, reason: "table frontier: \(error)")
+            }
+        }
+    }
+
+    private static func text(of key: FrontierKey) -> String {
+        [key.host, UInt64(key.order) << 32 | UInt64(key.depth), key.sequence].map { number in
+            let digits = String(number, radix: 16)
+            return String(repeating: "0", count: 16 - digits.count) + digits
+        }.joined(separator: "-")
+    }
+}

@@ -1,0 +1,162 @@
+import ArgumentParser
+internal import Foundation
+internal import MocraCrawlCommand
+internal import MocraEngine
+
+/// The options that select what `mocra domains` works on: a crawl's state directory, or a node.
+struct SteeredCrawl: ParsableArguments {
+    struct Listing: Codable {
+        struct Override: Codable {
+            var delayMs: Int?
+            var blockedUntil: String?
+            var droppedFor: String?
+            var maxPages: Int?
+        }
+
+        var domains: [DomainSummary]
+        var overrides: [String: Override]?
+    }
+
+    /// A change of one override.
+    enum Change {
+        case block(reason: String)
+        case budget(pages: Int)
+        case delay(ms: Int)
+        case unset(HostOrder.Field)
+    }
+
+    private struct Page: Decodable {
+        var urls: [WaitingURL]
+        var next: String?
+        var unavailable: [String]?
+    }
+
+    @OptionGroup var crawl: KeptCrawl
+    @OptionGroup var node: NodeAddress
+
+    private var isNode: Bool { crawl.state == nil && node.isGiven }
+
+    func validate() throws {
+        guard crawl.state == nil || node.api == nil else {
+            throw ValidationError("--state and --api both select the crawl: use only one")
+        }
+    }
+
+    func listing(run: String?, limit: Int, order: DomainOrder) async throws -> Listing {
+        if isNode {
+            return try await get(
+                "/runs/\(try await id(run))/domains", ["limit": "\(limit)", "sort": order.rawValue])
+        }
+        try refuse(run)
+        let domains = try await crawl.open { try $0.domains.top(limit, by: order) }
+        let orders = try CrawlOverrides(state: try StatePath.find(crawl.state)).read()
+        return Listing(
+            domains: domains,
+            overrides: orders.mapValues {
+                .init(delayMs: $0.delayMs, droppedFor: $0.droppedFor, maxPages: $0.maxPages)
+            })
+    }
+
+    func forEachURL(run: String?, _ query: QueueQuery, _ visit: (WaitingURL) throws -> Void) async throws {
+        guard isNode else {
+            try refuse(run)
+            return try await crawl.open { stored in
+                var query = query
+                while case let urls = try stored.queue.urls(query), let last = urls.last {
+                    try urls.forEach(visit)
+                    _ = query.resume(after: last.position)
+                }
+            }
+        }
+        let path = "/runs/\(try await id(run))/queue"
+        var parameters = ["limit": "\(query.limit)", "deferred": "\(query.isDeferred)"]
+        parameters["domain"] = query.domain
+        repeat {
+            let page: Page = try await get(path, parameters)
+            try page.urls.forEach(visit)
+            guard page.unavailable == nil else { throw Ending(Ending.failed, "the export is incomplete") }
+            parameters["cursor"] = page.next
+        } while parameters["cursor"] != nil
+    }
+
+    /// - Parameter names: As `HostOrder.name` returns them.
+    func apply(_ change: Change, to names: [String]) async throws {
+        guard !isNode else {
+            for name in names { try await send(change, for: name) }
+            return
+        }
+        let state = try StatePath.find(crawl.state)
+        guard !FileManager.default.fileExists(atPath: state + "/run.json") else {
+            throw Ending(Ending.wrongUse, "\(state) belongs to a node: steer it with --api URL")
+        }
+        try CrawlOverrides(state: state).update { orders in
+            for name in names {
+                var order = orders[name] ?? HostOrder()
+                switch change {
+                case .block(let reason): order.droppedFor = reason
+                case .budget(let pages): order.maxPages = pages
+                case .delay(let ms): order.delayMs = ms
+                case .unset(.block) where order.droppedFor == nil: throw Self.notBlocked(name)
+                case .unset(let field): order.unset(field)
+                }
+                orders[name] = order
+            }
+        }
+    }
+
+    private func send(_ change: Change, for name: String) async throws {
+        let path = "/frontier/" + Self.escaped(name)
+        let body: [String: Any]
+        switch change {
+        case .block(let reason):
+            _ = try await node.ask(path + "?reason=" + Self.escaped(reason), method: "DELETE")
+            return
+        case .budget(let pages): body = ["max_pages": pages]
+        case .delay(let ms): body = ["delay_ms": ms]
+        case .unset(let field):
+            // An empty change returns the override, also for a host that no run has.
+            if field == .block,
+                try await node.ask(path, method: "PATCH", body: [:])["order"]["dropped_for"].text == nil
+            {
+                throw Self.notBlocked(name)
+            }
+            body = ["unset": [field.rawValue]]
+        }
+        _ = try await node.ask(path, method: "PATCH", body: body)
+    }
+
+    private static func notBlocked(_ name: String) -> Ending {
+        Ending(
+            Ending.wrongUse,
+            "\(name) has no block of its own: see the overrides in mocra domains, and your block lists")
+    }
+
+    private func refuse(_ run: String?) throws {
+        if run != nil { throw Ending(Ending.wrongUse, "--run selects a run of a node: add --api URL") }
+    }
+
+    /// The given run, or else the node's only running one, or else its newest.
+    private func id(_ run: String?) async throws -> String {
+        if let run { return Self.escaped(run) }
+        let running = try await node.ask("/runs?state=running&limit=2")["runs"].list
+        guard running.count < 2 else {
+            throw Ending(Ending.wrongUse, "several runs are active: choose one of mocra runs with --run ID")
+        }
+        let found = running.isEmpty ? try await node.ask("/runs?limit=1")["runs"].list : running
+        guard let id = found.first?["id"].text else { throw Ending(Ending.failed, "the node has no runs") }
+        return id
+    }
+
+    private func get<Value: Decodable>(_ path: String, _ parameters: [String: String]) async throws -> Value {
+        let query = parameters.map { "\($0)=\(Self.escaped($1))" }.joined(separator: "&")
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        return try decoder.decode(
+            Value.self, from: Data(try await node.ask("\(path)?\(query)", isSlow: true).bytes))
+    }
+
+    private static func escaped(_ text: String) -> String {
+        let plain = CharacterSet(charactersIn: "abcdefghijklmnopqrstuvwxyz0123456789-._*")
+        return text.addingPercentEncoding(withAllowedCharacters: plain) ?? ""
+    }
+}

@@ -1,0 +1,126 @@
+"""`mocra domains` on a crawl: steering.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+
+import json
+import random
+import threading
+import time
+
+from frontier import Web, flat, page
+from network import Crawl, run, run_suite, wait_until
+
+PATIENT = ["--set", "download_config.first_byte_timeout_ms=300000", "--set", "download_config.timeout=300"]
+
+
+def domains(lab, *arguments, code=0):
+    return run(lab, "domains", *arguments, "--state", "state", code=code)
+
+
+def listing(lab, *arguments):
+    found = json.loads(domains(lab, "--json", *arguments).stdout)["domains"]
+    return {each.pop("domain"): each for each in found}
+
+
+def test_a_running_crawl_is_blocked_unblocked_and_given_a_budget(lab):
+    finish, names = threading.Event(), ["a.test", "www.a.test", "b.test", "open.test"]
+
+    def serve(host, path):
+        if (host, path) == ("open.test", "/"):
+            finish.wait(300)
+        return flat(30)(host, path)
+
+    web, budget = Web(lab, names, serve), "frontier.max_pages_per_domain=10"
+    crawl = Crawl(
+        lab, *map(web.url, names), *web.flags, *PATIENT, "--loops", "1", "--state", "state", "--set", budget
+    )
+    wait_until("the budgets", lambda: len(web.pages()) == 21)
+    spent = {"pages": 10, "queued": 0}
+    wanted = {"a.test": spent | {"deferred": 52}, "b.test": spent | {"deferred": 21}}
+    wait_until("the listing", lambda: listing(lab) == wanted)
+    deferred = domains(lab, "queue", "b.test", "--deferred").stdout.split()
+    assert (
+        len(set(deferred)) == 21
+        and "mocra domains budget" in run(lab, "why", deferred[0], "--state", "state").stdout
+    )
+
+    domains(lab, "block", "A.test", "--reason", "asked")
+    domains(lab, "budget", "a.test", "100")
+    domains(lab, "budget", "b.test", "20")
+    wait_until("the higher budget", lambda: len(web.pages("b.test")) == 20)
+
+    def reasons():
+        rows = domains(lab, "queue", "a.test", "--deferred", "--json").stdout.splitlines()
+        return [json.loads(row)["reason"] for row in rows]
+
+    wait_until("the block", lambda: reasons() == ["withdrawn"] * 52)
+    assert len(web.pages()) == 31 and "override *.a.test: blocked (asked), budget 100" in domains(lab).stdout
+    domains(lab, "unblock", "a.test")
+    wait_until("the unblocked pages", lambda: len(web.pages("a.test")) == len(web.pages("www.a.test")) == 31)
+    finish.set()
+    crawl.finish()
+    assert len(set(web.items())) == len(web.items()) == 62 + 20 + 10
+
+
+def test_overrides_hold_for_a_resume_and_for_the_next_crawl(lab):
+    web = Web(lab, ["a.test", "b.a.test", "c.test"], flat(1_500))
+    seeds = [web.url(name) for name in ("a.test", "b.a.test", "c.test")]
+    web.crawl(*seeds, "--state", "state", "--max-pages", "3", "--delay", "1000", code=4)
+    assert len(set(domains(lab, "queue").stdout.split())) == 4_500
+    assert [each["queued"] for each in listing(lab, "--sort", "queued").values()] == [3_000, 1_500]
+    domains(lab, "block", "a.test", "--host")
+    domains(lab, "budget", "c.test", "1")
+    domains(lab, "budget", "a.test", "4")
+    domains(lab, "delay", "a.test", "300")
+    began = time.monotonic()
+    web.resume("--max-pages", "100", "--delay", "0")
+    assert [len(web.pages(name)) for name in ("a.test", "b.a.test", "c.test")] == [1, 3, 1]
+    assert time.monotonic() - began > 0.6
+    web.crawl(*seeds, "--state", "state", "--fresh", "--depth", "0")
+    assert len(web.pages("a.test")) == 1
+
+    for arguments, text in {
+        ("budget", "b.a.test", "5"): "use a.test",
+        ("budget", "a.test", "many"): "accepted",
+        ("unblock", "a.test"): "no block of its own",
+        ("block", "a.test/page"): "not a domain",
+        ("ls", "--run", "1"): "--api",
+    }.items():
+        assert text in domains(lab, *arguments, code=2).stderr, arguments
+
+
+def test_weights_survive_a_resume(lab):
+    def serve(host, path):
+        return page(host + path, [web.url("linked.test"), *map("/{}".format, range(20))])
+
+    web = Web(lab, ["seed.test", "linked.test"], serve)
+    web.crawl(web.url("seed.test"), "--allow-host", "*", "--state", "state", "--max-pages", "30", code=4)
+    assert listing(lab)["linked.test"]["weight"] == 2
+    domains(lab, "block", "seed.test")
+    web.resume("--max-pages", "100")
+    assert listing(lab)["linked.test"] == {"weight": 2, "pages": 21, "queued": 0, "deferred": 0}
+
+
+def test_blocks_and_the_ledger_hold_through_kills(lab):
+    kills, count = (50, 600) if lab.options.full else (4, 60)
+    names = [f"{sub}.d{n}.test" for n in range(4) for sub in ("x", "y")]
+    web, rng = Web(lab, names, flat(count)), random.Random(1)
+    web.crawl(*map(web.url, names), "--state", "state", "--max-pages", "8", "--loops", "2", code=4)
+    for _ in range(kills):
+        blocked = f"d{rng.randrange(4)}.test"
+        domains(lab, "block", blocked)
+        before = len(web.requests)
+        crawl = Crawl(lab, *web.flags, "--resume", "state", "--max-pages", "-", "--delay", "20")
+        goal = before + rng.randrange(1, 40)
+        wait_until("some requests", lambda goal=goal: len(web.requests) >= goal)
+        crawl.process.kill()
+        crawl.process.wait()
+        assert not any(host.endswith(blocked) for host, _ in web.requests[before + len(names) :])
+        domains(lab, "unblock", blocked)
+    ledger = web.resume("--delay", "0")["ledger"]
+    assert (
+        ledger["discovered"] == ledger["done"] == len(set(web.items())) == len(web.items()) == 8 * (count + 1)
+    )
+    run(lab, "verify", "state")
+
+
+if __name__ == "__main__":
+    run_suite(globals(), slow=[])
