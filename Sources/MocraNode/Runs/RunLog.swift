@@ -23,7 +23,9 @@ extension Logger {
             let (figures, letters) = (record.figures, record.deadLetters)
             for warning in figures.warnings ?? [] { log.warning("run \(id): \(warning)") }
             let isInterrupted = outcome == .cancelled && record.state == .queued
-            var line = "run \(id): \(isInterrupted ? "interrupted" : "\(outcome)"),"
+            // A stream's engine completes once its cancelled tasks have their results.
+            let shown: RunOutcome = record.state == .cancelled ? .cancelled : outcome
+            var line = "run \(id): \(isInterrupted ? "interrupted" : "\(shown)"),"
             line += " \(figures.pages) pages, \(figures.items) items"
             if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
             // A run without items would otherwise look successful.

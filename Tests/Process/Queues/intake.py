@@ -71,7 +71,9 @@ def test_a_task_waits_for_its_start_time_through_a_restart(lab):
 
 
 def test_cancelled_tasks_get_results_through_a_pause_and_a_kill(lab):
-    origin, node = lab.origin(), ready(stream_node(lab, SLOW))
+    origin, node = lab.origin(), ready(stream_node(lab, {"politeness": {"robots": "ignore"}}))
+    for host in (1, 2):
+        node.call("PATCH", f"/frontier/127.0.1.{host}", {"delay_ms": 600_000})
     tasks = [{"id": "done", "url": origin.url(1)}, {"id": "begun", "url": origin.url(2, pages=3)}]
     tasks += [{"id": str(n), "url": origin.url(1, "site", 1, n + 1)} for n in range(2_000)]
     tasks += [{"id": "far", "url": origin.url(3), "not_before": later(3600)}]
