@@ -64,7 +64,13 @@ struct RunCommand: AsyncParsableCommand {
         } catch {
             throw Self.refusal(error)
         }
-        node.reloads { try read() }
+        node.reloads {
+            do {
+                return try read()
+            } catch let ending as Ending {
+                throw NodeError.configuration(ending.message ?? "the configuration is invalid")
+            }
+        }
         let isAsked = Flag()
         let signals = Signals { count in
             isAsked.isSet = true

@@ -14,13 +14,14 @@ private func message(_ value: [UInt8], at offset: Int64, headers: [String: Strin
         timestampMs: offset)
 }
 
-private func single(_ id: String, host: String, at offset: Int64) -> BrokerMessage {
-    message(Array(#"{"module":"pages","id":"\#(id)","url":"http://\#(host)/"}"#.utf8), at: offset)
+private func single(_ id: String, host: String, module: String = "pages", at offset: Int64) -> BrokerMessage {
+    message(Array(#"{"module":"\#(module)","id":"\#(id)","url":"http://\#(host)/"}"#.utf8), at: offset)
 }
 
 /// One node, one topic, and hosts that each finish a number of tasks per second.
 private struct Simulation {
     var intake: BrokerIntakeMachine
+    var paused: NodeStreams.Name?
     var unread: [BrokerMessage] = []
     var postponed: [(message: BrokerMessage, dueTick: Int)] = []
     var unacknowledged: Set<Int64> = []
@@ -40,7 +41,10 @@ private struct Simulation {
             let now = BrokerIntakeMachine.Time(
                 loop: LoopInstant(nanoseconds: 0).advanced(byMs: tick * 1_000),
                 wall: WallClockInstant(milliseconds: Int64(tick) * 1_000))
-            var arrived = intake.advance(to: now)
+            for each in intake.advance(to: now) {
+                _ = intake.receive(try StreamMessage(each), wasParked: true, at: now)
+            }
+            var arrived: [BrokerMessage] = []
             if !intake.isFull {
                 arrived += postponed.filter { $0.dueTick <= tick }.map(\.message) + unread.prefix(5_000)
                 deliveries += postponed.count { $0.dueTick <= tick }
@@ -48,11 +52,19 @@ private struct Simulation {
                 unread = Array(unread.dropFirst(5_000))
             }
             for each in arrived {
-                guard let delayMs = intake.receive(try StreamMessage(each), at: now) else { continue }
+                guard let delayMs = intake.receive(try StreamMessage(each), wasParked: false, at: now) else {
+                    continue
+                }
                 postponed.append((each, tick + delayMs / 1_000))
             }
-            for task in intake.take(for: stream, limit: .max, at: now.loop) {
-                running[task.task.url, default: []].append(task)
+            for name in intake.waitingStreams {
+                let tasks = intake.take(for: name, limit: .max, at: now.loop)
+                if name == paused {
+                    if !tasks.isEmpty { intake.refused(tasks, by: name, at: now) }
+                } else {
+                    intake.accepted(by: name)
+                    for task in tasks { running[task.task.url, default: []].append(task) }
+                }
             }
             for (url, tasks) in running {
                 let ended = Array(tasks.prefix(rate(url)))
@@ -85,13 +97,49 @@ private struct Simulation {
 
         node.deliveries = 0
         try node.advance(seconds: 200) { _ in 1 }
-        #expect(node.finished.count >= 205 && node.deliveries < 400)
+        #expect(node.finished.count >= 205 && node.deliveries < 1_000)
         // Older tasks go first, apart from a batch that overtakes another.
         #expect(node.finished.compactMap { Int($0.id) }.count { $0 < 400 } > 190)
 
         try node.advance(seconds: 400) { _ in 500 }
         #expect(Set(node.finished.map(\.id)).count == 16_001 && node.finished.count == 16_001)
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0 && !node.intake.isFull)
+    }
+
+    @Test(arguments: [true, false]) func aPausedStreamHoldsUpNoOther(canPostpone: Bool) throws {
+        var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone), paused: stream)
+        for number in 0..<16_000 {
+            node.publish { single("\(number)", host: "h\(number % 900).test", at: $0) }
+        }
+        node.publish { single("other", host: "other.test", module: "other", at: $0) }
+        try node.advance(seconds: 20) { _ in 10 }
+        #expect(node.finished.map(\.id) == ["other"])
+        node.paused = nil
+        try node.advance(seconds: 40) { _ in 10 }
+        #expect(Set(node.finished.map(\.id)).count == 16_001 && node.finished.count == 16_001)
+        #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0)
+    }
+
+    @Test func aTrickleForASlowHostLeavesFewParkedBatches() throws {
+        var node = Simulation(intake: BrokerIntakeMachine(canPostpone: false))
+        for second in 0..<200 {
+            for number in 0..<20 { node.publish { single("\(second)-\(number)", host: "slow.test", at: $0) } }
+            try node.advance(seconds: 1) { _ in 0 }
+        }
+        try node.advance(seconds: 5) { _ in 0 }
+        let offset = node.offset
+        try node.advance(seconds: 20) { _ in 0 }
+        #expect(node.unacknowledged.count < 130 && node.offset == offset)
+        try node.advance(seconds: 100) { _ in 500 }
+        #expect(node.finished.count == 4_000 && node.unacknowledged.isEmpty)
+    }
+
+    @Test func aHostThatBecomesFastGetsItsBacklogSoon() throws {
+        var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
+        for number in 0..<16_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
+        try node.advance(seconds: 20) { _ in 0 }
+        try node.advance(seconds: 45) { _ in 5_000 }
+        #expect(node.finished.count == 16_000)
     }
 
     @Test(arguments: [true, false]) func scheduledTasksStartInTime(canPostpone: Bool) throws {

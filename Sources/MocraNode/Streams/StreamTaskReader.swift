@@ -57,7 +57,10 @@ enum StreamTaskReader {
         let bytes = Array(text.uppercased().utf8)
         let zoneStart = bytes.count - (bytes.last == UInt8(ascii: "Z") ? 1 : 6)
         guard zoneStart >= 19, bytes[19..<zoneStart].allSatisfy({ ASCII.isDigit($0) || $0 == 0x2E }),
-            let local = WallClockInstant(archived: String(decoding: bytes[..<zoneStart], as: UTF8.self) + "Z")
+            let local = WallClockInstant(
+                archived: String(decoding: bytes[..<zoneStart], as: UTF8.self) + "Z"),
+            // A day that the month lacks has become one of the next month.
+            local.description.utf8.starts(with: bytes[..<10])
         else { return nil }
         let zone = String(decoding: bytes[zoneStart...], as: UTF8.self)
         if zone == "Z" { return local }

@@ -67,6 +67,7 @@ def test_a_task_waits_for_its_start_time_through_a_restart(lab):
     assert origin.requests("soon")[0].time - began > 2.9 and not origin.requests("far")
     bad = [{"priority": 1001}, {"priority": "1"}, {"not_before": 5}, {"not_before": later(400 * 86400)}]
     bad += [{"not_before": text} for text in ("2030-01-01T00:00:00", "2030-01-01T00:00:00+25:00", "")]
+    bad += [{"not_before": "2020-02-31T00:00:00Z"}]
     assert set(verdicts(node, [each | {"url": origin.url(1)} for each in bad])) == {"refused"}
 
 
@@ -161,6 +162,42 @@ def test_a_slow_host_holds_up_no_other_on_nats(lab):
 
 def test_a_slow_host_holds_up_no_other_on_kafka(lab):
     check_slow_host(lab, Kafka(lab))
+
+
+def test_invalid_tasks_of_a_broker_get_one_result_each(lab):
+    broker, origin = NATS(lab), lab.origin()
+    ready(broker_node(lab, broker, "node"))
+    publish(broker, [message(id="known", url=origin.url(1))])
+    wait_until("the first result", lambda: ended(broker))
+    publish(broker, [message(id="known", url="no url")])
+    publish(broker, [message(acount="a", tasks=[{"id": "in batch", "url": origin.url(1)}])])
+    wait_until("the batch's result", lambda: "in batch" in ended(broker))
+    assert [each["state"] for each in published(broker, "results")] == ["completed", "refused"]
+    assert "acount" in ended(broker)["in batch"]["message"]
+
+
+def test_tasks_wait_while_a_reload_has_removed_the_stream(lab):
+    broker, origin = NATS(lab), lab.origin()
+    node = broker_node(lab, broker, "node")
+    node.configure(SLOW)
+    ready(node)
+    publish(broker, [message(id=n, url=origin.url(1, "site", 1, n)) for n in range(2)])
+    wait_until("the first result", lambda: ended(broker))
+    plain = stream_module() | {"start": [origin.url(9)]}
+    del plain["stream"]
+    node.configure({"modules": [plain]})
+    node.write_config()
+    node.post("/control/reload")
+    publish(broker, [message(id="later", url=origin.url(2))])
+    wait_until("the warning", lambda: "are waiting: module" in node.log)
+    node.configure({"modules": [{"name": "no steps"}]})
+    node.write_config()
+    assert node.request("POST", "/control/reload").status == 409
+    node.configure({"modules": [stream_module()]})
+    node.write_config()
+    node.post("/control/reload")
+    wait_until("its result", lambda: "later" in ended(broker))
+    assert ended(broker)["later"]["state"] == "completed"
 
 
 def check_second_node(lab, broker):

@@ -68,8 +68,12 @@ struct TaskIntake: Sendable {
                 stream.backlog.withLock { $0.opened(key, host: host) }
             }
             for (tag, reason) in refused { frontier.warn(.taskRefused(tag.id, reason: reason), &batch) }
+            // An id gets one result, so an invalid copy of a known task gets none.
+            let areNew = refused.isEmpty ? [] : try stream.ledger.areUnknown(refused.map(\.tag.key), at: now)
             records = stream.ledger.items(
-                refused.map { TaskResult(refused: $0.tag, reason: $0.reason, at: now) })
+                zip(refused, areNew).filter(\.1).map {
+                    TaskResult(refused: $0.0.tag, reason: $0.0.reason, at: now)
+                })
             receipt.value = .verdicts(verdicts)
             return try frontier.admit(found, parentLog: 0, &batch)
         }

@@ -81,19 +81,23 @@ final class TaskLedger: Sendable {
         -> [Bool]
     {
         let keys = tags.map(\.key)
-        // A task that ends between these two reads counts as open in the first.
-        var areNew = areOpen(keys).areOpen.map(!)
-        let known = try results.results(of: keys, at: now)
+        var areNew = try areUnknown(keys, at: now)
         state.withLock { state in
             for index in keys.indices where areNew[index] {
-                areNew[index] =
-                    known[index] == nil && state.acceptedAt.updateValue(now, forKey: keys[index]) == nil
+                areNew[index] = state.acceptedAt.updateValue(now, forKey: keys[index]) == nil
             }
         }
         for index in keys.indices where areNew[index] {
             TaskRows.putOpen(keys[index], tags[index], host: hosts[index], at: now, &batch)
         }
         return areNew
+    }
+
+    /// Whether each task is neither unfinished nor has a result.
+    func areUnknown(_ keys: [TaskKey], at now: WallClockInstant) throws(StoreError) -> [Bool] {
+        // A task that ends between these two reads counts as open in the first.
+        let areOpen = areOpen(keys).areOpen
+        return zip(areOpen, try results.results(of: keys, at: now)).map { !$0 && $1 == nil }
     }
 
     /// Ends a task's first page that leads to no other, which needs no page row.

@@ -86,12 +86,14 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         ledger = try TaskLedger(rows, results, resultSource: source, lastSequence: durable.outbox.openedAt)
         // The shards of a cluster share their sinks, and a task's items and result may be on different ones.
         guard shards == nil else { return }
-        for case let sink as any ServerSink in context.plan.itemSinks {
+        let resultIndex = options.resultSink.flatMap(context.routing.names.firstIndex)
+        for case (let index, let sink as any ServerSink) in context.plan.itemSinks.enumerated()
+        where index != resultIndex {
             sink.sender.refused.observe { [refusals] in refusals.add(item: $0) }
         }
         durable.outbox.positionRows.withLock { [refusals] in $0 = refusals.store }
-        if let name = options.resultSink, let index = context.routing.names.firstIndex(of: name) {
-            durable.outbox.follower.withLock { [refusals] in $0 = (index, refusals.amend) }
+        if let resultIndex {
+            durable.outbox.follower.withLock { [refusals] in $0 = (resultIndex, refusals.amend) }
         }
     }
 
@@ -122,9 +124,10 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
                 .generate, "a task cannot pass an input to a step: follow a request instead")
         case .commit where !attempt.output.items.isEmpty:
             attempt.output.replaceItems(with: tag.added(to: attempt.output.items))
-        case .filter(.withdrawn) where withdrawals.isLeaving(tag.key):
+        // A first page can end before its fetch stage, such as when its host is dropped.
+        case .filter where leaves(tag), .deadLetter where leaves(tag):
             (attempt.participant, attempt.hasStepSeenFailure) = (WithdrawalCommit(tag.key, self), true)
-            return verdict
+            return .filter(.withdrawn)
         // A list's step would otherwise report the cancellation as the site's failure.
         case .filter(.withdrawn) where isCancelled: attempt.hasStepSeenFailure = true
         case .commit, .filter, .deadLetter: break
@@ -132,6 +135,10 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         }
         attempt.participant = TaskPageCommit(verdict, attempt, tag, self)
         return verdict
+    }
+
+    private func leaves(_ tag: TaskTag) -> Bool {
+        shards == nil && tag.page == nil && withdrawals.startOrLeave(tag.key)
     }
 
     /// Whether a task stays on its own site. Its URL may redirect anywhere.

@@ -40,20 +40,22 @@ final class TaskWithdrawals: FetchStage, Sendable {
         }
     }
 
-    func isLeaving(_ key: TaskKey) -> Bool { phases.withLock { $0[key] == .leaving } }
+    /// Decides a task's fate when its first page has its turn. Returns whether it leaves.
+    func startOrLeave(_ key: TaskKey) -> Bool {
+        phases.withLock { phases in
+            let leaves = (phases[key] ?? .started) != .started
+            phases[key] = leaves ? .leaving : .started
+            return leaves
+        }
+    }
 
     /// Call it once the ledger no longer has the task.
     func ended(_ key: TaskKey) { phases.withLock { $0[key] = nil } }
 
     func prepare(_ attempt: Attempt) -> StageResult {
-        guard let tag = TaskTag(attempt.entry.payload.request), tag.page == nil else { return .next }
-        let key = tag.key
-        let leaves = phases.withLock { phases in
-            let leaves = (phases[key] ?? .started) != .started
-            phases[key] = leaves ? .leaving : .started
-            return leaves
+        guard let tag = TaskTag(attempt.entry.payload.request), tag.page == nil, startOrLeave(tag.key) else {
+            return .next
         }
-        guard leaves else { return .next }
         attempt.host.spare()
         return .end(.filter(.withdrawn))
     }

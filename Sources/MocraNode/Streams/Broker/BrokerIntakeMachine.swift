@@ -17,6 +17,17 @@ struct BrokerIntakeMachine: Sendable {
         let record: BrokerRecord
     }
 
+    /// An unbroken series of batches that a stream has refused.
+    private struct Refusals: Sendable {
+        let since: LoopInstant
+        var last: LoopInstant
+        var count: Int = 0
+
+        /// The series ends by itself if this node has no task left to try.
+        func isOver(at now: LoopInstant) -> Bool { last.milliseconds(to: now) > 15_000 }
+        var blocksStream: Bool { since.milliseconds(to: last) >= 2_000 }
+    }
+
     /// The unfinished tasks at which the node stops reading.
     static let capacity: (tasks: Int, bytes: Int) = (10_000, 32 << 20)
     /// The same for the deferred batches that it holds, on a broker that cannot take them back.
@@ -32,6 +43,10 @@ struct BrokerIntakeMachine: Sendable {
     private var deferringHosts: Set<BrokerTask.Host> = []
     private var load: (tasks: Int, bytes: Int) = (0, 0)
     private var parkedBytes: Int = 0
+    private var refusals: [NodeStreams.Name: Refusals] = [:]
+    /// The tasks in the deferred batches that this node holds, or has seen lately.
+    private(set) var deferredCount: Int = 0
+    private var batchCount: Int = 0
 
     init(canPostpone: Bool) { self.canPostpone = canPostpone }
 
@@ -42,26 +57,30 @@ struct BrokerIntakeMachine: Sendable {
 
     var waitingStreams: [NodeStreams.Name] { Array(waitingHosts.keys) }
 
-    /// The tasks in the deferred batches that this node holds, or has seen lately.
-    var deferredCount: Int {
-        deferringHosts.reduce(0) { sum, host in hosts[host]?.batches.reduce(sum) { $0 + $1.taskCount } ?? sum
-        }
-    }
+    private var hasRoom: Bool { 2 * load.tasks < Self.capacity.tasks && 2 * load.bytes < Self.capacity.bytes }
+
+    /// The longest delay of a batch. It keeps the broker's traffic under about 7 batches and 1,300 tasks a
+    /// second, and lets a host that has become fast get its backlog soon.
+    private var delayMsMax: Int { max(5_000, batchCount * 150, deferredCount * 3 / 4) }
 
     // MARK: Messages
 
     /// Takes a message. Returns a delay in milliseconds if it is a batch that must go back to the broker.
-    mutating func receive(_ content: StreamMessage, at now: Time) -> Int? {
+    ///
+    /// - Parameter wasParked: Whether it comes from `advance`. It is then always unpacked.
+    mutating func receive(_ content: StreamMessage, wasParked: Bool, at now: Time) -> Int? {
         let tasks = content.tasks.map {
             BrokerTask($0.task, source: $0.source, of: content, number: messages.nextNumber)
         }
-        if content.isBatch, let first = tasks.min(by: { $0.order.timeMs < $1.order.timeMs }) {
-            let (host, position) = (queue(of: first, at: now), content.message.position)
-            change(host) { $0.removeBatches { $0.position == position && $0.parked == nil } }
+        if content.isBatch, !wasParked, let first = tasks.min(by: { $0.order.timeMs < $1.order.timeMs }) {
+            for kind in [first.host.kind, .scheduled, .blocked] where canPostpone {
+                change(BrokerTask.Host(stream: content.stream, kind: kind)) {
+                    $0.returned($0.order(of: first), content.message.position)
+                }
+            }
+            let host = queue(of: first, at: now)
             let order = (hosts[host] ?? HostIntakeMachine(host.kind)).order(of: first)
-            if host.kind == .scheduled
-                || content.isDeferred && hosts[host]?.wants(order, at: now.loop) == false
-            {
+            if host.kind.isMixed || content.isDeferred && hosts[host]?.wants(order, at: now.loop) == false {
                 return hold(content, order, for: host, at: now)
             }
         }
@@ -84,29 +103,48 @@ struct BrokerIntakeMachine: Sendable {
             scheduledMs = min(waitMs, HostIntakeMachine.postponeMsMax)
             batch.expiresAt = scheduledMs.map { now.loop.advanced(byMs: $0) }
         }
-        let delayMs = change(host) { $0.hold(batch, at: now.loop) }
+        let delayMs = change(host) { [delayMsMax] in $0.hold(batch, delayMsMax: delayMsMax, at: now.loop) }
         return canPostpone ? scheduledMs ?? delayMs : nil
     }
 
-    /// Moves the scheduled tasks that are due to their hosts. Returns the parked batches whose turn has come,
-    /// which must be received again.
+    /// Moves the tasks that are due, or no longer blocked, to their hosts. Returns the parked batches whose
+    /// turn has come, which must be received again.
     mutating func advance(to now: Time) -> [BrokerMessage] {
+        refusals = refusals.filter { !$0.value.isOver(at: now.loop) }
         let dueMs = now.wall.milliseconds + Self.leadMs
-        for (stream, kinds) in waitingHosts where kinds.contains(.scheduled) {
-            let due = change(BrokerTask.Host(stream: stream, kind: .scheduled)) { $0.takeDue(timeMs: dueMs) }
-            for task in due { change(task.host) { $0.add(task, at: now.loop) } }
-        }
-        var wanted: [BrokerMessage] = []
-        for host in deferringHosts {
-            let removed = change(host) { machine -> [HostIntakeMachine.Batch] in
-                machine.removeBatches { $0.expiresAt.map { $0 < now.loop } ?? false }
-                guard let first = machine.batches.first, first.parked != nil,
-                    host.kind == .scheduled
-                        ? first.order.timeMs <= dueMs : machine.wants(first.order, at: now.loop)
-                else { return [] }
-                return machine.removeBatches { $0.position == first.position }
+        for (stream, kinds) in waitingHosts {
+            var due: [BrokerTask] = []
+            if kinds.contains(.scheduled) {
+                due = change(BrokerTask.Host(stream: stream, kind: .scheduled)) { $0.takeDue(timeMs: dueMs) }
             }
-            wanted += removed.compactMap(\.parked)
+            if kinds.contains(.blocked), !isBlocked(stream) {
+                due += change(BrokerTask.Host(stream: stream, kind: .blocked)) {
+                    $0.takeWaiting { _ in true }
+                }
+            }
+            for task in due { change(queue(of: task, at: now)) { $0.add(task, at: now.loop) } }
+        }
+        guard canPostpone else { return unpark(dueMs: dueMs, at: now.loop) }
+        for host in deferringHosts {
+            change(host) { $0.removeBatches { $0.expiresAt.map { $0 < now.loop } ?? false } }
+        }
+        return []
+    }
+
+    private mutating func unpark(dueMs: Int64, at now: LoopInstant) -> [BrokerMessage] {
+        var wanted: [BrokerMessage] = []
+        for host in deferringHosts where !isBlocked(host.stream) {
+            let mayJoin = hasRoom && wanted.isEmpty
+            wanted += change(host) { [hasRoom] machine -> [HostIntakeMachine.Batch] in
+                let order = machine.batches[0].order
+                let isWanted =
+                    switch host.kind {
+                    case .scheduled: order.timeMs <= dueMs
+                    case .blocked: hasRoom
+                    case .site, .irregular: machine.wants(order, at: now)
+                    }
+                return isWanted ? [machine.removeFirstBatch()] : mayJoin ? machine.removeSmallBatches() : []
+            }.compactMap(\.parked)
         }
         for message in wanted { parkedBytes -= message.record.value.count }
         return wanted
@@ -157,13 +195,33 @@ struct BrokerIntakeMachine: Sendable {
         count(held, by: 1)
     }
 
-    /// The run has refused a batch as a whole, perhaps only because of its largest host.
-    mutating func refused(_ tasks: [BrokerTask], at now: Time) {
+    /// The stream has stored a task.
+    mutating func accepted(by stream: NodeStreams.Name) { refusals[stream] = nil }
+
+    /// The run has not taken these tasks, perhaps only because of their largest host.
+    mutating func refused(_ tasks: [BrokerTask], by stream: NodeStreams.Name, at now: Time) {
+        var series = refusals[stream] ?? Refusals(since: now.loop, last: now.loop)
+        (series.last, series.count) = (now.loop, series.count + 1)
+        refusals[stream] = series
         left(tasks, haveEnded: false, at: now.loop)
         restore(tasks, at: now)
+        guard !series.blocksStream else { return block(stream, probe: series.count, at: now.loop) }
         let counts = Dictionary(tasks.map { ($0.host, 1) }, uniquingKeysWith: +)
         guard counts.count > 1, let host = counts.max(by: { $0.value < $1.value })?.key else { return }
         change(host) { $0.rest(until: now.loop.advanced(byMs: 1_000)) }
+    }
+
+    /// Collects a stream's waiting tasks so that they can be deferred together. One is tried again.
+    private mutating func block(_ stream: NodeStreams.Name, probe: Int, at now: LoopInstant) {
+        let blocked = BrokerTask.Host(stream: stream, kind: .blocked)
+        for case .site(let hash) in waitingHosts[stream] ?? [] {
+            let tasks = change(BrokerTask.Host(stream: stream, kind: .site(hash))) {
+                $0.takeWaiting { _ in true }
+            }
+            change(blocked) { for task in tasks { $0.add(task, at: now) } }
+        }
+        guard let task = change(blocked, { $0.takeOne(number: probe) }) else { return }
+        change(task.host) { $0.add(task, at: now) }
     }
 
     // MARK: Deferring
@@ -172,9 +230,16 @@ struct BrokerIntakeMachine: Sendable {
     mutating func takeExcess(at now: LoopInstant) -> [Deferral] {
         var deferrals: [Deferral] = []
         for host in hostsWithWaitingTasks {
-            for tasks in change(host, { $0.takeExcess(at: now) }) {
+            // A blocked stream's tasks stay while they are in no other stream's way.
+            if host.kind == .blocked, hasRoom { continue }
+            let excess = change(host) { [messages] machine in
+                machine.takeExcess(at: now) { task in
+                    messages[task.message].flatMap { $0.key == nil ? nil : $0.position.partition } ?? -1
+                }
+            }
+            for tasks in excess {
                 count(tasks, by: -1)
-                deferrals.append(deferral(of: tasks, isForHost: host.kind != .scheduled))
+                deferrals.append(deferral(of: tasks, isForHost: !host.kind.isMixed))
             }
         }
         return deferrals
@@ -198,12 +263,18 @@ struct BrokerIntakeMachine: Sendable {
         waitingHosts.flatMap { stream, kinds in kinds.map { BrokerTask.Host(stream: stream, kind: $0) } }
     }
 
+    private func isBlocked(_ stream: NodeStreams.Name) -> Bool {
+        !refusals.isEmpty && refusals[stream]?.blocksStream == true
+    }
+
     private func queue(of task: BrokerTask, at now: Time) -> BrokerTask.Host {
-        guard let start = task.task.notBefore, task.host.kind != .irregular,
-            case let waitMs = start.milliseconds - now.wall.milliseconds, waitMs > Self.leadMs,
-            waitMs <= StreamTask.waitMsMax
-        else { return task.host }
-        return BrokerTask.Host(stream: task.host.stream, kind: .scheduled)
+        guard task.host.kind != .irregular else { return task.host }
+        let waitMs = task.task.notBefore.map { $0.milliseconds - now.wall.milliseconds } ?? 0
+        if waitMs > Self.leadMs, waitMs <= StreamTask.waitMsMax {
+            return BrokerTask.Host(stream: task.host.stream, kind: .scheduled)
+        }
+        return isBlocked(task.host.stream)
+            ? BrokerTask.Host(stream: task.host.stream, kind: .blocked) : task.host
     }
 
     private mutating func count(_ tasks: [BrokerTask], by sign: Int) {
@@ -218,7 +289,10 @@ struct BrokerIntakeMachine: Sendable {
     {
         var machine = hosts.removeValue(forKey: host) ?? HostIntakeMachine(host.kind)
         let (hadWaiting, hadBatches) = (!machine.waiting.isEmpty, !machine.batches.isEmpty)
+        let before = (batches: machine.batches.count, tasks: machine.deferredCount)
         let value = body(&machine)
+        batchCount += machine.batches.count - before.batches
+        deferredCount += machine.deferredCount - before.tasks
         if hadWaiting, machine.waiting.isEmpty {
             waitingHosts[host.stream]?.remove(host.kind)
             if waitingHosts[host.stream]?.isEmpty == true { waitingHosts[host.stream] = nil }

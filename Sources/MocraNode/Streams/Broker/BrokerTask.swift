@@ -10,8 +10,13 @@ final class BrokerTask: Sendable {
             case site(UInt64)
             /// The tasks whose start time is not near.
             case scheduled
+            /// The tasks of a stream that takes none at the moment.
+            case blocked
             /// Tasks that the run will refuse, and that might not fit a batch. They never wait.
             case irregular
+
+            /// Whether its tasks are of any hosts, and move to those before they go to the run.
+            var isMixed: Bool { self == .scheduled || self == .blocked }
         }
 
         let stream: NodeStreams.Name

@@ -17,11 +17,17 @@ struct HostIntakeMachine: Sendable {
         var parked: BrokerMessage?
         /// For one that went back to the broker: by then it has returned, or has gone to another node.
         var expiresAt: LoopInstant?
+
+        fileprivate var isSmall: Bool { taskCount < 250 && parked?.record.value.count ?? .max < 32 << 10 }
     }
 
     static let postponeMsMax: Int = 900_000
     private static let windowMin: Int = 32
     private static let windowMs: Double = 10_000
+    /// A fast host leaves room for the others, and for a node that joins.
+    private static let activeMax: Int = 2_500
+    /// Well above the number of small batches that `takeExcess` makes of any backlog.
+    private static let smallBatchesMax: Int = 24
     /// A host gets this long to show its rate before any of its tasks are deferred.
     private static let patienceMs: Int = 2_000
     private static let batchMax: (tasks: Int, bytes: Int) = (1_000, 128 << 10)
@@ -37,6 +43,8 @@ struct HostIntakeMachine: Sendable {
     private var restsUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Sorted.
     private(set) var batches: [Batch] = []
+    /// The tasks in `batches`.
+    private(set) var deferredCount: Int = 0
 
     init(_ kind: BrokerTask.Host.Kind) { self.kind = kind }
 
@@ -62,8 +70,8 @@ struct HostIntakeMachine: Sendable {
 
     /// The tasks that may go to the run now.
     mutating func take(limit: Int, at now: LoopInstant) -> [BrokerTask] {
-        guard kind != .scheduled, restsUntil <= now else { return [] }
-        let free = kind == .irregular ? limit : max(0, window(at: now) - activeCount)
+        guard !kind.isMixed, restsUntil <= now else { return [] }
+        let free = kind == .irregular ? limit : max(0, min(window(at: now), Self.activeMax) - activeCount)
         let taken = removeFirst(min(limit, free))
         activeCount += taken.count
         return taken
@@ -72,6 +80,11 @@ struct HostIntakeMachine: Sendable {
     /// Removes the scheduled tasks whose time is not after `timeMs`.
     mutating func takeDue(timeMs: Int64) -> [BrokerTask] {
         removeFirst(count(upTo: BrokerTask.Order(priority: 0, timeMs: timeMs)))
+    }
+
+    /// Removes one waiting task. Consecutive numbers select different ones.
+    mutating func takeOne(number: Int) -> BrokerTask? {
+        waiting.isEmpty ? nil : waiting.remove(at: number &* 7_919 % waiting.count)
     }
 
     mutating func takeWaiting(where isMeant: (BrokerTask) -> Bool) -> [BrokerTask] {
@@ -95,29 +108,34 @@ struct HostIntakeMachine: Sendable {
 
     /// Removes the tasks that the host will not reach soon, in batches. Later batches are larger, so a long
     /// backlog is few messages, and a large batch is split again when its turn comes.
-    mutating func takeExcess(at now: LoopInstant) -> [[BrokerTask]] {
+    ///
+    /// - Parameter group: Tasks of different hosts share a batch only if this is equal for them.
+    mutating func takeExcess(at now: LoopInstant, group: (BrokerTask) -> Int32) -> [[BrokerTask]] {
         let window = window(at: now)
-        let keptCount = kind == .scheduled ? 0 : window
+        let keptCount = kind.isMixed ? 0 : window
         guard kind != .irregular, waiting.count >= keptCount + window / 2,
             waitingSince.milliseconds(to: now) >= Self.patienceMs
         else { return [] }
-        var rest = waiting[keptCount...]
+        let rest = Array(waiting[keptCount...])
         waiting = Array(waiting[..<keptCount])
-        var ahead =
-            rest.first.map { first in
-                batches.prefix { $0.order <= order(of: first) }.reduce(0) { $0 + $1.taskCount }
-            } ?? 0
-        var excess: [[BrokerTask]] = []
+        let groups = kind.isMixed ? Array(Dictionary(grouping: rest, by: group).values) : [rest]
+        return groups.flatMap { split($0[...], sizeMin: kind == .blocked ? .max : window / 2) }
+    }
+
+    private func split(_ tasks: ArraySlice<BrokerTask>, sizeMin: Int) -> [[BrokerTask]] {
+        guard let first = tasks.first.map(order) else { return [] }
+        var ahead = batches.prefix { $0.order <= first }.reduce(0) { $0 + $1.taskCount }
+        var (rest, parts): (ArraySlice<BrokerTask>, [[BrokerTask]]) = (tasks, [])
         while !rest.isEmpty {
             var bytes = 0
-            let batch = rest.prefix(min(Self.batchMax.tasks, max(window / 2, ahead / 2))).prefix { task in
+            let batch = rest.prefix(min(Self.batchMax.tasks, max(sizeMin, ahead / 2))).prefix { task in
                 defer { bytes += task.task.byteCount }
                 return bytes < Self.batchMax.bytes - 2 * StreamTask.metaBytesMax
             }
-            excess.append(Array(batch))
+            parts.append(Array(batch))
             (ahead, rest) = (ahead + batch.count, rest.dropFirst(batch.count))
         }
-        return excess
+        return parts
     }
 
     /// Whether a batch has tasks that the host will reach soon.
@@ -127,22 +145,50 @@ struct HostIntakeMachine: Sendable {
 
     /// Records a batch that the host does not want yet. Returns when it should return from the broker, in
     /// milliseconds. The oldest ones return most often, so they are used first, also by a node that joins.
-    @discardableResult
-    mutating func hold(_ batch: Batch, at now: LoopInstant) -> Int {
-        let rank = batches.prefix { ($0.order, $0.position.offset) < (batch.order, batch.position.offset) }
-            .count
-        let delayMs = min(Self.postponeMsMax, (rank + 1) * Int(Self.windowMs) / 2)
+    mutating func hold(_ batch: Batch, delayMsMax: Int, at now: LoopInstant) -> Int {
+        let rank = rank(of: batch.order, batch.position)
+        let delayMs = min(Self.postponeMsMax, delayMsMax, (rank + 1) * Int(Self.windowMs) / 2)
         var batch = batch
         if batch.parked == nil { batch.expiresAt = batch.expiresAt ?? now.advanced(byMs: delayMs + 2_000) }
         batches.insert(batch, at: rank)
+        deferredCount += batch.taskCount
         return delayMs
+    }
+
+    /// Forgets a batch that has returned from the broker.
+    mutating func returned(_ order: BrokerTask.Order, _ position: BrokerPosition) {
+        let rank = rank(of: order, position)
+        guard rank < batches.count, batches[rank].position == position, batches[rank].parked == nil else {
+            return
+        }
+        deferredCount -= batches.remove(at: rank).taskCount
+    }
+
+    mutating func removeFirstBatch() -> Batch {
+        deferredCount -= batches[0].taskCount
+        return batches.removeFirst()
     }
 
     @discardableResult
     mutating func removeBatches(where isMeant: (Batch) -> Bool) -> [Batch] {
         let removed = batches.filter(isMeant)
         if !removed.isEmpty { batches.removeAll(where: isMeant) }
+        for batch in removed { deferredCount -= batch.taskCount }
         return removed
+    }
+
+    /// Removes a partition's small parked batches if it has many, so that they can be joined. Each one is a
+    /// gap in the partition's checkpoint, whose size is limited.
+    mutating func removeSmallBatches() -> [Batch] {
+        guard batches.count >= Self.smallBatchesMax else { return [] }
+        let counts = Dictionary(
+            batches.filter(\.isSmall).map { ($0.position.partition, 1) }, uniquingKeysWith: +)
+        guard let partition = counts.first(where: { $0.value >= Self.smallBatchesMax })?.key else {
+            return []
+        }
+        let small = batches.filter { $0.isSmall && $0.position.partition == partition }
+        let offsets = Set(small.prefix(Self.smallBatchesMax).map(\.position.offset))
+        return removeBatches { $0.position.partition == partition && offsets.contains($0.position.offset) }
     }
 
     // MARK: Helpers
@@ -155,10 +201,18 @@ struct HostIntakeMachine: Sendable {
 
     /// The number of waiting tasks that do not come after `limit`.
     private func count(upTo limit: BrokerTask.Order) -> Int {
-        var (low, high) = (0, waiting.count)
+        Self.prefixCount(of: waiting) { order(of: $0) <= limit }
+    }
+
+    private func rank(of order: BrokerTask.Order, _ position: BrokerPosition) -> Int {
+        Self.prefixCount(of: batches) { ($0.order, $0.position.offset) < (order, position.offset) }
+    }
+
+    private static func prefixCount<Element>(of sorted: [Element], while isBefore: (Element) -> Bool) -> Int {
+        var (low, high) = (0, sorted.count)
         while low < high {
             let middle = (low + high) / 2
-            if order(of: waiting[middle]) <= limit { low = middle + 1 } else { high = middle }
+            if isBefore(sorted[middle]) { low = middle + 1 } else { high = middle }
         }
         return low
     }

@@ -64,7 +64,7 @@ actor StreamConsumer {
         while let event = await group.receive(limit: Self.batchMax) {
             preconditionIsolated()
             switch event {
-            case .messages(let messages): await deadLetter(receive(messages), .decode)
+            case .messages(let messages): await deadLetter(receive(messages, wereParked: false), .decode)
             case .assigned(let partitions):
                 if !partitions.isEmpty {
                     log.info("reading \(letters.streamTopic), partitions \(partitions.sorted())")
@@ -91,11 +91,11 @@ actor StreamConsumer {
     private typealias Refusal = (message: Int, source: [UInt8], reason: String)
 
     /// Returns the messages that cannot be read.
-    private func receive(_ messages: [BrokerMessage]) -> [Refusal] {
+    private func receive(_ messages: [BrokerMessage], wereParked: Bool) -> [Refusal] {
         var (invalid, now): ([Refusal], BrokerIntakeMachine.Time) = ([], now)
         for message in messages {
             do throws(StreamTaskReader.Invalid) {
-                if let delayMs = intake.receive(try StreamMessage(message), at: now) {
+                if let delayMs = intake.receive(try StreamMessage(message), wasParked: wereParked, at: now) {
                     group.postpone(message.position, byMs: delayMs)
                 }
             } catch {
@@ -122,7 +122,8 @@ actor StreamConsumer {
         {
             preconditionIsolated()
             let left = await store(batch, in: stream)
-            if !left.isEmpty { intake.refused(left, at: now) }
+            if left.count < batch.count { intake.accepted(by: stream) }
+            if !left.isEmpty { intake.refused(left, by: stream, at: now) }
             updatePause()
             // Cancellation ends the loop.
             if !left.isEmpty { try? await Task.sleep(for: .milliseconds(Self.tickMs)) }
@@ -135,6 +136,11 @@ actor StreamConsumer {
         do throws(NodeError) {
             _ = try streams.options(of: stream.module)
         } catch {
+            // After a reload, the messages of the run's unfinished tasks must still wait for it.
+            if await streams.manager.read({ $0.standingRun(stream)?.state.isOver }) == false {
+                streams.manager.intakeRefusals.note("\(error)", for: stream, log)
+                return batch
+            }
             refusal = "\(error)"
         }
         if let refusal {
@@ -198,7 +204,7 @@ actor StreamConsumer {
             for (run, entry) in stored where entry.checkAt <= .now() { await acknowledgeDelivered(in: run) }
             if !revoking.isEmpty { await giveUpRevokedTasks() }
             // A parked batch has been read before.
-            _ = receive(intake.advance(to: now))
+            _ = receive(intake.advance(to: now), wereParked: true)
             deferExcess()
         } while (try? await Ticks.next(every: .milliseconds(Self.tickMs))) != nil
     }

@@ -46,12 +46,18 @@ struct StreamMessage: Sendable {
             return
         }
         isBatch = true
-        try StreamTaskReader.check(root, known: Self.envelopeFields + ["tasks"])
         guard batch.kind == .array, batch.count > 0 else {
             throw .init(reason: "tasks must be an array of tasks")
         }
+        var problem: String?
+        do {
+            try StreamTaskReader.check(root, known: Self.envelopeFields + ["tasks"])
+        } catch {
+            problem = "its batch has an \(error.reason)"
+        }
         for (index, element) in batch.elements.enumerated() {
-            let task = Self.task(element, known: StreamTaskReader.fields) { "\(place())-\(index)" }
+            var task = Self.task(element, known: StreamTaskReader.fields) { "\(place())-\(index)" }
+            task.problem = problem ?? task.problem
             tasks.append((task, task.problem == nil ? nil : Self.batch(of: stream) { $0.value(element) }))
         }
     }
