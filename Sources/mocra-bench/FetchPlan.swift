@@ -1,4 +1,5 @@
 // What is to be fetched and how: the same for mocra itself and for the peers that run beside it.
+internal import MocraEngine
 internal import MocraFastPath
 
 struct FetchPlan: Sendable {
@@ -46,6 +47,7 @@ struct FetchPlan: Sendable {
 
     /// Opens a fetcher, and fetches once, so that what is wrong is said before a clock starts.
     func open(_ configuration: FetchConfiguration, tally: inout FetchTally) async throws -> Fetcher {
+        let name = Redaction.text(target.description)
         let fetcher: Fetcher
         let first: FetchResponse
         do throws(FetchError) {
@@ -53,19 +55,19 @@ struct FetchPlan: Sendable {
             first = try await fetcher.fetch(requests[0])
         } catch {
             throw BenchFailure(
-                "\(target): \(error.message)",
+                "\(name): \(error.message)",
                 isWrongUse: error.code == "TLS_CA_FILE" || error.kind == .config)
         }
         tally.count(status: first.status)
         // A list may hold missing pages on purpose, so only its totals are judged.
         guard (200..<300).contains(first.status) || requests.count > 1 else {
-            throw BenchFailure("\(target) returned status \(first.status); 2xx is expected")
+            throw BenchFailure("\(name) returned status \(first.status); 2xx is expected")
         }
         if version == .http2, !first.isHTTP2 {
-            throw BenchFailure("\(target) does not speak HTTP/2, which --http2 requires")
+            throw BenchFailure("\(name) does not speak HTTP/2, which --http2 requires")
         }
         if gzip, first.header("content-encoding") != "gzip" {
-            throw BenchFailure("\(target) is not sent as gzip, which --gzip requires")
+            throw BenchFailure("\(name) is not sent as gzip, which --gzip requires")
         }
         return fetcher
     }

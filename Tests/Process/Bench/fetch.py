@@ -90,6 +90,12 @@ def test_method_headers_and_body_are_sent_but_not_saved(lab: Lab) -> None:
         assert "X-Token" in text and "hush" not in text and "private words" not in text
 
 
+def test_a_refused_first_request_does_not_print_the_password(lab: Lab) -> None:
+    url = Server(lab, lambda _: 503).url.replace("//", "//user:hush@")
+    message = bench(lab, "fetch", "--url", url, code=1).stderr
+    assert "status 503" in message and "hush" not in message, message
+
+
 def test_lists_read_as_people_save_them(lab: Lab) -> None:
     forms = [
         ("{0}/a\n{0}/b\n", "utf-8"),
