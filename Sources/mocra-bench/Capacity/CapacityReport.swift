@@ -5,7 +5,15 @@ struct CapacityRow {
     var outcomes: [CapacityTurn.Outcome] = []
 
     var name: String { "\(workload.title), \(Display.count(loops, "loop"))" }
-    var series: Series { Series(name, CrawlSample.measures(of: outcomes.map(\.sample))) }
+
+    var series: Series {
+        var measures = CrawlSample.measures(of: outcomes.map(\.sample))
+        // A faster crawl queues more URLs in the same time.
+        for index in measures.indices where measures[index].name == CrawlMetric.peakMiB.rawValue {
+            measures[index].growsWith = CrawlMetric.pagesPerSecond.rawValue
+        }
+        return Series(name, measures)
+    }
 
     /// The limit of most rounds.
     var limit: Bottleneck {

@@ -7,28 +7,6 @@ struct MeasureChange {
         case unknown = "no spread"
     }
 
-    /// A mean and its uncertainty.
-    private struct Estimate {
-        let mean: Double
-        /// The squared standard error of the mean. Nil if there is only one value.
-        let variance: Double?
-        let degreesOfFreedom: Double
-
-        /// A single round takes its spread from its per-second samples.
-        init(_ measure: Measure) {
-            mean = measure.rounds.reduce(0, +) / Double(measure.rounds.count)
-            let values = measure.rounds.count > 1 ? measure.rounds : measure.samples?.first ?? []
-            let count = Double(values.count)
-            let center = values.reduce(0, +) / count
-            let squares = values.reduce(0) { $0 + ($1 - center) * ($1 - center) }
-            variance = count > 1 ? squares / (count - 1) / count : nil
-            degreesOfFreedom = count - 1
-        }
-    }
-
-    /// Student's t for a two-sided 95% interval, by degrees of freedom.
-    private static let quantiles: [Double] = [12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23]
-
     let before: Double
     let after: Double
     /// Nil unless both means are positive.
@@ -37,16 +15,14 @@ struct MeasureChange {
     let interval: ClosedRange<Double>?
     let verdict: Verdict
 
-    /// - Parameter threshold: The relative difference up to which the two count as equal.
-    init(from baseline: Measure, to candidate: Measure, better: Measure.Direction, threshold: Double) {
-        let old = Estimate(baseline)
-        let new = Estimate(candidate)
+    /// - Parameters:
+    ///   - margin: Half of the confidence interval, on the logarithmic scale if there is a ratio.
+    ///   - threshold: The relative difference up to which the two count as equal.
+    init(from old: Measure, to new: Measure, margin: Double?, threshold: Double) {
         before = old.mean
         after = new.mean
         ratio = before > 0 && after > 0 ? after / before : nil
-        // A ratio is tested on the logarithmic scale, where each standard error is relative to its mean.
         let difference = ratio.map { log($0) } ?? new.mean - old.mean
-        let margin = Self.margin(old, new, isRelative: ratio != nil)
         interval = ratio == nil ? nil : margin.map { exp(difference - $0)...exp(difference + $0) }
         guard let margin else {
             verdict = .unknown
@@ -57,24 +33,74 @@ struct MeasureChange {
         } else if abs(difference) <= margin {
             verdict = .noise
         } else {
-            verdict = (after > before) == (better == .higher) ? .better : .worse
+            verdict = (after > before) == (old.better == .higher) ? .better : .worse
         }
     }
+}
 
-    /// Half of the confidence interval of the difference, by Welch's t-test.
-    private static func margin(_ old: Estimate, _ new: Estimate, isRelative: Bool) -> Double? {
+/// The standard error of the difference between two results' means, as in Welch's t-test.
+struct Uncertainty {
+    /// Whether both means are positive. The error is then that of the logarithm of their ratio.
+    let isRelative: Bool
+    private var variance: Double
+    private var degreesOfFreedom: Double
+
+    /// Nil if either has only one value. A single round takes its spread from its per-second samples.
+    init?(_ baseline: Measure, _ candidate: Measure) {
+        let isRelative = baseline.mean > 0 && candidate.mean > 0
         var total = 0.0
         var weights = 0.0
-        for side in [old, new] {
-            guard let absolute = side.variance else { return nil }
-            let variance = isRelative ? absolute / side.mean / side.mean : absolute
-            total += variance
-            weights += variance * variance / side.degreesOfFreedom
+        for side in [baseline, candidate] {
+            let values = side.rounds.count > 1 ? side.rounds : side.samples?.first ?? []
+            guard values.count > 1 else { return nil }
+            let count = Double(values.count)
+            let center = values.reduce(0, +) / count
+            let squares: Double = values.reduce(0) { $0 + ($1 - center) * ($1 - center) }
+            let scale: Double = isRelative ? side.mean : 1
+            let part: Double = squares / (count - 1) / count / scale / scale
+            total += part
+            weights += part * part / (count - 1)
         }
-        guard weights.isFinite else { return .infinity }
-        guard weights > 0 else { return 0 }
-        let freedom = max(1, (total * total / weights).rounded())
-        let quantile = freedom <= 10 ? quantiles[Int(freedom) - 1] : 1.96 + 2.6 / freedom
-        return quantile * total.squareRoot()
+        self.isRelative = isRelative
+        variance = total
+        degreesOfFreedom = weights > 0 && weights.isFinite ? total * total / weights : 1
+    }
+
+    /// A few rounds can agree by chance, so the median error of this measure in all series is a lower bound.
+    func pooled(with all: [Uncertainty]) -> Uncertainty {
+        guard isRelative else { return self }
+        let peers = all.filter(\.isRelative)
+        var pooled = self
+        pooled.variance = max(variance, RoundFigures(peers.map(\.variance)).median)
+        pooled.degreesOfFreedom = peers.map(\.degreesOfFreedom).reduce(0, +)
+        return pooled
+    }
+
+    /// Half of the confidence interval. That many intervals hold together with 95% confidence (Bonferroni).
+    func margin(intervals: Int) -> Double {
+        let freedom = Int(min(100, max(1, degreesOfFreedom.rounded())))
+        return Self.quantile(confidence: 1 - 0.05 / Double(intervals), freedom: freedom)
+            * variance.squareRoot()
+    }
+
+    /// Student's t, two-sided. With t = √freedom × tan(angle), its density is a power of the angle's cosine.
+    private static func quantile(confidence: Double, freedom: Int) -> Double {
+        func integral(to angle: Double) -> Double {
+            let isOdd = freedom % 2 == 1
+            var sum: Double = isOdd ? angle : sin(angle)
+            for power in stride(from: isOdd ? 2.0 : 3.0, to: Double(freedom), by: 2) {
+                let term: Double = pow(cos(angle), power - 1) * sin(angle)
+                sum = (term + (power - 1) * sum) / power
+            }
+            return sum
+        }
+        var low: Double = 0
+        var high: Double = .pi / 2
+        let goal = confidence * integral(to: high)
+        for _ in 0..<40 {
+            let middle = (low + high) / 2
+            if integral(to: middle) < goal { low = middle } else { high = middle }
+        }
+        return Double(freedom).squareRoot() * tan(low)
     }
 }

@@ -33,6 +33,8 @@ struct Measure: Codable {
     var unit: String
     /// Nil for a measure that describes the run, and that `compare` does not judge.
     var better: Direction?
+    /// The name of a measure of the same series that raises this one, such as the rate of a timed crawl.
+    var growsWith: String?
     var rounds: [Double]
     /// For each round, one value per second.
     var samples: [[Double]]?
@@ -52,6 +54,7 @@ struct Measure: Codable {
     }
 
     var figures: RoundFigures { RoundFigures(rounds) }
+    var mean: Double { rounds.reduce(0, +) / Double(rounds.count) }
     var heading: String { unit.isEmpty ? title : "\(title) (\(unit))" }
 
     /// For a peer, whose speed says nothing about a change to mocra.

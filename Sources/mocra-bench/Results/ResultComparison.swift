@@ -13,6 +13,12 @@ struct ResultComparison {
         var change: MeasureChange
     }
 
+    private struct Pair {
+        var series: String
+        var old: Measure
+        var new: Measure
+    }
+
     static let defaultThresholdPercent: Double = 10
 
     let baseline: SavedResult
@@ -21,27 +27,32 @@ struct ResultComparison {
     private(set) var rows: [Row] = []
     /// Measures that only one side has.
     private var unmatched: [String] = []
+    /// Measures whose difference may only follow that of another.
+    private var dependent: [String] = []
 
     init(_ baseline: SavedResult, _ candidate: SavedResult, thresholdPercent: Double) {
         self.baseline = baseline
         self.candidate = candidate
         self.thresholdPercent = thresholdPercent
+        var pairs: [Pair] = []
         for series in baseline.series {
             guard let other = candidate.series.first(where: { $0.name == series.name }) else {
                 unmatched.append(series.name)
                 continue
             }
-            for measure in series.measures {
-                guard let better = measure.better else { continue }
+            for measure in series.measures where measure.better != nil {
                 guard let new = other[measure.name] else {
                     unmatched.append("\(series.name): \(measure.title)")
                     continue
                 }
-                let change = MeasureChange(
-                    from: measure, to: new, better: better, threshold: thresholdPercent / 100)
-                rows.append(Row(series: series.name, measure: measure, change: change))
+                if followsItsCause(measure.name, from: series, to: other) {
+                    dependent.append("\(series.name): \(measure.title)")
+                } else {
+                    pairs.append(Pair(series: series.name, old: measure, new: new))
+                }
             }
         }
+        rows = judge(pairs)
         unmatched += candidate.series.map(\.name).filter { name in
             !baseline.series.contains { $0.name == name }
         }
@@ -85,7 +96,8 @@ struct ResultComparison {
             + rows.map { row in
                 defer { previous = row.series }
                 let change = row.change
-                let interval = change.interval.map { range in
+                let interval = change.interval.map { range -> String in
+                    guard range.upperBound < 10_000 * range.lowerBound else { return " (very wide)" }
                     let ends = [range.lowerBound, range.upperBound].map { Display.fixed($0, digits: 2) }
                     return " (\(ends[0])–\(ends[1]))"
                 }
@@ -119,6 +131,10 @@ struct ResultComparison {
             notes.append("Changed \(key): \(conditions[0][key] ?? "none") → \(conditions[1][key] ?? "none")")
         }
         if !unmatched.isEmpty { notes.append("Only in one result: \(unmatched.joined(separator: "; "))") }
+        if !dependent.isEmpty {
+            notes.append(
+                "Not judged, because it follows the throughput: \(dependent.joined(separator: "; "))")
+        }
         if count(.noise) > 0 {
             notes.append("A difference marked as noise is within the spread. More rounds can decide it.")
         }
@@ -127,6 +143,30 @@ struct ResultComparison {
 
     var legend: String {
         "Figures are means. A difference of up to \(Display.number(thresholdPercent))% counts as equal."
+    }
+
+    private func judge(_ pairs: [Pair]) -> [Row] {
+        let errors = pairs.map { Uncertainty($0.old, $0.new) }
+        let intervals = errors.count { $0 != nil }
+        return zip(pairs, errors).map { pair, error in
+            let peers = pairs.indices.filter { pairs[$0].old.name == pair.old.name }.compactMap { errors[$0] }
+            let change = MeasureChange(
+                from: pair.old, to: pair.new, margin: error?.pooled(with: peers).margin(intervals: intervals),
+                threshold: thresholdPercent / 100)
+            return Row(series: pair.series, measure: pair.old, change: change)
+        }
+    }
+
+    /// Whether a measure differs, but only as far as the one that it grows with can explain.
+    private func followsItsCause(_ name: String, from old: Series, to new: Series) -> Bool {
+        func ratio(_ name: String) -> Double? {
+            guard let before = old[name]?.mean, let after = new[name]?.mean, before > 0 else { return nil }
+            return after / before
+        }
+        guard let own = ratio(name), let cause = old[name]?.growsWith.flatMap(ratio) else { return false }
+        let threshold = thresholdPercent / 100
+        return abs(own - 1) > threshold && own >= min(1, cause) * (1 - threshold)
+            && own <= max(1, cause) * (1 + threshold)
     }
 
     private func count(_ verdict: MeasureChange.Verdict) -> Int {

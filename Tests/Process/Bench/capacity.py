@@ -95,6 +95,7 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
         assert figures["pages_per_second"] > 0 and figures["peak_mib"] > 1
         assert 1 < figures["wire_kib_per_page"] < 8, "the pages were not compressed"
         assert measures(result, index)["pages_per_second"]["samples"][0]
+        assert measures(result, index)["peak_mib"]["grows_with"] == "pages_per_second"
     assert (
         titles["output_kib_per_page"] < 1 < min(warc["output_kib_per_page"], markdown["output_kib_per_page"])
     )

@@ -11,7 +11,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
 
-from support import Json, Lab, Skip, bench, main, saved
+from support import Json, Lab, Skip, bench, main, program, saved
 
 HEADLINE = Path(__file__).resolve().parents[3] / "perf/headline.py"
 MACHINE = {
@@ -108,6 +108,11 @@ def test_verdicts(lab: Lab) -> None:
     assert [round(row[key], 3) for key in ("ratio_low", "ratio", "ratio_high")] == [0.928, 0.95, 0.972]
 
 
+def test_an_interval_that_says_nothing_has_no_figures(lab: Lab) -> None:
+    files = write(lab, "old.json", measure([1, 99])), write(lab, "new.json", measure([1, 199]))
+    assert re.search(r"2.00 \(very wide\) +\| noise", bench(lab, "compare", *files).stdout)
+
+
 def test_a_planted_slowdown_stands_out_from_noise(lab: Lab) -> None:
     generator = random.Random(1)
 
@@ -119,6 +124,37 @@ def test_a_planted_slowdown_stands_out_from_noise(lab: Lab) -> None:
     bench(lab, "compare", result("first.json", 1000), result("second.json", 1000))
     done = bench(lab, "compare", "first.json", result("slow.json", 800), "--json", code=1)
     assert sum(row["verdict"] == "worse" for row in json.loads(done.stdout)["rows"]) >= 195
+
+
+def test_equal_runs_of_many_noisy_measures_rarely_differ(lab: Lab) -> None:
+    generator = random.Random(2)
+
+    def result(name: str, mean: float) -> str:
+        def noisy(name: str) -> Json:
+            return measure([generator.gauss(mean, 0.07 * mean) for _ in range(3)], name=name)
+
+        series = [{"name": str(index), "measures": [noisy(name) for name in "abc"]} for index in range(6)]
+        return write(lab, name, series=series)
+
+    def verdicts(mean: float) -> set[str]:
+        command = [program(lab), "compare", result("old.json", 1000), result("new.json", mean), "--json"]
+        done = subprocess.run(command, cwd=lab.directory, capture_output=True, timeout=60)
+        return {row["verdict"] for row in json.loads(done.stdout)["rows"]}
+
+    assert sum(bool(verdicts(1000) & {"better", "worse"}) for _ in range(30)) <= 3
+    assert all("worse" in verdicts(800) for _ in range(5))
+
+
+def test_memory_that_follows_the_throughput_is_not_judged(lab: Lab) -> None:
+    def result(name: str, rate: float, memory: float) -> str:
+        fields = {"name": "peak_mib", "title": "Peak memory", "grows_with": "pages_per_second"}
+        return write(lab, name, measure([rate] * 3), measure([memory] * 3, "lower", **fields))
+
+    old = result("old.json", 1000, 100)
+    faster = bench(lab, "compare", old, result("new.json", 1300, 120)).stdout
+    assert "Improvement: 1 better." in faster and "follows the throughput: Titles: Peak memory" in faster
+    for rate, memory in ((1000, 120), (1300, 160)):
+        assert "1 worse" in bench(lab, "compare", old, result("new.json", rate, memory), code=1).stdout
 
 
 def test_conditions_are_named(lab: Lab) -> None:
