@@ -33,7 +33,8 @@ package struct CrawlOverrides: Sendable {
 
     /// Changes the overrides durably. Concurrent commands take turns.
     package func update(_ change: (inout [String: HostOrder]) throws -> Void) throws {
-        let lock = unsafe open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        // A running schedule holds the lock of the directory itself.
+        let lock = unsafe open(directory + "/hosts.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         defer { close(lock) }
         guard flock(lock, LOCK_EX) == 0 else { throw Ending(Ending.disk, "\(directory) cannot be locked") }
         _ = try Self.access { () throws(StoreError) in try DataDirectory.unlock(directory) }

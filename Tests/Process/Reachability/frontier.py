@@ -1,6 +1,7 @@
 """Order, blocks, budgets and shared rate limits: frontier.py PATH_OF_MOCRA [--full] [--only REGEX]."""
 
 import json
+import re
 import threading
 import time
 
@@ -128,7 +129,13 @@ def test_a_running_crawl_obeys_changes_to_its_block_list(lab):
 
     wait_until("the block", is_withdrawn)
     assert len(web.pages("busy.test")) < 301
+    # As a download does that starts slowly.
+    count = len(web.pages("busy.test"))
     blocked.write_text("")
+    time.sleep(1.5)
+    blocked.write_text("other.test\n")
+    time.sleep(1.5)
+    assert len(web.pages("busy.test")) == count
     wait_until("the other pages", lambda: len(web.pages("busy.test")) == 301)
     finish.set()
     crawl.finish()
@@ -170,6 +177,7 @@ def test_pages_without_items_come_last_and_are_reported(lab):
     # An idle host fetches an action while it waits for the next article's commit.
     assert web.pages().index("/wiki/19") < 50, web.pages()
     pattern = warning(summary, "noindex_pattern")["remedy"].split("'")[1]
+    assert not re.search(pattern, "http://other.test/index.php?title=1&action=edit")
     web.requests.clear()
     web.crawl(web.url("wiki.test", "/wiki/0"), "--no-state", "--exclude", pattern)
     assert len(web.pages()) == 20

@@ -87,6 +87,17 @@ def test_overrides_hold_for_a_resume_and_for_the_next_crawl(lab):
         assert text in domains(lab, *arguments, code=2).stderr, arguments
 
 
+def test_a_schedule_is_steered_while_it_waits(lab):
+    web = Web(lab, ["a.test", "b.test"], flat(0))
+    crawl = Crawl(lab, web.url("a.test"), *web.flags, "--every", "0 3 29 2 *", "--state", "state")
+    wait_until("the schedule", (lab.directory / "state/schedules.json").exists)
+    domains(lab, "block", "a.test.")
+    for name in (".a.test", "a.test,b.test", "a..test"):
+        domains(lab, "block", name, code=2)
+    assert list(json.loads((lab.directory / "state/hosts.json").read_text())) == ["*.a.test"]
+    assert crawl.process.poll() is None
+
+
 def test_weights_survive_a_resume(lab):
     def serve(host, path):
         return page(host + path, [web.url("linked.test"), *map("/{}".format, range(20))])

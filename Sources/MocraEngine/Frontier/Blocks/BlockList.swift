@@ -46,6 +46,8 @@ struct BlockList: Sendable {
         hashes.sort()
     }
 
+    var isEmpty: Bool { hashes.isEmpty }
+
     /// Whether the host, or a domain that it is in, is listed.
     func contains(_ host: Substring) -> Bool {
         host.domainSuffixes.contains { suffix in
@@ -109,16 +111,18 @@ struct BlockList: Sendable {
         do throws(FileDescriptor.Failure) {
             return try body()
         } catch {
-            throw Failure(description: "\(path) cannot be read: \(error.reason)")
+            throw Failure(description: "\(path) cannot be read: \(error.reason); restore it, or create it empty")
         }
     }
 }
 
 extension Substring {
+    var withoutFinalDot: Substring { utf8.last == 0x2E ? dropLast() : self }
+
     /// A host's name without a final dot, and each domain that it is in: `a.example.org`, `example.org`,
     /// `org`.
     var domainSuffixes: some Sequence<Substring> {
-        sequence(first: utf8.last == 0x2E ? dropLast() : self) { name in
+        sequence(first: withoutFinalDot) { name in
             name.utf8.firstIndex(of: 0x2E).map { name[name.utf8.index(after: $0)...] }
         }
     }

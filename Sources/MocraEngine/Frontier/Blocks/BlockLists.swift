@@ -12,12 +12,42 @@ final class BlockLists: Sendable {
         var readStamp: [Int]
         var lastStamp: [Int]
         var failure: String?
+        /// Earlier contents of a file that is being written in place, and may still be incomplete.
+        var held: [BlockList] = []
+        var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
+
+        /// Returns whether its entries may have changed.
+        mutating func refresh(at now: LoopInstant) -> Bool {
+            let stamp = FileStamp.of(path)
+            guard exchange(&lastStamp, with: stamp) == stamp else { return false }
+            guard stamp != readStamp else {
+                return failure == nil && heldUntil <= now && !exchange(&held, with: []).isEmpty
+            }
+            let isInPlace = stamp.first == exchange(&readStamp, with: stamp).first
+            do throws(BlockList.Failure) {
+                let earlier = exchange(&list, with: try BlockList(path: path))
+                // The first is the last complete one.
+                held = isInPlace ? held.prefix(1) + held.dropFirst().suffix(2) + [earlier] : []
+                held.removeAll(where: \.isEmpty)
+                heldUntil = now.advanced(byMs: BlockLists.settlingMs)
+                failure = nil
+                // A failed download leaves this.
+                if !held.isEmpty, stamp.dropFirst().first == 0 {
+                    failure = "\(path) has been emptied: to lift all its blocks, write a comment line into it"
+                }
+            } catch {
+                failure = error.description
+            }
+            return true
+        }
     }
 
     private struct Shared: Sendable {
         weak var lists: BlockLists?
     }
 
+    /// How long a file that was written in place must stay unchanged before its removed entries are lifted.
+    private static let settlingMs: Int = 10_000
     private static let shared: Mutex<[[String]: Shared]> = Mutex([:])
 
     private let files: Mutex<[File]>
@@ -46,7 +76,7 @@ final class BlockLists: Sendable {
         self.files = Mutex(files)
     }
 
-    var current: [BlockList] { files.withLock { $0.map(\.list) } }
+    var current: [BlockList] { files.withLock { $0.flatMap { [$0.list] + $0.held } } }
 
     /// It grows with each change.
     var version: Int { changes.load(ordering: .acquiring) }
@@ -65,16 +95,7 @@ final class BlockLists: Sendable {
         guard isDue else { return }
         for (index, earlier) in files.withLock({ $0 }).enumerated() {
             var file = earlier
-            file.lastStamp = FileStamp.of(file.path)
-            let reads = file.lastStamp == earlier.lastStamp && file.lastStamp != file.readStamp
-            if reads {
-                (file.readStamp, file.failure) = (file.lastStamp, nil)
-                do throws(BlockList.Failure) {
-                    file.list = try BlockList(path: file.path)
-                } catch {
-                    file.failure = error.description
-                }
-            }
+            let reads = file.refresh(at: now)
             files.withLock { [file] in $0[index] = file }
             if reads { changes.add(1, ordering: .releasing) }
         }

@@ -24,7 +24,7 @@ struct HostRules: Sendable {
 
     /// The most specific delay and pause apply, and any rule that drops the host.
     func order(for host: Substring) -> FrontierOrder {
-        var order = hosts[host] ?? FrontierOrder()
+        var order = hosts[host] ?? hosts[host.withoutFinalDot] ?? FrontierOrder()
         if !domains.isEmpty {
             for suffix in host.domainSuffixes {
                 guard let wider = domains[suffix] else { continue }

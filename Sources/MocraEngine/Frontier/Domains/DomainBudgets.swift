@@ -63,7 +63,8 @@ final class DomainBudgets: Sendable {
     /// A commit keeps its domain's budget until it is written, so a later read of the row is current.
     private static func dropUnused(_ state: inout State) {
         let unused = state.budgets.indices.compactMap { index in
-            isKnownUniquelyReferenced(&state.budgets.values[index]) ? state.budgets.keys[index] : nil
+            isKnownUniquelyReferenced(&state.budgets.values[index]) && !state.budgets.values[index].hasManyHosts
+                ? state.budgets.keys[index] : nil
         }
         for domain in unused { state.budgets[domain] = nil }
         if !unused.isEmpty { state.hasStoredDomains = true }
@@ -94,6 +95,9 @@ final class DomainBudget: Sendable {
     var isLoaded: Bool { hasRow.withLock { $0 } }
     var isLimited: Bool { pagesMax.load(ordering: .relaxed) < .max }
     var isUsed: Bool { pages.load(ordering: .relaxed) >= pagesMax.load(ordering: .relaxed) }
+
+    /// Such a domain stays in memory, since its row lacks the count that `admitsHost` limits.
+    var hasManyHosts: Bool { isLimited && newHosts.load(ordering: .relaxed) > 8 }
 
     /// Whether a host without pages may fetch its robots.txt. Twice the budget leaves room for hosts that are
     /// down or forbid crawling.

@@ -63,14 +63,16 @@ struct WasteMachine: Sendable {
         return own.unindexed == Self.reportedMin ? Int(Self.reportedMin) : 1
     }
 
-    /// A regular expression for the URLs of a pattern. Nil if it would need escapes.
+    /// A regular expression for the URLs of a pattern on its host. Nil if it would need escapes.
     static func expression(for url: WebURL) -> String? {
         let names = url.queryParameters.map(\.name)
         let words = names.isEmpty ? [namespace(of: url)?.dropLast() ?? ""] : names
         let isPlain = { (byte: UInt8) in ASCII.isLetter(byte) || ASCII.isDigit(byte) || byte == 0x5F }
         guard words.allSatisfy({ !$0.isEmpty && $0.utf8.allSatisfy(isPlain) }) else { return nil }
-        return names.isEmpty
-            ? "/\(words[0]):" : "[?]" + names.map { "\($0)=[^&]*" }.joined(separator: "&") + "$"
+        guard url.host.utf8.allSatisfy({ isPlain($0) || $0 == 0x2D || $0 == 0x2E }) else { return nil }
+        let rest =
+            names.isEmpty ? "/\(words[0]):" : "[?]" + names.map { "\($0)=[^&]*" }.joined(separator: "&") + "$"
+        return "^https?://\(url.host.replacing(".", with: "[.]"))(:[0-9]+)?(/.*)?" + rest
     }
 
     private static func pattern(of url: WebURL) -> UInt64? {

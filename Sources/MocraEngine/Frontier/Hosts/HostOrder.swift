@@ -37,14 +37,16 @@ package struct HostOrder: Codable, Sendable, Equatable {
         delayMs == nil && droppedFor == nil && maxPages == nil && (blockedUntilMs ?? 0) <= now.milliseconds
     }
 
-    /// `HOST` or `*.HOST`, with the host as a URL has it: in lowercase and IDNA-encoded. Nil if it is invalid.
+    /// `HOST` or `*.HOST`, with the host as a URL has it: in lowercase and IDNA-encoded, but without a final dot.
+    /// Nil if it is invalid.
     package static func name(_ text: String) -> String? {
         let prefix = HostRules.isWildcard(text) ? "*." : ""
         let host = text.dropFirst(prefix.count)
-        guard !host.contains(where: { "/?#@*".contains($0) }), let url = try? WebURL("http://\(host)/"),
-            !url.host.isEmpty, url.path == "/", url.port == nil
+        guard !host.contains(where: { "/?#@*,;".contains($0) }), let url = try? WebURL("http://\(host)/"),
+            url.path == "/", url.port == nil, case let name = url.host.withoutFinalDot,
+            !name.split(separator: ".", omittingEmptySubsequences: false).contains("")
         else { return nil }
-        return prefix + url.host
+        return prefix + name
     }
 
     /// `*.` and the registrable domain that a name is in. Only such a name can have a budget.

@@ -58,12 +58,16 @@ package struct DeferredURLs {
         }
     }
 
-    /// The next rows. From any thread.
-    func read(after last: FrontierKey?) throws(StoreError) -> [Row] {
+    /// The next rows whose host key is in `hosts` and is wanted. From any thread.
+    func read(
+        after last: FrontierKey?, hosts: ClosedRange<UInt64> = 0...UInt64.max,
+        where isWanted: (UInt64) -> Bool = { _ in true }
+    ) throws(StoreError) -> [Row] {
         var rows: [Row] = []
-        try scan(from: last ?? FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) {
+        try scan(from: last ?? FrontierKey(host: hosts.lowerBound, order: 0, depth: 0, sequence: 0)) {
             key, value throws(RowError) in
-            if key != last { rows.append((key, try FrontierRow(value))) }
+            guard key.host <= hosts.upperBound else { return false }
+            if key != last, isWanted(key.host) { rows.append((key, try FrontierRow(value))) }
             return rows.count < Self.batchMax
         }
         return rows

@@ -74,7 +74,7 @@ protocol CommitPath: AnyObject {
     func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier)
 
     /// Queues the lane's URLs that were deferred for this reason, if it no longer applies to them.
-    func requeueDeferred(_ reason: DeferredURLs.Reason, on lane: isolated CrawlLane)
+    func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane)
 
     /// The frontier has delayed requests for their module's rate limit.
     func requestsPostponed(_ frontier: inout LaneFrontier)

@@ -3,31 +3,40 @@ import MocraFastPath
 /// Queues the deferred URLs of a running lane whose block was lifted, or whose budget was raised.
 struct DeferredRequeue: Sendable {
     let reason: DeferredURLs.Reason
+    /// Nil if the change can concern any host.
+    let domain: String?
     let durable: DurableRun
     let lane: Int
     let laneCount: Int
 
-    /// Complexity: O(the run's URLs that are deferred for `reason`).
+    /// Complexity: O(the URLs that are deferred for `reason` in the domain's shard, or else in the run).
     func run(_ check: DeferralCheck) async throws(StoreError) {
         // An empty commit, so that the scan sees the URLs that the lane has already skipped.
         try await requeue([])
-        let deferred = DeferredURLs(frontier: durable.frontier, reason: reason)
-        var (check, last): (DeferralCheck, FrontierKey?) = (check, nil)
-        while case let rows = try deferred.read(after: last), !rows.isEmpty {
-            last = rows.last?.key
-            var allowed: [DeferredURLs.Row] = []
-            for row in rows where isOwn(row) {
-                if try check.allows(row.row.request.url, deferredFor: reason) { allowed.append(row) }
-            }
-            if !allowed.isEmpty { try await requeue(allowed) }
+        var next = try await allowedRows(after: nil, check)
+        while let last = next.last {
+            if !next.allowed.isEmpty { try await requeue(next.allowed) }
+            next = try await allowedRows(after: last, check)
         }
     }
 
-    /// A row without an identity waits for a resume, since two concurrent scans could both queue it.
-    private func isOwn(_ deferred: DeferredURLs.Row) -> Bool {
-        let (frontier, row) = (durable.frontier, deferred.row)
-        return frontier.layout.lane(ofHostKey: deferred.key.host, count: laneCount) == lane
-            && row.identity != nil && frontier.modules.isRegistered(row.node)
+    /// `last` is nil at the end of the rows.
+    private func allowedRows(after start: FrontierKey?, _ check: DeferralCheck) async throws(StoreError)
+        -> (allowed: [DeferredURLs.Row], last: FrontierKey?)
+    {
+        try await BlockingPool.disk.run { () throws(StoreError) in
+            let frontier = durable.frontier
+            let hosts = domain.map(QueueReport(frontier: frontier).hostKeys) ?? 0...UInt64.max
+            let rows = try DeferredURLs(frontier: frontier, reason: reason).read(after: start, hosts: hosts) {
+                frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane
+            }
+            var (check, allowed): (DeferralCheck, [DeferredURLs.Row]) = (check, [])
+            // A row without an identity waits for a resume, since two concurrent scans could both queue it.
+            for each in rows where each.row.identity != nil && frontier.modules.isRegistered(each.row.node) {
+                if try check.allows(each.row.request.url, deferredFor: reason) { allowed.append(each) }
+            }
+            return (allowed, rows.last?.key)
+        }
     }
 
     private func requeue(_ rows: [DeferredURLs.Row]) async throws(StoreError) {

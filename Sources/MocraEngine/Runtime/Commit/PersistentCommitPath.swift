@@ -358,12 +358,12 @@ final class PersistentCommitPath: CommitPath {
         pager.settled(entry.payload, &frontier)
     }
 
-    func requeueDeferred(_ reason: DeferredURLs.Reason, on lane: isolated CrawlLane) {
+    func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {
         let coordinator = context.coordinator
         guard !lane.isStopping, coordinator.addOutstandingFromOutside() else { return }
         coordinator.began()
         let requeue = DeferredRequeue(
-            reason: reason, durable: durable, lane: lane.index, laneCount: lane.peers.count)
+            reason: reason, domain: domain, durable: durable, lane: lane.index, laneCount: lane.peers.count)
         let settings = context.plan.configuration.frontier
         let check = DeferralCheck(settings, lane.frontier.hosts.rules, durable.frontier)
         Task.detached {

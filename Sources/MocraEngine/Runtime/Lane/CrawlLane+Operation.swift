@@ -68,13 +68,14 @@ extension CrawlLane {
                 lifted.insert(.budget)
             }
         }
-        for reason in lifted { commitPath.requeueDeferred(reason, on: self) }
+        let domain = String(name.dropFirst(HostRules.isWildcard(name) ? 2 : 0))
+        for reason in lifted { commitPath.requeueDeferred(reason, of: domain, on: self) }
     }
 
     func heed(_ lists: [BlockList]) {
         frontier.hosts.rules.lists = lists
         frontier.applyRules()
-        commitPath.requeueDeferred(.blocked, on: self)
+        commitPath.requeueDeferred(.blocked, of: nil, on: self)
     }
 
     /// Refuses every queued URL, now and from now on.

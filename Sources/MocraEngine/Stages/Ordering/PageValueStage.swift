@@ -70,7 +70,7 @@ extension CrawlWarning {
     fileprivate static func unindexedPattern(_ expression: String, _ url: WebURL, count: Int) -> CrawlWarning
     {
         CrawlWarning(
-            code: "noindex_pattern", subject: "\(url.host) \(expression)", count: count, example: url.href,
+            code: "noindex_pattern", subject: expression, count: count, example: url.href,
             cause: "every page with such a URL has a noindex directive, and gave no item",
             remedy: "skip them with --exclude '\(expression)'")
     }
