@@ -45,6 +45,8 @@ func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
 let package = Package(
     name: "mocra",
     products: [
+        .library(name: "MocraMessaging", targets: ["MocraMessaging"]),
+        .library(name: "MocraMessagingFoundation", targets: ["MocraMessagingFoundation"]),
         .library(name: "MocraFastPath", targets: ["MocraFastPath"]),
         .library(name: "MocraFastPathObservability", targets: ["MocraFastPathObservability"]),
         .library(name: "MocraFastPathTesting", targets: ["MocraFastPathTesting"]),
@@ -86,6 +88,14 @@ let package = Package(
         systemLibrary("CRdKafka", pkgConfig: "rdkafka", apt: "librdkafka-dev"),
         systemLibrary("CNats", pkgConfig: "libnats", apt: "libnats-dev"),
 
+        // MessagePack, bounded queues and backpressure. It needs no system library.
+        .target(name: "MocraMessaging", swiftSettings: swiftSettings),
+        // Foundation's types in MessagePack, as other languages write them.
+        .target(
+            name: "MocraMessagingFoundation", dependencies: ["MocraMessaging"], swiftSettings: swiftSettings),
+        .executableTarget(
+            name: "compare-codable", dependencies: ["MocraMessagingFoundation"], path: "perf/codable"),
+
         // The networking core: io_uring, TCP, TLS, HTTP/1.1 and 2, DNS, pool, buffers.
         .target(
             name: "CMocraIO",
@@ -95,11 +105,11 @@ let package = Package(
             cSettings: hotCSettings
         ),
 
-        // What a service embeds: fetch client, URLs, codecs, envelopes, bounded queues, backpressure.
+        // What a service embeds: fetch client, URLs and envelopes. It re-exports MocraMessaging.
         .target(
             name: "MocraFastPath",
             dependencies: [
-                "CMocraIO", "CXXHash", "CPSL", "CZlib", "CZstd", "CDeflate", "COpenSSL",
+                "MocraMessaging", "CMocraIO", "CXXHash", "CPSL", "CZlib", "CZstd", "CDeflate", "COpenSSL",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
             ],
             swiftSettings: swiftSettings),
@@ -285,6 +295,11 @@ let package = Package(
         .testTarget(
             name: "CMocraContentTests", dependencies: ["CMocraContent", "CMocraHTML", "TestSupport"],
             swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraMessagingTests",
+            dependencies: ["MocraMessaging", "MocraMessagingFoundation", "TestSupport"],
+            exclude: ["support"],
+            swiftSettings: swiftSettings),
         .target(name: "CRingRefusal", path: "Tests/CRingRefusal", cSettings: cSettings),
         .target(
             name: "CTLSPeer", dependencies: ["COpenSSL"], path: "Tests/CTLSPeer", cSettings: cSettings),
@@ -381,4 +396,28 @@ if let names = Context.environment["MOCRA_LEAVE_OUT"] {
     let leftOut = Set(names.split(separator: " ").map(String.init))
     package.targets.removeAll { leftOut.contains($0.name) }
     package.products.removeAll { leftOut.contains($0.name) }
+}
+
+// SwiftPM builds all tests into one program. For scripts/test REGEX, this reduces the package to the named
+// targets and what they depend on.
+if let names = Context.environment["MOCRA_ONLY"] {
+    var needed: Set<String> = []
+    var pending = names.split(separator: " ").map(String.init)
+    // The tests start this program, but do not link it.
+    if pending.contains("IntegrationTests") { pending.append("EmbedExample") }
+    while let name = pending.popLast() {
+        guard let target = package.targets.first(where: { $0.name == name }) else {
+            fatalError("MOCRA_ONLY: there is no target \(name)")
+        }
+        guard needed.insert(name).inserted else { continue }
+        for dependency in target.dependencies {
+            switch dependency {
+            case .byNameItem(let name, _), .targetItem(let name, _): pending.append(name)
+            default: break
+            }
+        }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    // Each product is named after its target.
+    package.products.removeAll { !needed.contains($0.name) }
 }

@@ -1,5 +1,5 @@
-// sources: MocraFastPath/Messagepack MocraFastPath/Envelope
-// sources: MocraFastPath/Queue/Guarded.swift MocraFastPath/Backpressure/Blame.swift
+// sources: MocraMessaging/MessagePack MocraFastPath/Envelope
+// sources: MocraMessaging/Queue/Guarded.swift MocraMessaging/Backpressure/Blame.swift
 // modules: CDeflate COpenSSL CZlib CZstd
 // libraries: crypto deflate z zstd
 // libFuzzer entry for envelopes and messages: what is read is written in both codecs and reads back as the

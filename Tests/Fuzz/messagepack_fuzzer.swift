@@ -1,4 +1,4 @@
-// sources: MocraFastPath/Messagepack
+// sources: MocraMessaging/MessagePack
 // libFuzzer entry for the MessagePack reader: what is read as a tree is skipped to the same place, is written
 // again in no more bytes, and reads back as the same; the decoder takes no more than the reader does.
 
@@ -14,7 +14,13 @@ public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     precondition(reading.offset <= size && skipping.offset <= size)
     precondition(value == nil || (skipped != nil && skipping.offset == reading.offset))
     if let value { checkAgain(value, atMost: reading.offset) }
-    let decoder = MessagePackDecoder(limits: MessagePackLimits(depthMax: 16))
+    var decoder = MessagePackDecoder(limits: MessagePackLimits(depthMax: 16))
+    decoder.readsStructsFromArrays = true
+    if let fields = try? decoder.decode(Fields.self, from: input) {
+        var encoder = MessagePackEncoder()
+        encoder.writesStructsAsArrays = size.isMultiple(of: 2)
+        precondition(try! decoder.decode(Fields.self, from: encoder.encode(fields)) == fields)
+    }
     if (try? decoder.decode(Anything.self, from: input)) != nil {
         precondition(skipped != nil && skipping.isAtEnd)
     }
@@ -35,6 +41,12 @@ private func checkAgain(_ value: MessagePackValue, atMost room: Int) {
     precondition(reader.isAtEnd)
     // Bytes, because a NaN is not equal to itself.
     precondition(write(again, room: written.count) == written)
+}
+
+private struct Fields: Codable, Equatable {
+    var a: Int128?
+    var b: [Fields]?
+    var c: String?
 }
 
 private struct Anything: Decodable {

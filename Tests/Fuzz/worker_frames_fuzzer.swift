@@ -1,4 +1,4 @@
-// sources: MocraWorkers/Wire MocraFastPath/Messagepack
+// sources: MocraWorkers/Wire MocraMessaging/MessagePack
 // libFuzzer entry for a worker's frames. Splitting the input does not change the result, and every frame
 // survives a round trip. The first byte is the piece size.
 

@@ -3,6 +3,22 @@
 import MocraFastPath
 import TestSupport
 
+/// What `write` writes, in a buffer that is as large as it has to be.
+func encoded(_ write: (inout MessagePackWriter) -> Void) -> [UInt8] {
+    var none: [UInt8] = []
+    var measure = MessagePackWriter(none.mutableSpan)
+    write(&measure)
+    var buffer = [UInt8](repeating: 0, count: measure.count)
+    var writer = MessagePackWriter(buffer.mutableSpan)
+    write(&writer)
+    precondition(writer.count == buffer.count, "the second time it was another length")
+    return buffer
+}
+
+func copied(_ bytes: Span<UInt8>) -> [UInt8] {
+    unsafe bytes.withUnsafeBufferPointer { unsafe Array($0) }
+}
+
 /// The lengths of strings and binaries up to 16 bits: longer ones are MessagePack's own tests' matter.
 private func someLength(_ random: inout SeededRandom) -> Int {
     switch Int.random(in: 0..<40, using: &random) {

@@ -136,6 +136,13 @@ enum ArrowChecks {
         ImportRule(
             module: "Tracing", within: ["Sources"], only: observing + ["Sources/MocraNode/Telemetry"]),
         ImportRule(module: "MocraFastPathTesting", within: ["Sources"], only: []),
+        // Higher layers get MocraMessaging through the fast path.
+        ImportRule(
+            module: "MocraMessaging", within: ["Sources"],
+            only: ["Sources/MocraFastPath", "Sources/MocraMessagingFoundation"]),
+        ImportRule(module: "MocraMessagingFoundation", within: ["Sources"], only: []),
+        ImportRule(module: "Foundation*", within: ["Sources/MocraMessaging"], only: []),
+        ImportRule(module: "C*", within: ["Sources/MocraMessaging"], only: []),
     ]
 
     /// Each header of a system library, and the only C files that may include it.

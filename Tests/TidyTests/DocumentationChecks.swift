@@ -13,7 +13,8 @@ enum DocumentationChecks {
 
     static func check(_ source: SourceText) -> [Violation] {
         let folders = ["", "Testing", "Observability"].map { "Sources/MocraFastPath" + $0 }
-        guard source.language == .swift, folders.contains(where: source.isIn) else { return [] }
+        let messaging = ["Sources/MocraMessaging", "Sources/MocraMessagingFoundation"]
+        guard source.language == .swift, (folders + messaging).contains(where: source.isIn) else { return [] }
         var scopes = Scopes()
         return source.code.indices.compactMap { index in
             let line = source.code[index]

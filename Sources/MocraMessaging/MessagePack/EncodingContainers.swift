@@ -1,0 +1,187 @@
+// Codable's three kinds of encoding container, over `ValueEncoder`.
+
+struct KeyedEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
+    let encoder: ValueEncoder
+    let hasIntegerKeys: Bool
+
+    var codingPath: [any CodingKey] { encoder.codingPath }
+
+    /// Writes the key, and returns the encoder to write its value to.
+    private func slot(_ key: Key) -> ValueEncoder {
+        if encoder.isPositional { return encoder.field(at: key.fieldPosition) }
+        if hasIntegerKeys, let number = key.intValue {
+            encoder.put(number)
+        } else {
+            encoder.put(key.stringValue)
+        }
+        return encoder.nextElement()
+    }
+
+    func encodeNil(forKey key: Key) { slot(key).putNil() }
+    func encode(_ value: Bool, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: String, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Double, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Float, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Int, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Int8, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Int16, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Int32, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Int64, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: Int128, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: UInt, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: UInt8, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: UInt16, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: UInt32, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: UInt64, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: UInt128, forKey key: Key) { slot(key).put(value) }
+    func encode(_ value: some Encodable, forKey key: Key) throws { try slot(key).encode(value, at: key) }
+
+    /// A map omits an absent value, but an array needs all its fields.
+    private func omit(_ key: Key) {
+        if encoder.isPositional { slot(key).putNil() }
+    }
+
+    func encodeIfPresent(_ value: Bool?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: String?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Double?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Float?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Int?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Int8?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Int16?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Int32?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Int64?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: Int128?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: UInt?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: UInt8?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: UInt16?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: UInt32?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: UInt64?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+    func encodeIfPresent(_ value: UInt128?, forKey key: Key) {
+        if let value { slot(key).put(value) } else { omit(key) }
+    }
+
+    func encodeIfPresent(_ value: (some Encodable)?, forKey key: Key) throws {
+        if let value { try encode(value, forKey: key) } else { omit(key) }
+    }
+
+    func nestedContainer<Inner: CodingKey>(
+        keyedBy type: Inner.Type, forKey key: Key
+    ) -> KeyedEncodingContainer<Inner> {
+        encoder.keepMapIfEmpty()
+        return slot(key).inner(key).container(keyedBy: type)
+    }
+
+    func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
+        slot(key).inner(key).unkeyedContainer()
+    }
+
+    func superEncoder() -> any Encoder {
+        if encoder.isPositional { encoder.refuseArray("the key of superEncoder() has no position") }
+        encoder.put(SuperKey().stringValue)
+        return encoder.nextElement().inner(SuperKey())
+    }
+
+    func superEncoder(forKey key: Key) -> any Encoder { slot(key).inner(key) }
+}
+
+struct UnkeyedEncoder: UnkeyedEncodingContainer {
+    let encoder: ValueEncoder
+
+    var codingPath: [any CodingKey] { encoder.codingPath }
+    var count: Int { encoder.count }
+
+    private var lastKey: IndexKey { IndexKey(index: count - 1) }
+
+    func encodeNil() { encoder.nextElement().putNil() }
+    func encode(_ value: Bool) { encoder.nextElement().put(value) }
+    func encode(_ value: String) { encoder.nextElement().put(value) }
+    func encode(_ value: Double) { encoder.nextElement().put(value) }
+    func encode(_ value: Float) { encoder.nextElement().put(value) }
+    func encode(_ value: Int) { encoder.nextElement().put(value) }
+    func encode(_ value: Int8) { encoder.nextElement().put(value) }
+    func encode(_ value: Int16) { encoder.nextElement().put(value) }
+    func encode(_ value: Int32) { encoder.nextElement().put(value) }
+    func encode(_ value: Int64) { encoder.nextElement().put(value) }
+    func encode(_ value: Int128) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt8) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt16) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt32) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt64) { encoder.nextElement().put(value) }
+    func encode(_ value: UInt128) { encoder.nextElement().put(value) }
+    func encode(_ value: some Encodable) throws { try encoder.nextElement().encode(value, at: lastKey) }
+
+    func nestedContainer<Inner: CodingKey>(keyedBy type: Inner.Type) -> KeyedEncodingContainer<Inner> {
+        superEncoder().container(keyedBy: type)
+    }
+
+    func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { superEncoder().unkeyedContainer() }
+    func superEncoder() -> any Encoder { encoder.nextElement().inner(lastKey) }
+}
+
+struct SingleEncoder: SingleValueEncodingContainer {
+    let encoder: ValueEncoder
+
+    var codingPath: [any CodingKey] { encoder.codingPath }
+
+    private func unused() -> ValueEncoder {
+        precondition(encoder.shape == .nothing, "a single value container can encode only one value")
+        return encoder
+    }
+
+    private func only() -> ValueEncoder {
+        unused().begin(.single)
+        return encoder
+    }
+
+    func encodeNil() { only().putNil() }
+    func encode(_ value: Bool) { only().put(value) }
+    func encode(_ value: String) { only().put(value) }
+    func encode(_ value: Double) { only().put(value) }
+    func encode(_ value: Float) { only().put(value) }
+    func encode(_ value: Int) { only().put(value) }
+    func encode(_ value: Int8) { only().put(value) }
+    func encode(_ value: Int16) { only().put(value) }
+    func encode(_ value: Int32) { only().put(value) }
+    func encode(_ value: Int64) { only().put(value) }
+    func encode(_ value: Int128) { only().put(value) }
+    func encode(_ value: UInt) { only().put(value) }
+    func encode(_ value: UInt8) { only().put(value) }
+    func encode(_ value: UInt16) { only().put(value) }
+    func encode(_ value: UInt32) { only().put(value) }
+    func encode(_ value: UInt64) { only().put(value) }
+    func encode(_ value: UInt128) { only().put(value) }
+
+    /// Shares the encoder, because a wrapper encodes as the value that it wraps.
+    func encode(_ value: some Encodable) throws { try unused().encodeOnly(value) }
+}

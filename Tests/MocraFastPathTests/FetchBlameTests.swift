@@ -1,0 +1,18 @@
+import MocraFastPath
+import Testing
+
+@Suite("Blame for failed fetches")
+struct FetchBlameTests {
+    @Test("kinds of failed fetches have someone to blame", arguments: FetchErrorKind.allCases)
+    func kinds(kind: FetchErrorKind) {
+        let expected: Blame =
+            switch kind {
+            case .dns, .proxy: .path
+            case .cancelled, .config, .internal, .blocked: .us
+            default: .target
+            }
+        #expect(kind.blame == expected)
+        let error = FetchError(kind: kind, code: "X", message: "x", isRetryable: true)
+        #expect(error.blame == expected)
+    }
+}

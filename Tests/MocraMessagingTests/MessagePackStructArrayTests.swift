@@ -1,0 +1,108 @@
+import MocraMessagingFoundation
+import Testing
+
+private struct Point: Codable, Equatable {
+    var x: Int
+    var label: String?
+    var y: Int
+    var next: [Point]?
+}
+
+private enum Shape: Codable, Equatable {
+    case point
+    case circle(radius: Int)
+}
+
+/// Passes its encoder on, as a property wrapper does.
+private struct Forwarding: Encodable {
+    let body: (any Encoder) throws -> Void
+
+    func encode(to encoder: any Encoder) throws { try body(encoder) }
+}
+
+private enum Key: CodingKey { case first, second, third, fourth }
+
+private func written(_ value: some Encodable) throws -> [UInt8] {
+    var encoder = MessagePackEncoder(.interoperable)
+    encoder.writesStructsAsArrays = true
+    return try encoder.encode(value)
+}
+
+@Suite("MessagePack: structs as arrays")
+struct MessagePackStructArrayTests {
+    private let decoder = MessagePackDecoder(.interoperable)
+
+    @Test func fieldsAreInOrderWithNilForAbsentOnes() throws {
+        let point = Point(x: 1, y: 2, next: [Point(x: 3, label: "a", y: 4)])
+        let bytes: [UInt8] = [0x94, 1, 0xc0, 2, 0x91, 0x94, 3, 0xa1, 0x61, 4, 0xc0]
+        #expect(try written(point) == bytes)
+        #expect(try decoder.decode(Point.self, from: bytes) == point)
+        #expect(throws: DecodingError.self) { try MessagePackDecoder().decode(Point.self, from: bytes) }
+    }
+
+    @Test func fieldsMayBeAddedAtTheEnd() throws {
+        #expect(try decoder.decode(Point.self, from: [0x93, 1, 0xc0, 2]) == Point(x: 1, y: 2))
+        #expect(try decoder.decode(Point.self, from: [0x95, 1, 0xc0, 2, 0xc0, 9]) == Point(x: 1, y: 2))
+        let error = #expect(throws: DecodingError.self) { try decoder.decode(Point.self, from: [0x91, 1]) }
+        #expect("\(try #require(error))".contains("has no key y"))
+    }
+
+    @Test func theOrderOfCallsDoesNotMatter() throws {
+        let value = Forwarding {
+            var fields = $0.container(keyedBy: Key.self)
+            try fields.encode(4, forKey: .fourth)
+            try fields.encode([3], forKey: .third)
+            try fields.encode(1, forKey: .first)
+        }
+        #expect(try written(value) == [0x94, 1, 0xc0, 0x91, 3, 4])
+        struct Backwards: Decodable {
+            let numbers: [Int?]
+
+            init(from decoder: any Decoder) throws {
+                let fields = try decoder.container(keyedBy: Key.self)
+                numbers = try [.fourth, .second, .first].map {
+                    fields.contains($0) ? try fields.decode(Int.self, forKey: $0) : nil
+                }
+            }
+        }
+        #expect(try decoder.decode(Backwards.self, from: written(value)).numbers == [4, nil, 1])
+    }
+
+    @Test func dictionariesEnumsAndClassesRemainMaps() throws {
+        final class Box: Encodable { let size = 1 }
+        let shape = Shape.circle(radius: 2)
+        let values: [any Encodable] = [["a": 1], shape, Shape.point, Forwarding(body: shape.encode), Box()]
+        for value in values { #expect(try written(value) == MessagePackEncoder().encode(value)) }
+        #expect(throws: DecodingError.self) { try decoder.decode([String: Int].self, from: [0x91, 1]) }
+        #expect(throws: DecodingError.self) { try decoder.decode(Shape.self, from: [0x91, 0x80]) }
+    }
+
+    @Test func anEnumsPayloadMayBeAnArray() throws {
+        let bytes = encoded {
+            $0.write(MessagePackValue.map([.init(.string("circle"), .array([.integer(2)]))]))
+        }
+        #expect(try decoder.decode(Shape.self, from: bytes) == .circle(radius: 2))
+    }
+
+    @Test func whatHasNoPositionIsAnError() {
+        let twice = Forwarding {
+            var fields = $0.container(keyedBy: Key.self)
+            for _ in 0..<2 { try fields.encode(1, forKey: .first) }
+        }
+        let flattened = Forwarding {
+            _ = $0.container(keyedBy: Key.self)
+            try Point(x: 1, y: 2).encode(to: $0)
+        }
+        let inherited = Forwarding {
+            var fields = $0.container(keyedBy: Key.self)
+            _ = fields.superEncoder()
+        }
+        for value in [twice, flattened, inherited] {
+            #expect(throws: EncodingError.self) { try written(value) }
+        }
+        struct Listing: Decodable {
+            init(from decoder: any Decoder) throws { _ = try decoder.container(keyedBy: Key.self).allKeys }
+        }
+        #expect(throws: DecodingError.self) { try decoder.decode(Listing.self, from: [0x91, 1]) }
+    }
+}
