@@ -86,9 +86,11 @@ struct SteeredCrawl: ParsableArguments {
             return
         }
         // A schedule has no crawl before its first run.
-        let schedule = crawl.state.flatMap { FileManager.default.fileExists(atPath: $0 + "/schedules.json") ? $0 : nil }
+        let schedule = crawl.state.flatMap {
+            FileManager.default.fileExists(atPath: $0 + "/schedules.json") ? $0 : nil
+        }
         let state = try schedule ?? StatePath.find(crawl.state)
-        guard !["/run.json", "/node.json"].contains(where: { FileManager.default.fileExists(atPath: state + $0) }) else {
+        guard !FileManager.default.fileExists(atPath: state + "/run.json") else {
             throw Ending(Ending.wrongUse, "\(state) belongs to a node: steer it with --api URL")
         }
         try CrawlOverrides(state: state).update { orders in

@@ -183,7 +183,7 @@ def test_tasks_wait_while_a_reload_has_removed_the_stream(lab):
     ready(node)
     publish(broker, [message(id=n, url=origin.url(1, "site", 1, n)) for n in range(2)])
     wait_until("the first result", lambda: ended(broker))
-    plain = stream_module() | {"start": [origin.url(9)]}
+    plain = stream_module("prices") | {"start": [origin.url(9)]}
     del plain["stream"]
     node.configure({"modules": [plain]})
     node.write_config()
@@ -193,7 +193,7 @@ def test_tasks_wait_while_a_reload_has_removed_the_stream(lab):
     node.configure({"modules": [{"name": "no steps"}]})
     node.write_config()
     assert node.request("POST", "/control/reload").status == 409
-    node.configure({"modules": [stream_module()]})
+    node.configure({"modules": [stream_module("prices")]})
     node.write_config()
     node.post("/control/reload")
     wait_until("its result", lambda: "later" in ended(broker))

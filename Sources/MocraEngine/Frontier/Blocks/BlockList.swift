@@ -111,7 +111,8 @@ struct BlockList: Sendable {
         do throws(FileDescriptor.Failure) {
             return try body()
         } catch {
-            throw Failure(description: "\(path) cannot be read: \(error.reason); restore it, or create it empty")
+            throw Failure(
+                description: "\(path) cannot be read: \(error.reason); restore it, or create it empty")
         }
     }
 }

@@ -63,7 +63,8 @@ final class DomainBudgets: Sendable {
     /// A commit keeps its domain's budget until it is written, so a later read of the row is current.
     private static func dropUnused(_ state: inout State) {
         let unused = state.budgets.indices.compactMap { index in
-            isKnownUniquelyReferenced(&state.budgets.values[index]) && !state.budgets.values[index].hasManyHosts
+            isKnownUniquelyReferenced(&state.budgets.values[index])
+                && !state.budgets.values[index].hasManyHosts
                 ? state.budgets.keys[index] : nil
         }
         for domain in unused { state.budgets[domain] = nil }

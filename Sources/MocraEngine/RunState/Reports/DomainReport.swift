@@ -55,7 +55,8 @@ package struct DomainReport: Sendable {
         }
         guard top.count < limit else { return top }
         let unfetched = try topWaiting(2 * limit, by: .queued).filter { $0.pages == 0 }
-        return top + unfetched.filter { new in !top.contains { $0.domain == new.domain } }.prefix(limit - top.count)
+        return top
+            + unfetched.filter { new in !top.contains { $0.domain == new.domain } }.prefix(limit - top.count)
     }
 
     private func topRows(_ limit: Int, by order: DomainOrder) throws(StoreError) -> [DomainSummary] {

@@ -73,9 +73,11 @@ package struct URLHistory: Sendable {
             return domain.weight.map { "  domains take turns by weight; \(spending), at weight \($0)" }
         case .filtered(.budget) where isDeferred:
             return "  deferred until its budget is raised, as with mocra domains budget; \(spending)"
-                + (domain.pages == 0 ? "; the budget also limits its subdomains' requests for robots.txt" : "")
+                + (domain.pages == 0
+                    ? "; the budget also limits its subdomains' requests for robots.txt" : "")
         case .filtered(.withdrawn) where isDeferred:
-            return "  deferred until mocra domains unblock or a change of the block list lifts the block, and the"
+            return
+                "  deferred until mocra domains unblock or a change of the block list lifts the block, and the"
                 + " crawl runs or resumes"
         case .filtered(.filter) where isDeferred:
             return "  deferred until the crawl resumes with URL patterns that allow it"

@@ -68,7 +68,8 @@ extension CrawlLane {
                 lifted.insert(.budget)
             }
         }
-        let domain = String(name.dropFirst(HostRules.isWildcard(name) ? 2 : 0))
+        let only = orders.count == 1 ? orders.keys.first : nil
+        let domain = only.map { String($0.dropFirst(HostRules.isWildcard($0) ? 2 : 0)) }
         for reason in lifted { commitPath.requeueDeferred(reason, of: domain, on: self) }
     }
 
