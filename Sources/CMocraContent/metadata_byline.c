@@ -81,23 +81,68 @@ static bool try_author(search *search, int strength) {
     return true;
 }
 
-// In any language, a text is a label if it ends in a colon. So is a word or two before an element that is
-// declared to be the name, or in lower case before a link.
-static bool is_label(const search *search, uint32_t node, uint32_t root) {
+static bool is_small(uint8_t byte) {
+    return byte >= 'a' && byte <= 'z';
+}
+
+static byte_span last_word(byte_span text) {
+    size_t start = text.length;
+    while (start > 0 && text.data[start - 1] != ' ') start--;
+    return span_from(text, start);
+}
+
+// Two to four words without digits or signs, of which the first and the last are not in lower case.
+static bool reads_as_full_name(byte_span text, bool may_be_one_word) {
+    size_t words = mocra_metadata_word_count(text);
+    byte_span last = last_word(text);
+    if (words == 0 || words > 4 || last.length == 0) return false;
+    for (size_t at = 0; at < text.length; at++)
+        if (text.data[at] < 'A' && memchr(" .-'", text.data[at], 4) == NULL) return false;
+    if (last.length == text.length) return may_be_one_word;
+    return !is_small(text.data[0]) && !is_small(last.data[0]);
+}
+
+// Whether a capitalized phrase introduces the name in an element after it. A given name is capitalized too,
+// so the element has to read as a name, and to stand out as a link or within the phrase's line.
+static bool introduces(const search *search, uint32_t label, uint32_t element, uint32_t root) {
+    const mocra_html_tree *tree = search->tree;
+    const mocra_html_node *item = &tree->nodes[element];
+    byte_span text = metadata_span(&search->text);
+    const uint8_t *space = memchr(text.data, ' ', text.length - 1);
+    if (text.data[text.length - 1] < 'A' || (space != NULL && !is_small(space[1])) ||
+        mocra_html_traits[item->element] & MOCRA_HTML_SPECIAL)
+        return false;
+    bool is_link = item->element == MOCRA_HTML_A, is_in_line = item->previous == label;
+    bool is_byline = span_contains(span_of(tree, tree->nodes[root].attributes), "byline");
+    if (!is_link && !is_in_line && !is_byline) return false;
+    metadata_text name;
+    mocra_metadata_set_node(&name, tree, element);
+    return reads_as_full_name(metadata_span(&name), is_link && is_in_line && is_byline);
+}
+
+// In any language, a text is a label if it ends in a colon. So is a short phrase before an element that is
+// declared to be the name, in lower case before a link, or before a full name.
+static bool is_label(const search *search, uint32_t label, uint32_t root) {
+    enum { LABEL_WORDS_MAX = 3, NODES_MAX = 6 };
     const mocra_html_tree *tree = search->tree;
     byte_span text = metadata_span(&search->text);
     if (text.data[text.length - 1] == ':' ||
         (text.length > 3 && span_is(span_from(text, text.length - 3), "：")))
         return true;
-    if (!tree->nodes[node].is_text || mocra_metadata_word_count(text) > 2) return false;
-    bool is_small = text.data[0] >= 'a' && text.data[0] <= 'z';
-    for (unsigned visited = 0; visited < 6 && (node = mocra_html_tree_next(tree, node, root)) != 0;
+    size_t words = mocra_metadata_word_count(text);
+    if (!tree->nodes[label].is_text || words > LABEL_WORDS_MAX) return false;
+    // A known label may have the name in its own text.
+    size_t lead = mocra_metadata_lead_length(text, search->language);
+    if (lead > 0 && lead < text.length) return false;
+    uint32_t node = label;
+    for (unsigned visited = 0; visited < NODES_MAX && (node = mocra_html_tree_next(tree, node, root)) != 0;
          visited++) {
         if (tree->nodes[node].is_text) continue;
+        if (introduces(search, label, node, root)) return true;
         if (span_is(span_of_attribute(tree, node, "rel"), "author") ||
             span_is(span_of_attribute(tree, node, "itemprop"), "name"))
-            return true;
-        if (tree->nodes[node].element == MOCRA_HTML_A) return is_small;
+            return words <= 2;
+        if (tree->nodes[node].element == MOCRA_HTML_A) return words <= 2 && is_small(text.data[0]);
     }
     return false;
 }
@@ -218,9 +263,8 @@ static bool reads_as_name(byte_span text) {
     static const char *const words[] = {" a ",   " the ",  " into ",  " to ", " is ",
                                         " was ", " that ", " which ", NULL};
     if (text.length == 0 || has_any(text, words)) return false;
-    size_t start = text.length;
-    while (start > 0 && text.data[start - 1] != ' ') start--;
-    return start == 0 || text.data[start] < 'a' || text.data[start] > 'z';
+    byte_span last = last_word(text);
+    return last.length == text.length || last.length == 0 || !is_small(last.data[0]);
 }
 
 // `label` is the previous text, which may say what this one is.
@@ -251,10 +295,7 @@ static void read_text(search *search, uint32_t node, byte_span text, byte_span l
 }
 
 static byte_span trimmed_text(const mocra_html_tree *tree, uint32_t node) {
-    byte_span text = span_of(tree, tree->nodes[node].content);
-    while (text.length > 0 && text.data[0] <= ' ') text = span_from(text, 1);
-    while (text.length > 0 && text.data[text.length - 1] <= ' ') text.length--;
-    return text;
+    return span_trimmed(span_of(tree, tree->nodes[node].content));
 }
 
 static uint32_t next_visible(const mocra_html_tree *tree, uint32_t node) {

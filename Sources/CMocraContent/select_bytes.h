@@ -20,6 +20,12 @@ static inline byte_span span_from(byte_span span, size_t start) {
     return (byte_span){span.data + start, span.length - start};
 }
 
+static inline byte_span span_trimmed(byte_span span) {
+    while (span.length > 0 && span.data[0] <= ' ') span = span_from(span, 1);
+    while (span.length > 0 && span.data[span.length - 1] <= ' ') span.length--;
+    return span;
+}
+
 // The undecoded value, which is empty if the attribute is missing.
 static inline byte_span span_of_attribute(const mocra_html_tree *tree, uint32_t node, const char *name) {
     mocra_html_range value = {0, 0};

@@ -73,6 +73,12 @@ private func field(_ name: String, _ html: String) -> String? {
         ("<p class=byline>Written by <a href=/a>Ann Lee</a>, 4 May 2020</p>", "Ann Lee"),
         ("<p>By Ann Lee and Bo Wu on May 4, 2020</p>", "Ann Lee and Bo Wu"),
         ("<span itemprop=author><meta itemprop=name content='Ann Lee'></span>", "Ann Lee"),
+        ("<p class=author>Kirjoittanut <a href=/a>Ann Lee</a></p>", "Ann Lee"),
+        ("<p class=author>Написал <b>Анна Ли</b></p>", "Анна Ли"),
+        ("<p class=byline><span>Bài viết của</span> <span>Ann Lee</span></p>", "Ann Lee"),
+        ("<p class=byline>Írta <a href=/a>ann</a></p>", "ann"),
+        ("<p class=byline>Ann Lee <a href=/a>Harbour News</a></p>", "Ann Lee"),
+        ("<p class=author><b>Ann</b> <span>Senior Member</span> <a href=/a>Follow</a></p>", "Ann"),
         ("<p>作者：小王</p>", "小王"),
         ("<meta name=author content=Example><a rel=author href=/a>Ann Lee</a>", "Ann Lee"),
         (
