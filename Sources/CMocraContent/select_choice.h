@@ -18,8 +18,13 @@ typedef struct select_box_state {
     // In such a part that stands directly in the page, and not in any part of its content.
     bool is_page_frame;
     bool is_in_main;
+    // In the main landmark, an article or a section.
+    bool is_in_section;
     // In a note, a warning or the like.
     bool is_in_notice;
+    // An aside or a footer in which an article or a section has notes of its own, and a part of one.
+    bool is_remark;
+    bool is_in_remark;
     // In a part that interrupts the content, such as a row of links, a form or a landmark.
     bool is_insert;
     // The post of a forum or the comment that it is in, or 0.
@@ -37,6 +42,8 @@ typedef struct select_box_state {
     uint32_t text_size;
     uint32_t data_size;
     uint32_t sentences;
+    // The size of the statements outside forms, buttons and labels.
+    uint32_t statement_size;
     // Blocks with unlinked words that are no heading and stand outside forms, buttons and labels.
     uint32_t free_blocks;
     // Blocks whose text is all in links.
@@ -93,6 +100,13 @@ static inline bool select_is_sentence(const select_block *block) {
     return select_is_prose(block) || (is_closed && block->link_size < text->size);
 }
 
+// A sentence, or a few unlinked words that are no label. A copyright line is none.
+static inline bool select_is_statement(const select_block *block) {
+    const select_text *text = &block->text;
+    if (text->topics[TOPIC_LEGAL] > 1 || block->link_size > text->size / 2) return false;
+    return select_is_sentence(block) || (text->words >= 3 && block->link_size == 0 && text->last != ':');
+}
+
 // A data table or a plain list. Those that lay out a page or its posts have much in each cell or item.
 static inline bool select_is_unit(const select_box *box, const select_box_state *state) {
     const select_totals *totals = &box->totals;
@@ -124,8 +138,11 @@ void mocra_select_keep_region(select_choice *choice);
 // Adds the text under each chosen heading or term, without its inserts.
 void mocra_select_keep_sections(select_choice *choice);
 
-// Adds the notes that the chosen text refers to. Returns 0 or -ENOMEM.
-int mocra_select_add_footnotes(select_choice *choice);
+// Adds the notes that the chosen text refers to, and reveals them in `keep`. Returns 0 or -ENOMEM.
+int mocra_select_add_footnotes(select_choice *choice, uint8_t *keep);
+
+// Whether so much unlinked text is left out that it deserves a warning.
+bool mocra_select_is_much(uint64_t left_out, uint64_t kept);
 
 // Whether code, a table of data or much unlinked text was left out.
 bool mocra_select_is_doubtful(const select_choice *choice);

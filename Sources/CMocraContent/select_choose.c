@@ -11,6 +11,8 @@ enum { SMALL_PAGE_MAX = 500, NOTICE_MAX = 300, INDEX_PROSE_MAX = 100 };
 // A `nav` with more pictures lists products or stories.
 enum { MENU_IMAGES_MAX = 3 };
 
+enum { SITE_FOOTER_LINKS_MIN = 8 };
+
 // Blocks with the same markup tend to have the same role, so each is drawn towards the mean of its kind.
 static int blend_alike(select_choice *choice) {
     const select_outline *outline = choice->outline;
@@ -86,13 +88,32 @@ static bool borders_page(const select_choice *choice, uint32_t index) {
            (box->totals.links > 0 || box->totals.headings == 0 || box->hints & MOCRA_FRAME_TAGS);
 }
 
+// In HTML, an aside or a footer belongs to the article or section around it.
+static bool is_remark(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
+    if (!parent->is_in_section || parent->is_frame || state->statement_size == 0) return false;
+    // Some sites have their own footer in the main landmark or in a section that wraps the page.
+    if (box->element == MOCRA_HTML_FOOTER)
+        return select_strengths(choice->layout, index)[HINT_ARTICLE] != 0 ||
+               box->totals.links < SITE_FOOTER_LINKS_MIN || box->totals.link_size < state->statement_size;
+    return box->hints & MOCRA_HINT(ASIDE) && !(box->hints & MOCRA_HINT(SIGNATURE)) &&
+           state->statement_size > box->totals.size / 2 &&
+           box->totals.images + box->totals.controls + box->totals.teasers == 0;
+}
+
 static void find_frame(select_choice *choice) {
     for (uint32_t index = 1; index < choice->outline->box_count; index++) {
         const select_box *box = &choice->outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
         bool is_main = (box->hints & MOCRA_HINT(MAIN)) != 0;
         state->is_in_main = is_main || parent->is_in_main;
-        state->is_frame = !is_main && (parent->is_frame || is_frame(choice, index, parent->is_in_main));
+        state->is_in_section = parent->is_in_section || is_main || box->hints & MOCRA_HINT(ARTICLE) ||
+                               box->element == MOCRA_HTML_SECTION;
+        state->is_remark = is_remark(choice, index);
+        state->is_in_remark = state->is_remark || parent->is_in_remark;
+        state->is_frame = !is_main && !state->is_remark &&
+                          (parent->is_frame || is_frame(choice, index, parent->is_in_main));
         if (state->is_frame)
             state->is_page_frame = parent->is_frame ? parent->is_page_frame : borders_page(choice, index);
     }
@@ -185,7 +206,7 @@ int mocra_select_choose(const select_layout *layout, float *probabilities, uint8
         mocra_select_keep_region(&choice);
         mocra_select_complete_product(&choice);
         mocra_select_complete(&choice);
-        result = mocra_select_add_footnotes(&choice);
+        result = mocra_select_add_footnotes(&choice, keep);
     }
     if (result == 0) result = mocra_select_mark(&choice, keep);
     if (result == 0 && mocra_select_is_doubtful(&choice)) result = MOCRA_CONTENT_DOUBTFUL;

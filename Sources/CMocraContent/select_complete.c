@@ -23,7 +23,7 @@ static bool is_stray_copy(const select_choice *choice, const select_block *copy,
 // Pages repeat text in variants for other screens, in dialogs and in carousels.
 static bool is_variant(const select_choice *choice, uint32_t index) {
     static const select_hint variants[] = {HINT_HIDDEN, HINT_ARIA_HIDDEN, HINT_INVISIBLE, HINT_CAROUSEL,
-                                           HINT_POPUP,  HINT_DIALOG,      HINT_ACCORDION, HINT_PRODUCT};
+                                           HINT_POPUP,  HINT_DIALOG,      HINT_PRODUCT};
     const select_block *block = &choice->outline->blocks[index];
     uint32_t first = choice->layout->blocks[index].first_copy;
     const uint8_t *own = select_strengths(choice->layout, block->box);
@@ -40,6 +40,9 @@ static bool is_variant(const select_choice *choice, uint32_t index) {
         return false;
     for (size_t at = 0; at < sizeof variants / sizeof *variants; at++)
         if (own[variants[at]] != other[variants[at]]) return true;
+    // Two tabs or answers may have a step in common.
+    if (own[HINT_ACCORDION] + other[HINT_ACCORDION] != 0)
+        return own[HINT_ACCORDION] == 0 || other[HINT_ACCORDION] == 0;
     return is_stray_copy(choice, block, &choice->outline->blocks[first]);
 }
 

@@ -13,27 +13,35 @@ static bool is_declared_apart(const select_choice *choice, const select_block *b
     // A `nav` that is never closed can enclose the content.
     if (strengths[HINT_NAV] != 0 && !select_is_prose(block)) return true;
     const select_box_state *state = &choice->states[block->box];
-    return state->is_concealed || (state->is_frame && strengths[HINT_BOTTOM] != 0) ||
-           strengths[HINT_FOOTER] + strengths[HINT_DIALOG] + strengths[HINT_CONSENT] +
-                   strengths[HINT_CONTROL] !=
-               0;
+    // The footer of an article or a section is not the site's.
+    bool is_in_footer = strengths[HINT_FOOTER] != 0 || (state->is_frame && strengths[HINT_BOTTOM] != 0);
+    if (is_in_footer && !state->is_in_remark && strengths[HINT_ARTICLE] == 0) return true;
+    return state->is_concealed ||
+           strengths[HINT_DIALOG] + strengths[HINT_CONSENT] + strengths[HINT_CONTROL] != 0;
+}
+
+bool mocra_select_is_much(uint64_t left_out, uint64_t kept) {
+    return left_out >= DOUBT_SIZE_MIN && kept <= CONTENT_RATIO_MAX * left_out;
 }
 
 bool mocra_select_is_doubtful(const select_choice *choice) {
     const select_outline *outline = choice->outline;
-    uint64_t kept = 0, left_out = 0;
+    // `trimmed` is the part of `left_out` that is in no insert, so that only the model speaks against it.
+    uint64_t kept = 0, left_out = 0, trimmed = 0;
     for (uint32_t index = 0; index < outline->block_count; index++) {
         const select_block *block = &outline->blocks[index];
         const select_box_state *state = &choice->states[block->box];
         uint32_t size = block->text.size - block->link_size;
-        if (choice->chosen[index])
+        if (choice->chosen[index]) {
             kept += block->text.size;
-        else if (outline->boxes[block->container].element == MOCRA_HTML_PRE && !state->is_concealed)
-            return true;
-        else if (state->is_data && size > 0 && !state->is_frame && !is_declared_apart(choice, block))
-            return true;
-        else if (!is_declared_apart(choice, block) && (!state->is_frame || select_is_sentence(block)))
-            left_out += size;
+            continue;
+        }
+        if (outline->boxes[block->container].element == MOCRA_HTML_PRE && !state->is_concealed) return true;
+        if (is_declared_apart(choice, block) || (state->is_frame && !select_is_statement(block))) continue;
+        if (state->is_data && size > 0 && !state->is_frame) return true;
+        left_out += size;
+        if (!state->is_frame && !state->is_insert && choice->layout->blocks[index].first_copy == index)
+            trimmed += size;
     }
-    return left_out >= DOUBT_SIZE_MIN && kept <= CONTENT_RATIO_MAX * left_out;
+    return trimmed >= DOUBT_SIZE_MIN || mocra_select_is_much(left_out, kept);
 }

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mocra_content_select.h"
 #include "select_bytes.h"
 #include "select_choice.h"
 
@@ -114,63 +115,114 @@ static bool is_target(const mocra_html_tree *tree, const reference_table *table,
     return slot != NULL && slot->hash != 0 && slot->block < block;
 }
 
+// A note that is only a paragraph of its box goes on in the paragraphs that follow.
+static uint32_t paragraphs_end(const select_choice *choice, uint32_t first, const select_box *outer) {
+    const select_block *blocks = choice->outline->blocks;
+    const select_box_state *start = &choice->states[blocks[first].box];
+    uint32_t end = first + 1;
+    for (; select_box_has(outer, end) && !choice->chosen[end] && !select_is_title(choice, end); end++) {
+        const select_block *block = &blocks[end];
+        const select_box_state *state = &choice->states[block->box];
+        bool is_link = block->link_size == block->text.size;
+        if (is_link || block->text.topics[TOPIC_LEGAL] > 1 || state->is_insert > start->is_insert ||
+            state->is_concealed != start->is_concealed)
+            break;
+    }
+    return end;
+}
+
 // The end of the note that begins with a block. A block that is only the note's number is followed by its
 // text.
 static uint32_t note_end(const select_choice *choice, uint32_t first, const select_box *target) {
-    enum { NUMBER_SIZE_MAX = 4 };
+    enum { NUMBER_SIZE_MAX = 4, LETTERS_MAX = 2 };
     const select_outline *outline = choice->outline;
     if (target != NULL && target->totals.blocks > 1) return first + target->totals.blocks;
     const select_block *block = &outline->blocks[first];
     const select_box *container = &outline->boxes[block->container];
-    if (container->element == MOCRA_HTML_LI && container->first_block == first)
-        return first + container->totals.blocks;
-    if (block->text.size > NUMBER_SIZE_MAX) return first + 1;
-    const select_box *outer =
-        &outline->boxes[container->totals.blocks > 1 ? block->container : container->outer];
+    bool is_shared = container->totals.blocks > 1;
+    const select_box *parent = &outline->boxes[container->parent];
+    const select_box *item = container->element == MOCRA_HTML_LI ? container : parent;
+    if (item->element == MOCRA_HTML_LI && item->first_block == first) return first + item->totals.blocks;
+    bool is_number = block->text.size <= (block->text.digits > 0 ? NUMBER_SIZE_MAX : LETTERS_MAX);
+    if (!is_number) return paragraphs_end(choice, first, is_shared ? container : parent);
+    const select_box *outer = is_shared ? container : &outline->boxes[container->outer];
     return outer->first_block + outer->totals.blocks;
 }
 
-static void keep_targets(select_choice *choice, const reference_table *table) {
+// Pages hide a note until its reference is clicked.
+static void reveal(const mocra_html_tree *tree, uint32_t node, uint8_t *keep) {
+    for (; node != 0 && keep[node] != MOCRA_CONTENT_KEEP_HIDDEN; node = tree->nodes[node].parent)
+        keep[node] = MOCRA_CONTENT_KEEP_HIDDEN;
+    keep[0] = 1;
+}
+
+// The notes may be hidden or in a footer, but they do not run on into such a part.
+static void keep_note(select_choice *choice, uint32_t first, uint32_t end, uint8_t *keep) {
+    const select_outline *outline = choice->outline;
+    const select_box_state *start = &choice->states[outline->blocks[first].box];
+    for (uint32_t block = first; block < end; block++) {
+        uint32_t box = outline->blocks[block].box;
+        const select_box_state *state = &choice->states[box];
+        if (state->is_insert > start->is_insert || state->is_concealed > start->is_concealed) continue;
+        choice->chosen[block] = true;
+        reveal(outline->tree, outline->boxes[box].node, keep);
+    }
+    if (first > 0 && select_is_title(choice, first - 1)) choice->chosen[first - 1] = true;
+}
+
+// The block of an element's first text, or MOCRA_SELECT_NONE.
+static uint32_t first_block_in(const select_outline *outline, uint32_t element) {
+    enum { NODES_MAX = 8 };
+    uint32_t node = element;
+    for (unsigned count = 0; count < NODES_MAX && node != 0 && outline->block_of[node] == MOCRA_SELECT_NONE;
+         count++)
+        node = mocra_html_tree_next(outline->tree, node, element);
+    return outline->block_of[node];
+}
+
+static void keep_targets(select_choice *choice, const reference_table *table, uint8_t *keep) {
     const select_outline *outline = choice->outline;
     const mocra_html_tree *tree = outline->tree;
     // The block that the next new text begins, the end of the latest note, and the latest box.
     uint32_t next = 0, end = 0, box = 0;
-    for (uint32_t node = 0;
-         (node = mocra_html_tree_next(tree, node, 0)) != 0 && next < outline->block_count;) {
+    for (uint32_t node = 0; (node = mocra_html_tree_next(tree, node, 0)) != 0;) {
         if (outline->block_of[node] != MOCRA_SELECT_NONE) next = outline->block_of[node] + 1;
         if (tree->nodes[node].is_text) continue;
         bool has_box = box + 1 < outline->box_count && outline->boxes[box + 1].node == node;
         box += has_box;
-        bool is_settled =
-            next < end || (select_is_chosen(choice, next) && select_is_chosen(choice, next + 1));
-        if (!has_box || is_settled || !is_target(tree, table, node, next)) continue;
-        const select_box *target = &outline->boxes[box];
-        if (target->totals.blocks > 0 && target->first_block != next) continue;
-        end = note_end(choice, next, target);
-        // The notes may be in a footer, but they do not run on into one.
-        for (uint32_t block = next; block < end; block++)
-            if (select_is_insert(choice, next) || !select_is_insert(choice, block))
-                choice->chosen[block] |= !choice->states[outline->blocks[block].box].is_concealed;
-        if (next > 0 && select_is_title(choice, next - 1)) choice->chosen[next - 1] = true;
+        if (!is_target(tree, table, node, next)) continue;
+        const select_box *target = has_box ? &outline->boxes[box] : NULL;
+        uint32_t first =
+            has_box && target->totals.blocks > 0 ? target->first_block : first_block_in(outline, node);
+        // An empty anchor stands before its note.
+        if (first != MOCRA_SELECT_NONE)
+            reveal(tree, node, keep);
+        else if (has_box && !target->is_opaque)
+            first = next;
+        if (first >= outline->block_count) continue;
+        // A note within the range of another is not walked again, which keeps the time linear.
+        uint32_t own_end = first < end ? first + 1 : note_end(choice, first, target);
+        keep_note(choice, first, own_end, keep);
+        if (own_end > end) end = own_end;
     }
 }
 
-int mocra_select_add_footnotes(select_choice *choice) {
+int mocra_select_add_footnotes(select_choice *choice, uint8_t *keep) {
     const select_outline *outline = choice->outline;
     size_t links = 0, capacity = 16;
-    bool has_later_gap = false;
+    bool may_lack_note = outline->boxes[0].inner_hints & (MOCRA_HINT(HIDDEN) | MOCRA_HINT(DIALOG));
     for (uint32_t index = 0; index < outline->block_count; index++) {
         if (choice->chosen[index])
             links += outline->blocks[index].links;
         else
-            has_later_gap |= links > 0;
+            may_lack_note |= links > 0;
     }
-    if (!has_later_gap) return 0;
+    if (links == 0 || !may_lack_note) return 0;
     while (capacity < 2 * links) capacity *= 2;
     reference_table table = {.slots = calloc(capacity, sizeof *table.slots), .mask = capacity - 1};
     if (table.slots == NULL) return -ENOMEM;
     collect_references(choice, &table);
-    if (table.count > 0) keep_targets(choice, &table);
+    if (table.count > 0) keep_targets(choice, &table, keep);
     free(table.slots);
     return 0;
 }

@@ -27,6 +27,7 @@ static bool is_marked_up(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &box->totals;
     const select_box_state *state = &choice->states[index];
     uint64_t tags = box->hints & INSERT_TAGS;
+    if (state->is_remark) tags &= ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(FOOTER));
     if (tags == 0 || state->is_disclosure) return false;
     if (box->is_inline && !(tags & (MOCRA_HINT(HIDDEN) | MOCRA_HINT(CONTROL)))) return false;
     if (state->has_tabs && totals->prose_size == 0) return (tags & MOCRA_HINT(HIDDEN)) != 0;
@@ -37,9 +38,9 @@ static bool is_marked_up(const select_choice *choice, uint32_t index) {
     bool is_late = state->is_in_main || box->first_block + totals->blocks > choice->layout->headline;
     if (is_late && (totals->link_size <= totals->size / 2 || totals->blocks <= TITLE_BLOCKS_MAX))
         tags &= ~MOCRA_HINT(HEADER);
-    // An aside of running text is the author's remark.
-    bool is_remark = mocra_select_is_authored(choice, index) && totals->images == 0 && !state->is_page_frame;
-    if (is_remark || state->is_in_notice) tags &= ~MOCRA_HINT(ASIDE);
+    // An aside of running text is the author's, wherever it stands.
+    bool is_text = mocra_select_is_authored(choice, index) && totals->images == 0 && !state->is_page_frame;
+    if (is_text || state->is_in_notice) tags &= ~MOCRA_HINT(ASIDE);
     if (state->has_code || (state->data_size > totals->size / 2 && totals->link_size <= totals->size / 2))
         tags &= ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(FORM) | MOCRA_HINT(HEADER));
     return tags != 0;
@@ -192,6 +193,8 @@ static bool fits_name(const select_choice *choice, uint32_t index) {
         return (totals->dates > 0 && (totals->teasers > 0 || state->post != 0)) ||
                (lists_stories(totals) && totals->link_size > totals->size - totals->size / 4);
     if (totals->links > 0 && totals->dates > 0) return true;
+    // A reference tags a function with its parameters, its version and the like, each under a label.
+    if (names == MOCRA_HINT(TAGS) && state->free_blocks > 2) return false;
     // A reference lists related names under a heading.
     bool is_titled = title_of(choice, box) != MOCRA_SELECT_NONE;
     if (is_titled && (totals->links < 2 || (!state->is_frame && !lists_stories(totals)))) return false;
@@ -215,7 +218,8 @@ static bool is_furniture(const select_choice *choice, uint32_t index) {
     if (is_menu(choice, index)) return true;
     if (state->is_data || state->data_size > 0 || has_code) return false;
     if (surrounds_message(choice, index)) return true;
-    if (state->is_in_notice || state->has_tabs || state->is_in_disclosure_control || is_member(choice, box))
+    if (state->is_remark || state->is_in_notice || state->has_tabs || state->is_in_disclosure_control ||
+        is_member(choice, box))
         return false;
     // Outside a post, a signature is that of a function.
     uint64_t names = INSERT_NAMES | (state->post != 0 ? MOCRA_HINT(SIGNATURE) : 0);

@@ -1,7 +1,8 @@
 // See select_large.h.
 #include "select_large.h"
 
-#include "select_bytes.h"
+#include "select_choice.h"
+#include "select_element.h"
 
 static bool is_main(const mocra_html_tree *tree, uint32_t node) {
     return tree->nodes[node].element == MOCRA_HTML_MAIN ||
@@ -16,7 +17,23 @@ static bool is_frame(const mocra_html_tree *tree, uint32_t node, bool is_in_main
            (element == MOCRA_HTML_HEADER || element == MOCRA_HTML_FOOTER || element == MOCRA_HTML_ASIDE);
 }
 
-void mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep) {
+// The sizes are in bytes, because nothing has counted the letters.
+static bool is_doubtful(const mocra_html_tree *tree, const uint8_t *keep) {
+    uint64_t kept = 0, left_out = 0;
+    for (uint32_t node = mocra_html_tree_next(tree, 0, 0); node != 0;) {
+        const mocra_html_node *item = &tree->nodes[node];
+        if (item->is_text)
+            *(keep[node] ? &kept : &left_out) += span_trimmed(span_of(tree, item->content)).length;
+        if (!keep[node] && item->element == MOCRA_HTML_PRE) return true;
+        bool is_apart = item->element == MOCRA_HTML_A || item->element == MOCRA_HTML_NAV ||
+                        item->element == MOCRA_HTML_FOOTER;
+        bool skips = !item->is_text && ((is_apart && !keep[node]) || mocra_select_is_opaque(tree, node));
+        node = skips ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
+    }
+    return mocra_select_is_much(left_out, kept);
+}
+
+bool mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep) {
     uint32_t root = mocra_html_tree_next(tree, 0, 0);
     while (root != 0 && !is_main(tree, root)) root = mocra_html_tree_next(tree, root, 0);
     for (uint32_t node = root; !keep[node]; node = tree->nodes[node].parent) keep[node] = 1;
@@ -24,4 +41,5 @@ void mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep) {
         keep[node] = !is_frame(tree, node, root != 0);
         node = keep[node] ? mocra_html_tree_next(tree, node, root) : mocra_html_tree_skip(tree, node, root);
     }
+    return is_doubtful(tree, keep);
 }

@@ -74,6 +74,8 @@ void mocra_select_measure(select_choice *choice) {
         if (is_text_element(outline->boxes[block->container].element) || select_is_sentence(block))
             choice->states[block->box].text_size += block->text.size - block->link_size;
         choice->states[block->box].sentences += select_is_sentence(block);
+        if (select_is_statement(block) && !select_is_title(choice, index))
+            choice->states[block->box].statement_size += block->text.size;
         choice->states[block->box].link_blocks += block->link_size == block->text.size;
         choice->states[block->box].free_blocks +=
             block->text.words > 0 && block->link_size < block->text.size && !select_is_title(choice, index) &&
@@ -83,12 +85,14 @@ void mocra_select_measure(select_choice *choice) {
         const select_box *box = &outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
         uint8_t element = box->element;
-        if (box->hints & (MOCRA_HINT(FORM) | MOCRA_HINT(CONTROL))) state->free_blocks = 0;
+        if (box->hints & (MOCRA_HINT(FORM) | MOCRA_HINT(CONTROL)))
+            state->free_blocks = state->statement_size = 0;
         state->is_data = is_data(choice, index);
         if (state->is_data) state->data_size = box->totals.size;
         parent->has_code |= state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
         parent->text_size += state->text_size;
         parent->sentences += state->sentences;
+        parent->statement_size += state->statement_size;
         parent->free_blocks += state->free_blocks;
         parent->link_blocks += state->link_blocks;
         parent->data_size += state->data_size;
@@ -111,6 +115,9 @@ void mocra_select_measure(select_choice *choice) {
 bool mocra_select_is_authored(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &choice->outline->boxes[index].totals;
     const select_box_state *state = &choice->states[index];
-    if (state->data_size > totals->size / 2) return true;
+    // A landmark may list other pages in a table.
+    bool lists_pages = choice->outline->boxes[index].hints & MOCRA_HINT(ASIDE) && !state->has_code &&
+                       totals->link_size > totals->size / 2;
+    if (state->data_size > totals->size / 2) return !lists_pages;
     return state->text_size > totals->size / 2 && totals->controls + totals->teasers == 0;
 }

@@ -83,12 +83,41 @@ static bool is_in_sentence(const builder *builder, uint32_t node) {
     return next->is_text && !mocra_select_is_blank(text.data, text.length);
 }
 
+static bool is_in_form(const select_outline *outline, uint32_t box) {
+    enum { DEPTH_MAX = 12 };
+    for (unsigned depth = 0; depth < DEPTH_MAX && box != 0; depth++, box = outline->boxes[box].parent)
+        if (outline->boxes[box].element == MOCRA_HTML_FORM) return true;
+    return false;
+}
+
+// Whether an element shows its text as `pre` does. A text area does, unless its text is only a URL to share
+// or the one-line prompt of a form's field.
+static bool is_listing(const select_outline *outline, const select_box *box) {
+    const mocra_html_tree *tree = outline->tree;
+    if (box->element != MOCRA_HTML_TEXTAREA)
+        return box->element == MOCRA_HTML_XMP || box->element == MOCRA_HTML_LISTING ||
+               box->element == MOCRA_HTML_PLAINTEXT;
+    uint32_t child = tree->nodes[box->node].first_child;
+    if (child == 0 || box->hints & MOCRA_HINT(HIDDEN)) return false;
+    byte_span text = span_trimmed(span_of(tree, tree->nodes[child].content));
+    if (text.length == 0 ||
+        (span_starts(text, "http") && !span_contains(text, " ") && !span_contains(text, "\n")))
+        return false;
+    return memchr(text.data, '\n', text.length) != NULL || !is_in_form(outline, box->parent) ||
+           span_contains(span_of(tree, tree->nodes[box->node].attributes), "readonly");
+}
+
 static void open_box(builder *builder, uint32_t node) {
     select_outline *outline = builder->outline;
     uint32_t index = outline->box_count++;
     select_box *box = &outline->boxes[index];
     *box = (select_box){.node = node, .parent = builder->box, .first_block = MOCRA_SELECT_NONE};
     mocra_select_classify(&builder->classifier, outline->tree, box);
+    if (is_listing(outline, box)) {
+        box->element = MOCRA_HTML_PRE;
+        box->hints |= MOCRA_HINT(CODE);
+        box->is_opaque = false;
+    }
     uint8_t element = box->element;
     if (element == MOCRA_HTML_BUTTON && is_in_sentence(builder, node)) {
         box->is_inline = true;
@@ -223,6 +252,11 @@ static void sum_up(select_outline *outline) {
         select_box *box = &boxes[index];
         const select_box *parent = &boxes[box->parent];
         box->outer = parent->totals.blocks > box->totals.blocks ? box->parent : parent->outer;
+        // A heading may wrap its text in a `div`.
+        if (select_is_heading(box->element) && box->totals.blocks == 1 && !box->is_inline) {
+            uint32_t *container = &outline->blocks[box->first_block].container;
+            if (boxes[*container].element != MOCRA_HTML_PRE) *container = index;
+        }
     }
 }
 

@@ -50,6 +50,7 @@ typedef struct select_box {
     // A hash of the tag and the first class name.
     uint32_t signature;
     select_totals totals;
+    // `pre` also stands for the other elements that show a listing.
     uint8_t element;
     bool is_inline;
     // Its children are left out of the outline.
@@ -86,7 +87,8 @@ typedef struct select_text {
 
 typedef struct select_block {
     select_text text;
-    // The innermost box that has all of the text, and the innermost such box that is not inline.
+    // The innermost box that has all of the text, and the innermost such box that is not inline. For the
+    // only block of a heading, the latter is that heading.
     uint32_t box;
     uint32_t container;
     uint32_t link_size;

@@ -57,6 +57,8 @@ static bool is_plainly_content(const select_choice *choice, uint32_t index, cons
     if (state->is_data) return true;
     if (state->is_frame && (!is_in_body || is_margin(choice, index) || index == headline)) return false;
     if (choice->chosen[index] || index == headline || (is_in_body && state->is_in_notice)) return true;
+    bool follows_content = choice->chosen_before[index] > 0;
+    if (state->is_in_remark && select_is_statement(block) && follows_content) return true;
     // Breadcrumbs and categories come before the headline.
     if (index < headline && select_box_has(body, headline) &&
         !choice->states[choice->outline->blocks[headline].box].is_frame)
@@ -105,11 +107,18 @@ void mocra_select_keep_sections(select_choice *choice) {
     const select_outline *outline = choice->outline;
     // The box that the latest kept heading or term applies to.
     const select_box *scope = NULL;
+    // A subheading may have a box of its own, after which the text of the section around it goes on.
+    const select_box *section = NULL;
     for (uint32_t index = 0; index < outline->block_count; index++) {
         const select_box *container = &outline->boxes[outline->blocks[index].container];
+        if (section != NULL && !select_box_has(section, index)) section = NULL;
+        if (scope != NULL && !select_box_has(scope, index)) scope = section;
         if (select_is_heading(container->element)) {
             scope = choice->chosen[index] ? &outline->boxes[container->outer] : NULL;
-        } else if (scope != NULL && select_box_has(scope, index)) {
+            bool is_own_box =
+                scope != NULL && scope->first_block == index && index != choice->layout->headline;
+            if (section == NULL && is_own_box) section = scope;
+        } else if (scope != NULL) {
             choice->chosen[index] |= !select_is_insert(choice, index) && !is_margin(choice, index);
         } else if (container->element == MOCRA_HTML_DT && choice->chosen[index]) {
             scope = &outline->boxes[container->outer];

@@ -20,7 +20,7 @@ typedef enum write_role {
     ROLE_IMAGE,
     // An embedded video or sound, which becomes a link.
     ROLE_PLAYER,
-    // A checkbox in a line of text. In a cell, it is an icon.
+    // A checkbox or a radio button in a line of text. In a cell, it is an icon.
     ROLE_CHECKBOX,
     ROLE_BREAK,
     // An inline element that stands apart from its neighbours, such as a button.

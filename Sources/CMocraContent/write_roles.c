@@ -6,6 +6,9 @@
 // The siblings searched for the source of a rendered formula.
 enum { MATH_SIBLINGS_MAX = 4 };
 
+// The elements that may lie between a checkbox and its paragraph.
+enum { CHECKBOX_WRAPPERS_MAX = 4 };
+
 typedef struct role_pass {
     write_page *page;
     uint32_t source_start;
@@ -46,12 +49,16 @@ static const uint8_t fixed_roles[MOCRA_HTML_ELEMENTS_END] = {
     ROLE(PLAINTEXT, PRE), ROLE(PRE, PRE),       ROLE(RP, SKIP),          ROLE(RT, SKIP),
     ROLE(S, STRIKE),      ROLE(SELECT, SKIP),   ROLE(STRIKE, STRIKE),    ROLE(STRONG, STRONG),
     ROLE(STYLE, SKIP),    ROLE(SUB, SUBSCRIPT), ROLE(SUP, SUPERSCRIPT),  ROLE(SVG, ICON),
-    ROLE(TABLE, TABLE),   ROLE(TBODY, BLOCK),   ROLE(TD, BLOCK),         ROLE(TEXTAREA, SKIP),
+    ROLE(TABLE, TABLE),   ROLE(TBODY, BLOCK),   ROLE(TD, BLOCK),         ROLE(TEXTAREA, PRE),
     ROLE(TFOOT, BLOCK),   ROLE(TH, BLOCK),      ROLE(THEAD, BLOCK),      ROLE(TITLE, SKIP),
     ROLE(TR, BLOCK),      ROLE(TT, CODE),       ROLE(UL, LIST),          ROLE(VAR, EMPHASIS),
     ROLE(XMP, PRE),
 };
 #undef ROLE
+
+static bool is_checkable(write_span type) {
+    return span_is(type, "checkbox") || span_is(type, "radio");
+}
 
 static write_role role_of_element(const write_page *page, uint32_t node) {
     uint8_t element = page->nodes[node].element;
@@ -62,7 +69,7 @@ static write_role role_of_element(const write_page *page, uint32_t node) {
     case MOCRA_HTML_SCRIPT:
         return span_starts(raw_attribute(page, node, "type"), "math/tex") ? ROLE_MATH : ROLE_SKIP;
     case MOCRA_HTML_INPUT:
-        return span_is(raw_attribute(page, node, "type"), "checkbox") ? ROLE_CHECKBOX : ROLE_SPACED;
+        return is_checkable(raw_attribute(page, node, "type")) ? ROLE_CHECKBOX : ROLE_SPACED;
     case MOCRA_HTML_DIALOG:
         return has_attribute(page, node, "open") ? ROLE_BLOCK : ROLE_SKIP;
     case MOCRA_HTML_TEMPLATE:
@@ -116,6 +123,9 @@ static bool is_left_out(const role_pass *pass, uint32_t node, uint32_t hints) {
             mocra_write_number(page, node, "height", 2) < 2 && !has_attribute(page, node, "data-src"))
             return true;
         break;
+    case MOCRA_HTML_TEXTAREA:
+        if (page->nodes[node].first_child == 0) return true;
+        break;
     case MOCRA_HTML_CODE:
         return hints & HINT_HIDDEN;
     }
@@ -161,13 +171,22 @@ static bool is_icon(const role_pass *pass, uint32_t node) {
     return mocra_write_icon_label(pass->page, node, pass->cell_depth > 0).length > 0;
 }
 
-// Pages also open their menus with checkboxes, which stand in no line of text.
+static bool is_in_paragraph(const write_page *page, uint32_t node) {
+    for (int depth = 0; depth < CHECKBOX_WRAPPERS_MAX && node != 0; depth++) {
+        uint8_t element = page->nodes[node = page->nodes[node].parent].element;
+        if (element == MOCRA_HTML_P || element == MOCRA_HTML_DD) return true;
+        if (mocra_html_traits[element] & MOCRA_HTML_BLOCK) break;
+    }
+    return false;
+}
+
+// Pages also open their menus and tabs with checkboxes and radio buttons, which stand in no line of text.
 static bool shows_state(const write_page *page, uint32_t checkbox) {
     const mocra_html_node *item = &page->nodes[checkbox], *parent = &page->nodes[item->parent];
     const mocra_html_node *next = &page->nodes[item->next];
     if (next->is_text && span_trim(source_of(page, next->content)).length > 0) return true;
-    return parent->element == MOCRA_HTML_LI || parent->element == MOCRA_HTML_P ||
-           parent->element == MOCRA_HTML_DD || has_attribute(page, checkbox, "disabled") ||
+    return parent->element == MOCRA_HTML_LI || is_in_paragraph(page, checkbox) ||
+           has_attribute(page, checkbox, "disabled") ||
            (span_is(source_of(page, parent->content), "label") && item->next != 0);
 }
 
@@ -205,10 +224,12 @@ static write_facts facts_of(role_pass *pass, uint32_t node) {
         pass->tag_facts[slot] =
             (write_facts){.role = role_of_element(page, node), .hints = mocra_write_hints(page, node)};
     write_role role = pass->tag_facts[slot].role;
-    if (role == ROLE_SKIP) return (write_facts){.role = ROLE_SKIP};
     uint32_t hints = pass->tag_facts[slot].hints;
-    if (page->options->keep != NULL && page->options->keep[node] == MOCRA_CONTENT_KEEP_HIDDEN)
+    if (page->options->keep != NULL && page->options->keep[node] == MOCRA_CONTENT_KEEP_HIDDEN) {
         hints &= ~(uint32_t)HINT_HIDDEN;
+        if (page->nodes[node].element == MOCRA_HTML_DIALOG) role = ROLE_BLOCK;
+    }
+    if (role == ROLE_SKIP) return (write_facts){.role = ROLE_SKIP};
     // Only one of a set of tabs is visible at a time.
     if (hints & HINT_HIDDEN && span_is(raw_attribute(page, node, "role"), "tabpanel"))
         hints &= ~(uint32_t)HINT_HIDDEN;

@@ -132,6 +132,8 @@ struct BodyTests {
         let page = SelectedPage(
             "<p>Outside<main><nav>Menu</nav><p class=ad>Inside<table>\(rows)</table></main>")
         #expect(page.markdown.hasPrefix("Inside\n\n| | |") && page.markdown.utf8.count > 1_000_000)
+        #expect(!page.isDoubtful)
+        #expect(SelectedPage("<pre>sail()</pre><main><table>\(rows)</table></main>").isDoubtful)
     }
 
     @Test(arguments: [

@@ -33,6 +33,13 @@ struct MeaningTests {
             "<p>Bar <input type=checkbox checked> Bunks <span role=switch aria-checked=false></span>",
             "Bar ☑ Bunks ☐"
         ),
+        (
+            "<p>Deck <input type=radio checked> Fore <label>Aft <input type=radio></label>",
+            "Deck ☑ Fore Aft ☐"
+        ),
+        ("<div><input type=radio id=t checked><label for=t>Tab</label></div>", "Tab"),
+        ("<textarea>\nif a &lt; b:\n  sail()</textarea>", "```\nif a < b:\n  sail()\n```"),
+        ("<p>a <textarea></textarea> b", "a b"),
         ("<div><input type=checkbox id=m><label for=m>Menu</label></div>", "Menu"),
         (
             "<iframe src=/embed/1 title=Launch></iframe><iframe src=/ad></iframe>",

@@ -106,6 +106,12 @@ struct RegionTests {
             "<a role=doc-noteref href=#n1>1</a>",
             "<footer><div><h5><a id=n1>(1)</a></h5><p>Not in May.</div><p>Imprint</footer>"
         ),
+        ("<a href=#n1>[1]</a>", "<div id=n1 hidden>Not in May.</div><footer>Imprint</footer>"),
+        ("<a href=#n1>[1]</a>", "<ol hidden=css><li id=n1>Not in May.<li id=n2>Imprint</ol>"),
+        ("<a href=#n1>[1]</a>", "<dialog id=n1><p>Not in May.</dialog><footer>Imprint</footer>"),
+        ("<a href=#n1>[1]</a>", "<footer><p>Notes: <span id=n1>Not in May.</span><p><a href=/>Imprint</a>"),
+        ("<a href=#n1>[1]</a>", "<footer><p id=n1>On weekdays.<p>Not in May.<p><a href=/>Imprint</a>"),
+        ("<a href=#n1>[1]</a>", "<footer><ol><li><p id=n1>On weekdays.<p>Not in May.</ol><p>Imprint"),
     ])
     func aReferenceKeepsItsNote(reference: String, notes: String) {
         func page(_ mark: String) -> SelectedPage {
@@ -124,6 +130,8 @@ struct RegionTests {
         "<h2>Install</h2><div><span>npm install Kept</span><button>Copy</button></div>",
         "<h2>Bring</h2><div><input type=checkbox checked> Kept</div><div><input type=checkbox> Map</div>",
         "<form><table><tr><td>Kept<td>10 EUR<td><input><tr><td>Child<td>5 EUR<td><input></table></form>",
+        "<div class=tags><p>See:<ul><li><a href=/a>cancel_crossing</a><li><a href=/b>book_crossing</a></ul>"
+            + "<p>Since:<ul><li>Kept</ul></div>",
         "<div class=decl><a href=/a>Ferry</a> <a href=/b>Kept</a></div>",
         "<div class=itemizedlist><ul><li><img src=/a.png>Fore<li><img src=/b.png>Kept</ul></div>",
         "<div class=related><h2>See also</h2><a href=/a>Tides</a>, <a href=/b>Kept</a></div>",
@@ -133,6 +141,54 @@ struct RegionTests {
     func aNameOrALinkAloneDropsNothing(part: String) {
         let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(part)\(prose.uppercased())</main>")
         #expect(page.has("Kept"), "\(page.markdown)")
+    }
+
+    @Test func aHiddenNoteInItsParagraphIsShown() {
+        let note = "<p>It sails daily<sup><a href=#n1>1</a></sup> <span id=n1 hidden>Not in May</span>"
+        let page = SelectedPage("<main><h1>The ferry</h1>\(note) <span hidden>Loading</span>\(prose)</main>")
+        #expect(page.has("Not in May") && !page.has("Loading"), "\(page.markdown)")
+    }
+
+    @Test(
+        arguments: [
+            "<footer><p>Kept fares include the tax.</footer>",
+            "<footer><small>* Kept only in May</small></footer>",
+            "<footer class=entry-footer><ol><li>Kept tide tables</ol><a href=/d>4 May 2020</a></footer>",
+            "<section><h2>Fares</h2><p>Cheap.<footer>Kept for all decks</footer></section>",
+            "<aside><div>Kept cyclists board first</div></aside>",
+            "<aside class=sidebar><h3>Tip</h3><div>Kept cyclists board first</div></aside>",
+            "<form><textarea name=code>Kept()\n  sail()</textarea><button>Run</button></form>",
+            "<div><textarea>Kept()</textarea><button>Copy</button></div>",
+            "<div><h2>Stop</h2><div><h3>Types</h3><div>Pid</div></div><div>Kept</div></div>",
+            "<div><h2><div>Codes</div></h2><div><ul><li>Kept<li>eacces</ul></div></div>",
+        ], ["article", "main"])
+    func theEndOfAnArticleStays(end: String, landmark: String) {
+        let body = "<h1>The ferry</h1>\(prose)\(prose.uppercased())"
+        for article in [body + end, "<div>\(body)</div>\(end)"] {
+            let page = SelectedPage("<\(landmark)>\(article)</\(landmark)><footer>Run by the town</footer>")
+            #expect(page.has("Kept") && !page.has("the town"), "\(page.markdown)")
+        }
+    }
+
+    @Test(arguments: [
+        "<form><label>Comment</label><textarea>Dropped</textarea><button>Send</button></form>",
+        "<div><textarea readonly>https://example.org/Dropped</textarea></div>",
+        "<footer>Dropped, copyright 2020. All rights reserved.</footer>",
+        "<aside><table><tr><th>Topic<th>Posts"
+            + String(repeating: "<tr><td><a href=/t>Dropped anchor in the bay</a><td>3", count: 3)
+            + "</table></aside>",
+    ])
+    func fieldsAndListsOfOtherPagesDoNot(end: String) {
+        let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(prose.uppercased())\(end)</main>")
+        #expect(!page.has("Dropped"), "\(page.markdown)")
+    }
+
+    @Test func twoAnswersMayShareAStep() {
+        let step = "<p>Show your ticket at the gate on the north quay."
+        let answers = "<details><summary>On foot</summary>\(step)</details>"
+        let page = SelectedPage(
+            "<main><h1>The ferry</h1>\(answers)<details><summary>By car</summary>\(step)\(prose)</details>")
+        #expect(page.markdown.split(separator: "\n").count { $0.hasPrefix("Show your") } == 2)
     }
 
     @Test func aChangelogIsNoForum() {
@@ -172,5 +228,13 @@ struct RegionTests {
             page("<aside><a href=/>More</a>\(prose.uppercased())\(prose.lowercased())</aside>").isDoubtful)
         #expect(!page("<footer>\(prose.uppercased())\(prose.lowercased())</footer>").isDoubtful)
         #expect(!page("<aside><p>Tickets are sold on board.</aside>").isDoubtful)
+        #expect(page("<footer><textarea>sail()</textarea></footer>").isDoubtful)
+    }
+
+    @Test func aLongPageDoesNotExcuseTextThatOnlyTheModelLeftOut() {
+        let body = (1...40).map { "<p>\(sentences[$0 % 3]) on day \($0)." }.joined()
+        let rest = (1...30).map { "<div>Pier \($0) is shut</div>" }.joined()
+        let page = SelectedPage("<main><h1>The ferry</h1>\(body)</main><div>\(rest)</div>")
+        #expect(!page.has("Pier") && page.isDoubtful)
     }
 }

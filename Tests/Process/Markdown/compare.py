@@ -25,7 +25,7 @@ BLOCKS = HEADINGS | set(
 )
 SEPARATORS = BLOCKS | {"br", "button", "caption", "input", "td", "th", "tr"}
 GROUPS = ("thead", "tbody", "tfoot")
-NOT_TEXT = {"head", "iframe", "script", "select", "style", "template", "textarea", "title"}
+NOT_TEXT = {"head", "iframe", "script", "select", "style", "template", "title"}
 CONTROLS = re.compile("[\x00-\x08\x0e-\x1f\x7f-\x84\x86-\x9f\ufeff]")
 
 
