@@ -251,7 +251,7 @@ let package = Package(
         .target(
             name: "MocraCrawlCommand",
             dependencies: [
-                "MocraEngine", "MocraBrokers", "MocraDemoSite", "MocraWorkers",
+                "MocraEngine", "MocraBrokers", "MocraDemoSite", "MocraWorkers", "CLibArchive",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),

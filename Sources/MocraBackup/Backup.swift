@@ -31,7 +31,7 @@ package enum Backup {
         package var otherBackups = 0
 
         package var description: String {
-            "\(files) files, \(HumanText.bytes(bytes))"
+            "\(HumanText.count(files, "file")), \(HumanText.bytes(bytes))"
                 + (uploadedBytes.map { ", \(HumanText.bytes($0)) uploaded" } ?? "")
         }
     }

@@ -99,6 +99,9 @@ extension EngineConfiguration {
             "download_config.dns_servers", .texts(\.download.fetch.dnsServers, lengthMax: 64, .dnsServers),
             "DNS servers to query, in order. Defaults to the system's servers."),
         ConfigurationKey(
+            "download_config.resolve", .texts(\.download.fetch.resolve, lengthMax: 512),
+            "Addresses to use instead of DNS, each as HOST:PORT:ADDRESS. The port * matches any."),
+        ConfigurationKey(
             "download_config.dns_cache_max",
             .number(\.download.fetch.dnsCacheMax, 0...10_000_000, .count),
             "Maximum names in each I/O loop's DNS cache. Entries expire with their TTL."),

@@ -1,4 +1,4 @@
-// The cookie options of `mocra crawl`. The engine validates the cookies themselves.
+// The cookie options. The engine validates the cookies themselves.
 import ArgumentParser
 internal import Foundation
 internal import MocraEngine
@@ -7,7 +7,7 @@ internal import MocraFastPath
 struct CookieOptions: ParsableArguments {
     @Flag(
         help: """
-            Store cookies and send them back, as a browser does. They persist with the crawl's state.
+            Store cookies and send them back, as a browser does. A crawl keeps them with its state.
             """)
     var cookies = false
     @Option(

@@ -5,7 +5,7 @@ internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath
 
-package struct CrawlCommand: AsyncParsableCommand {
+package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     package static let configuration = CommandConfiguration(
         commandName: "crawl",
         abstract: "Crawl sites and write one item per fetched URL.",
@@ -15,9 +15,10 @@ package struct CrawlCommand: AsyncParsableCommand {
             Ctrl-C finishes the requests in flight and prints the summary; a second Ctrl-C stops at once.
 
             The crawl's state is stored in .mocra/HOST. After a stop or a crash, --resume continues it, and \
-            an output file has each item exactly once. Standard output and pipes may repeat the last items.
+            an output file has each item exactly once. Standard output and pipes may repeat the last items. \
+            Without a URL, the modules of the --config file run.
 
-            Example: mocra crawl https://docs.example.org/ -o pages.jsonl --depth 3 --delay 250
+            Example: mocra crawl docs.example.org -o pages.jsonl --depth 3 --delay 250
             Example: mocra crawl https://docs.example.org/ --content markdown -o pages.jsonl
             Example: mocra crawl https://example.org/ --save files --save-type pdf,image
             Example: mocra crawl https://example.org/ --check-links
@@ -33,7 +34,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             Example: mocra crawl https://shop.example.org/ --every '0 3 * * *' -o 'prices-{time}.jsonl'
             """)
 
-    @Argument(help: ArgumentHelp("Seed URLs.", valueName: "url"))
+    @Argument(help: ArgumentHelp("Seed URLs or domains.", valueName: "url"))
     var urls: [String] = []
     @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
     @OptionGroup(title: "Python spiders") var spiderOptions: CrawlSpiderOptions
@@ -43,13 +44,19 @@ package struct CrawlCommand: AsyncParsableCommand {
     @OptionGroup(title: "Files and link checking") var fileOptions: FileOptions
     @OptionGroup(title: "State and resuming") var storage: StorageOptions
     @OptionGroup(title: "Politeness") var politeness: PolitenessOptions
-    @OptionGroup(title: "Requests and network") var network: NetworkOptions
-    @OptionGroup(title: "Cookies") var cookieOptions: CookieOptions
+    @OptionGroup(title: "Requests") var session: SessionOptions
+    @OptionGroup(title: "Requests") var pages: PageOptions
+    @OptionGroup(title: "Requests") var connection: ConnectionOptions
     @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
     @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
     @OptionGroup(title: "Recrawling") var changeOptions: ChangeOptions
     @OptionGroup(title: "Configuration") var settings: SettingOptions
     @OptionGroup(title: "Reporting") var reporting: ReportOptions
+
+    package static let commonOptions = [
+        "--output", "--from", "--list", "--module", "--content", "--select", "--depth", "--max-pages",
+        "--include", "--delay", "--header", "--render", "--resume",
+    ]
 
     package init() {}
 
@@ -99,12 +106,12 @@ package struct CrawlCommand: AsyncParsableCommand {
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
         var list = try StartList(
             urls: urls, from: seeds.from, isList: seeds.list, isPersistent: !storage.noState)
-        let named = list.urls
-        var (plan, state, goesOn) = try openState(named, held: held)
+        let named = list.seeds
+        var (plan, state, goesOn) = try openState(list, held: held)
         plan = plan.datingOutputs()
         if try plan.tracksChanges() { plan.hasHistory = true }
         guard !plan.starts.isEmpty || plan.module != nil else {
-            throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
+            throw Ending(Ending.wrongUse, noSeeds)
         }
         try check(plan)
         let engine: Engine
@@ -115,10 +122,11 @@ package struct CrawlCommand: AsyncParsableCommand {
         options.history.adoptsRows = changeOptions.adoptRows
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
-            let configuration = try engineConfiguration(plan, state)
+            let configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)
             try plan.warnAboutSpiderPoliteness(configuration)
             let pipe = plan.pipe(of: list)
             let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
+            options.domainRanks = list.takeRanks()
             try Self.checkPlace(ofIdentity: configuration.identity.file, state: state?.path)
             engine = try Engine(configuration: configuration)
             try Self.register(plan, seedFiles, pipe: pipe, state: state?.path, in: engine)
@@ -128,9 +136,11 @@ package struct CrawlCommand: AsyncParsableCommand {
             // A resumed crawl truncates its files to their commit points and appends. One that has delivered
             // nothing yet creates them.
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
-            let sinks = try CrawlOutputs(plan).sinks(
-                appending: isBegun ? plan.outputs : continued + plan.appendedSpiderFeeds(),
-                capacity: configuration.channel.capacity,
+            let appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
+            let outputs = try CrawlOutputs(plan)
+            options.replacedFiles = outputs.replacedFiles(appending: appended)
+            let sinks = try outputs.sinks(
+                appending: appended, capacity: configuration.channel.capacity,
                 directory: state?.path, incarnation: goesOn ? try state?.incarnation() : nil)
             for sink in sinks { try engine.add(sink) }
         } catch let error as EngineError {
@@ -145,46 +155,44 @@ package struct CrawlCommand: AsyncParsableCommand {
     }
 
     /// The plan that the command line asks for.
-    private func requestedPlan(_ named: [WebURL]) throws -> CrawlPlan {
+    private func requestedPlan(_ list: StartList) throws -> CrawlPlan {
         var plan = CrawlPlan(
-            starts: named.map(\.href), output: items.output.first, depth: scope.depth,
-            maxPages: scope.maxPages,
-            allowHost: scope.allowHost, header: network.header, userAgent: network.userAgent,
-            caFile: network.caFile, delay: politeness.delay,
-            concurrency: politeness.concurrency, loops: settings.loops, diskReserve: storage.diskReserve,
-            robots: politeness.robots,
-            allowPrivate: network.allowPrivate, sitemap: seeds.sitemap,
+            starts: list.seeds.map(\.url.href), output: items.output.first, depth: scope.depth,
+            maxPages: scope.maxPages, allowHost: scope.allowHost, delay: politeness.delay,
+            concurrency: politeness.concurrency, loops: politeness.loops, diskReserve: storage.diskReserve,
+            robots: politeness.robots, sitemap: seeds.sitemap,
             followRel: seeds.followRel.isEmpty ? nil : seeds.followRel, select: items.select,
-            set: settings.set,
             moreOutputs: items.output.count > 1 ? Array(items.output.dropFirst()) : nil, fields: items.fields,
             rotate: items.rotate,
             outputSecret: items.outputSecret, outputArray: items.outputArray ? true : nil)
-        (plan.include, plan.exclude) = (Self.joined(scope.include), Self.joined(scope.exclude))
+        let bare = seeds.list ? [] : list.seeds.filter(\.isBareDomain).map(\.url.href)
+        plan.bareStarts = bare.isEmpty ? nil : bare
+        plan.listColumns = list.columns.isEmpty ? nil : list.columns
+        (plan.include, plan.exclude) = (CrawlPlan.joined(scope.include), CrawlPlan.joined(scope.exclude))
         plan.blockLists = scope.blockList.isEmpty ? nil : scope.blockList
         plan.skipsNofollow = scope.skipNofollow ? true : nil
-        plan.cookies = try cookieOptions.plan(isQuiet: reporting.quiet)
+        try session.apply(to: &plan, isQuiet: reporting.quiet)
+        pages.apply(to: &plan)
+        connection.apply(to: &plan)
         plan.cache = try cacheOptions.plan()
         (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
         (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
-        plan.proxies = network.proxy.isEmpty ? nil : network.proxy
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
         (plan.module, plan.spider) = (seeds.module ?? spiderOptions.common.spider, spiderOptions.plan)
-        plan.render = network.render
-        (plan.maxBandwidth, plan.warcBodies) = (network.maxBandwidth, items.warcBodies)
-        (plan.identity, plan.purposes) = (network.identity, Self.joined(politeness.purpose))
-        plan.config = settings.config
+        plan.warcBodies = items.warcBodies
         return plan
     }
 
     /// The plan, its state directory, and whether it resumes a crawl that is stored there.
-    func openState(_ named: [WebURL], held: CrawlState? = nil) throws -> (
+    func openState(_ list: StartList, held: CrawlState? = nil) throws -> (
         CrawlPlan, CrawlState?, goesOn: Bool
     ) {
-        var plan = try requestedPlan(named)
+        var plan = try requestedPlan(list)
+        let named = list.seeds
         // A resumed crawl's stored plan already names its module.
         let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
         if !goesOn { try plan.adoptSpiderFeeds() }
-        if let config = settings.config, plan.module == nil, named.isEmpty, !goesOn,
+        if let config = connection.config, plan.module == nil, named.isEmpty, !goesOn,
             try CrawlPlan.checkedLayers(config).hasModules
         {
             plan.module = config
@@ -200,7 +208,8 @@ package struct CrawlCommand: AsyncParsableCommand {
         guard let path = try storage.state ?? storage.resume ?? plan.defaultState() else {
             throw Ending(
                 Ending.wrongUse,
-                "no URL to crawl: pass a URL, a list with --from FILE, or --resume DIR")
+                seeds.from == nil
+                    ? "no URL to crawl: pass a URL, a list with --from FILE, or --resume DIR" : noSeeds)
         }
         if storage.resume != nil, named.isEmpty, plan.module == nil, !CrawlState.exists(path) {
             throw Ending(
@@ -213,7 +222,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             throw Ending(
                 Ending.wrongUse,
                 storage.resume == nil
-                    ? "no URL to crawl: pass a URL, or a list with --from FILE"
+                    ? noSeeds
                     : "--fresh starts a new crawl: pass the URLs again, or omit it to resume")
         }
         guard !RunDirectory(path).isShared, !RunDirectory(path).holdsSharedStore else {
@@ -454,8 +463,10 @@ package struct CrawlCommand: AsyncParsableCommand {
                 Ending.wrongUse, "--json and the items cannot share standard output: add -o FILE")
         }
         try plan.checkList()
-        _ = try CrawlOutputs(plan)
-        try plan.checkIdentityAndPurposes(try engineConfiguration(plan, nil))
+        try CrawlOutputs(plan).checkInputsAreKept(
+            (seeds.from.map { [("--from", $0)] } ?? [])
+                + session.cookies.cookieFile.map { ("--cookie-file", $0) })
+        try plan.checkIdentityAndPurposes(try plan.engineConfiguration(over: try plan.settings(), state: nil))
         _ = try plan.proxyPool()
         try Self.checkModules(plan)
         try plan.checkChanges()
@@ -468,72 +479,9 @@ package struct CrawlCommand: AsyncParsableCommand {
         _ = try maxTimeMs()
     }
 
-    /// Joins patterns with spaces, as their configuration key expects; nil without any.
-    private static func joined(_ patterns: [String]) -> String? {
-        patterns.isEmpty ? nil : patterns.joined(separator: " ")
-    }
-
-    private func engineConfiguration(
-        _ plan: CrawlPlan, _ state: CrawlState?
-    ) throws -> EngineConfiguration {
-        var configuration = try plan.settings()
-        for (flag, key, value) in plan.flags {
-            guard let value else { continue }
-            do throws(ConfigurationError) {
-                try configuration.set(key, value)
-            } catch {
-                throw Ending(
-                    Ending.wrongUse, "\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
-            }
-        }
-        // A link check should not wait minutes for a dead host.
-        if plan.checksLinks,
-            configuration.crawler.requestMaxRetries == EngineConfiguration().crawler.requestMaxRetries
-        {
-            configuration.crawler.requestMaxRetries = 1
-        }
-        for text in plan.set ?? [] where !CrawlPlan.isDownloaderSetting(text) {
-            try set(text, in: &configuration)
-        }
-        configuration.frontier.blockLists += plan.blockLists ?? []
-        if let state {
-            configuration.channel.backend = .rocksdb
-            configuration.node.dataDirectory = state.path
-        } else {
-            configuration.channel.backend = .memory
-        }
-        if plan.proxies == nil {
-            do throws(FetchError) {
-                configuration.download.fetch.proxy = try FetchProxy.fromEnvironment()
-            } catch {
-                throw Ending(Ending.wrongUse, error.message)
-            }
-        }
-        // The pool must allow a host as many connections as it has concurrent fetches.
-        let perHost = configuration.politeness.perHostConcurrency
-        configuration.download.fetch.poolPerHost = max(configuration.download.fetch.poolPerHost, perHost)
-        return configuration
-    }
-
-    /// Keys that `--set` refuses, because their flags have further effects.
-    private static let keysOfFlags = [
-        "channel_config.backend": "--no-state", "node.data_dir": "--state",
-        "download_config.user_agent": "--user-agent",
-    ]
-
-    private func set(_ text: String, in configuration: inout EngineConfiguration) throws {
-        let (key, value) = CrawlPlan.setting(text)
-        guard let value else {
-            throw Ending(Ending.wrongUse, "--set: an argument has no \"=\", accepted: KEY=VALUE")
-        }
-        if let flag = Self.keysOfFlags[key] {
-            throw Ending(Ending.wrongUse, "--set \(key): use \(flag) instead")
-        }
-        do throws(ConfigurationError) {
-            try configuration.set(key, value)
-        } catch {
-            throw Ending(Ending.wrongUse, "--set: \(error)")
-        }
+    var noSeeds: String {
+        "no URL to crawl: "
+            + (seeds.from == nil ? "pass a URL, or a list with --from FILE" : "the list is empty")
     }
 
     func maxTimeMs() throws -> Int? {

@@ -6,8 +6,8 @@ extension CrawlCommand {
         @Option(
             help: ArgumentHelp(
                 """
-                Read more seed URLs from a text, CSV or TSV list of URLs or domains. Use - for standard \
-                input, or an s3:// URL.
+                Read seed URLs or domains from a file. It may be text, CSV, TSV, JSON or JSON Lines, also in \
+                gzip, zstd or ZIP. Use - for standard input, or an s3:// URL.
                 """, valueName: "file"))
         var from: String?
         @Flag(
@@ -83,8 +83,9 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 """
                 Where to write items (default: - for standard output). A .jsonl or .csv file may end in \
-                .gz or .zst for compression; a new crawl overwrites it. A .warc.gz file archives the \
-                responses, a URL receives items as POST requests, and postgres:TABLE stores them as rows. \
+                .gz or .zst for compression; a new crawl replaces it once a page has succeeded. \
+                A .warc.gz file archives the responses, \
+                a URL receives items as POST requests, and postgres:TABLE stores them as rows. \
                 kafka://HOST/TOPIC and nats://HOST/SUBJECT publish them to a broker, as do \
                 amqp://HOST/QUEUE, mqtt://HOST/TOPIC and redis://HOST/STREAM. A .sqlite or .db file and \
                 mysql://HOST/DATABASE/TABLE add rows to a table. A .parquet file has typed columns. \
@@ -109,7 +110,8 @@ extension CrawlCommand {
         var select: [String] = []
         @Option(
             help: ArgumentHelp(
-                "Columns of .csv and .parquet files, such as url,status,title (default: all fields).",
+                "Columns of .csv and .parquet files, such as url,status,title (default: all fields). With"
+                    + " --list, it can name the list's own columns.",
                 valueName: "names"))
         var fields: String?
         @Option(
@@ -183,51 +185,9 @@ extension CrawlCommand {
             help: ArgumentHelp("Whether to obey or ignore robots.txt (default: obey).", valueName: "mode"))
         var robots: String?
         @Option(
-            help: ArgumentHelp(
-                """
-                Withhold content that its publisher reserves against this use: ai-train, ai-input or search. \
-                Repeatable.
-                """, valueName: "purpose"))
-        var purpose: [String] = []
-    }
-
-    struct NetworkOptions: ParsableArguments {
-        @Option(
-            help: ArgumentHelp(
-                "Render HTML pages in Chromium: never (default), auto or always.", valueName: "mode"))
-        var render: String?
-        @Option(
             parsing: .unconditional,
-            help: ArgumentHelp(
-                "Download no faster than this, such as 50Mbit or 5MB per second (default: no limit).",
-                valueName: "rate"))
-        var maxBandwidth: String?
-        @Option(
-            parsing: .unconditionalSingleValue,
-            help: ArgumentHelp("Send this header, as 'Name: value'. Repeatable.", valueName: "field"))
-        var header: [String] = []
-        @Option(
-            help: ArgumentHelp(
-                "The User-Agent header. Its first word selects the rules in robots.txt.", valueName: "text"))
-        var userAgent: String?
-        @Option(
-            help: ArgumentHelp(
-                "Sign every request with this file from mocra identity new.", valueName: "file"))
-        var identity: String?
-        @Option(
-            help: ArgumentHelp(
-                """
-                Use this proxy: [http|socks5|socks5h://][user:password@]host[:port]. Repeat it to spread \
-                requests over the working proxies. By default, http_proxy and related variables apply.
-                """, valueName: "proxy"))
-        var proxy: [String] = []
-        @Option(
-            help: ArgumentHelp(
-                "PEM file with the certificate authorities to trust instead of the system's.",
-                valueName: "file"))
-        var caFile: String?
-        @Flag(help: "Allow connections to loopback, private and other non-public addresses.")
-        var allowPrivate = false
+            help: ArgumentHelp("Number of I/O threads (default: one per usable CPU).", valueName: "count"))
+        var loops: String?
     }
 
     struct ScheduleOptions: ParsableArguments {
@@ -243,26 +203,6 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 "Time zone for --every, such as Europe/Berlin (default: the system's).", valueName: "zone"))
         var timeZone: String?
-    }
-
-    struct SettingOptions: ParsableArguments {
-        @Option(
-            help: ArgumentHelp(
-                """
-                Read settings from this TOML or YAML file (see mocra config show). Command-line flags \
-                override it. Its modules run if no URL is given.
-                """, valueName: "file"))
-        var config: String?
-        @Option(
-            parsing: .unconditionalSingleValue,
-            help: ArgumentHelp(
-                "Set any configuration key, such as frontier.max_bytes=10GB. Repeatable.",
-                valueName: "key=value"))
-        var set: [String] = []
-        @Option(
-            parsing: .unconditional,
-            help: ArgumentHelp("Number of I/O threads (default: one per usable CPU).", valueName: "count"))
-        var loops: String?
     }
 
     struct ReportOptions: ParsableArguments {

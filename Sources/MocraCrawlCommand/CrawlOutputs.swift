@@ -4,11 +4,13 @@ internal import Synchronization
 
 /// A crawl's sinks, as `-o`, `--fields` and `--rotate` describe them.
 package struct CrawlOutputs {
-    private let outputs: [(path: String, sink: ConfiguredSink)]
+    /// A list's own columns that its rows repeat as fields. None without a CSV or Parquet output.
+    private(set) var listColumns = ListColumns()
+    let outputs: [(path: String, sink: ConfiguredSink)]
     private let fields: [String]?
     private var columns = CSVColumns.ofFirstItems
     private var fieldTypes: [DeclaredFieldType] = []
-    private let plan: CrawlPlan
+    let plan: CrawlPlan
 
     /// Errors: `Ending` for invalid or conflicting output options.
     package init(_ plan: CrawlPlan) throws {
@@ -28,7 +30,9 @@ package struct CrawlOutputs {
             throw Ending(Ending.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
         let usage = plan.purposes == nil ? [] : [UsageConfiguration.itemField]
-        let known = plan.standardFields + selected + (try plan.featureFields()) + usage
+        let own = plan.standardFields + selected + (try plan.featureFields()) + usage
+        let listed = ListColumns(plan.listColumns ?? [], beside: own)
+        let known = own + listed.fields
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
             throw Ending(
                 Ending.wrongUse,
@@ -43,11 +47,15 @@ package struct CrawlOutputs {
         }
         try checkServers()
         guard hasTable else { return }
+        listColumns = listed.only(fields)
         let modules = try plan.declaredModules()
         columns = fields.map { .only($0) } ?? CSVColumns(declared: modules?.map(\.itemFields) ?? [known])
         fieldTypes =
             modules?.flatMap(\.fieldTypes)
             ?? (plan.isList == true ? ListModule.fieldTypes : SiteModule.fieldTypes)
+        // A list's cells are text, even where they look like numbers.
+        fieldTypes.removeAll { listed.fields.contains($0.field) }
+        fieldTypes += listColumns.fields.map { DeclaredFieldType($0, .string) }
     }
 
     /// Refuses flags for servers where they mean nothing, or would give one server what is for another.

@@ -1,6 +1,7 @@
 // Reads the configuration file, the environment and --set for a command.
 internal import Foundation
 package import MocraEngine
+internal import MocraFastPath
 
 extension CrawlPlan {
     /// The part of a plan that commands without a crawl need: modules and outputs.
@@ -84,6 +85,61 @@ extension CrawlPlan {
     }
 }
 
+extension CrawlPlan {
+    /// Keys that `--set` refuses, because their flags have further effects.
+    private static let keysOfFlags = ["channel_config.backend": "--no-state", "node.data_dir": "--state"]
+
+    /// Applies the flags to the settings of the file and the environment.
+    ///
+    /// - Parameter state: The state directory; nil for a run in memory.
+    func engineConfiguration(over settings: EngineConfiguration, state: String?) throws -> EngineConfiguration
+    {
+        var configuration = settings
+        for case (let flag, let key, let value?) in flags {
+            do throws(ConfigurationError) {
+                try configuration.set(key, value)
+            } catch {
+                throw Ending(
+                    Ending.wrongUse, "\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
+            }
+        }
+        // A link check should not wait minutes for a dead host.
+        if checksLinks,
+            configuration.crawler.requestMaxRetries == EngineConfiguration().crawler.requestMaxRetries
+        {
+            configuration.crawler.requestMaxRetries = 1
+        }
+        for text in set ?? [] where !Self.isDownloaderSetting(text) { try Self.set(text, in: &configuration) }
+        configuration.frontier.blockLists += blockLists ?? []
+        configuration.channel.backend = state == nil ? .memory : .rocksdb
+        if let state { configuration.node.dataDirectory = state }
+        if proxies == nil {
+            do throws(FetchError) {
+                configuration.download.fetch.proxy = try FetchProxy.fromEnvironment()
+            } catch {
+                throw Ending(Ending.wrongUse, error.message)
+            }
+        }
+        // The pool must allow a host as many connections as it has concurrent fetches.
+        let perHost = configuration.politeness.perHostConcurrency
+        configuration.download.fetch.poolPerHost = max(configuration.download.fetch.poolPerHost, perHost)
+        return configuration
+    }
+
+    private static func set(_ text: String, in configuration: inout EngineConfiguration) throws {
+        let (key, value) = setting(text)
+        guard let value else {
+            throw Ending(Ending.wrongUse, "--set: an argument has no \"=\", accepted: KEY=VALUE")
+        }
+        if let flag = keysOfFlags[key] { throw Ending(Ending.wrongUse, "--set \(key): use \(flag) instead") }
+        do throws(ConfigurationError) {
+            try configuration.set(key, value)
+        } catch {
+            throw Ending(Ending.wrongUse, "--set: \(error)")
+        }
+    }
+}
+
 extension ConfigurationLayers {
     /// Reads the file, if there is one, and the environment. Flags may still supply a required key, so
     /// nothing is reported yet.
@@ -112,6 +168,15 @@ extension ConfigurationLayers {
 
     /// Applies `--set`, which is the last source, and then reports every error.
     package mutating func set(_ settings: [String]) throws(Ending) {
+        try assign(settings)
+        do throws(FileFaults) {
+            _ = try finish()
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+    }
+
+    mutating func assign(_ settings: [String]) throws(Ending) {
         for text in settings {
             guard case (let key, let value?) = CrawlPlan.setting(text) else {
                 throw Ending(Ending.wrongUse, "--set: missing =, accepted: KEY=VALUE")
@@ -121,11 +186,6 @@ extension ConfigurationLayers {
             } catch {
                 throw Ending(Ending.wrongUse, "--set: \(error)")
             }
-        }
-        do throws(FileFaults) {
-            _ = try finish()
-        } catch {
-            throw Ending(Ending.wrongUse, error.description)
         }
     }
 }

@@ -78,6 +78,14 @@ package struct CrawlPlan: Codable, Equatable {
     var warcBodies: String?
     var blockLists: [String]?
     var skipsNofollow: Bool?
+    /// Those of `starts` that were bare domains; nil without any.
+    var bareStarts: [String]?
+    /// The names of a list's other columns.
+    var listColumns: [String]?
+    /// Separated by spaces.
+    var dnsServers: String?
+    /// Separated by spaces.
+    var resolve: String?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -86,7 +94,12 @@ package struct CrawlPlan: Codable, Equatable {
     func merged(over earlier: CrawlPlan) -> CrawlPlan {
         var plan = self
         plan.starts = Self.union(earlier.starts, starts)
+        let bare = Self.union(earlier.bareStarts ?? [], bareStarts ?? [])
+        plan.bareStarts = bare.isEmpty ? nil : bare
         plan.seedFiles = earlier.seedFiles
+        plan.listColumns = earlier.listColumns
+        plan.dnsServers = dnsServers ?? earlier.dnsServers
+        plan.resolve = resolve ?? earlier.resolve
         plan.allowHost = Self.union(earlier.allowHost, allowHost)
         plan.header = earlier.header.filter { !replacesHeader($0) } + header
         // The outputs are replaced as a set.
@@ -139,12 +152,14 @@ package struct CrawlPlan: Codable, Equatable {
     }
 
     /// The flags that stand for configuration keys, with their values.
-    var flags: [(flag: String, key: String, value: String?)] {
+    package var flags: [(flag: String, key: String, value: String?)] {
         [
             ("--depth", "frontier.max_depth", depth),
             ("--max-pages", "frontier.max_pages", maxPages),
             ("--user-agent", "download_config.user_agent", userAgent),
             ("--ca-file", "download_config.ca_file", caFile),
+            ("--dns-server", "download_config.dns_servers", dnsServers),
+            ("--resolve", "download_config.resolve", resolve),
             ("--delay", "politeness.delay_ms", delay),
             ("--concurrency", "politeness.per_host_concurrency", concurrency),
             ("--loops", "node.io_threads", loops),
@@ -365,6 +380,8 @@ package final class CrawlState {
         }
         let (store, dropped) = (path + "/store", path + "/store.dropped")
         try remove(dropped)
+        // Without a plan or a database, these names are not a crawl's.
+        guard [planPath, store + "/CURRENT"].contains(where: FileManager.default.fileExists) else { return }
         guard unsafe rename(store, dropped) == 0 || errno == ENOENT else {
             throw Ending(
                 Ending.disk, "\(store) cannot be removed: \(unsafe String(cString: strerror(errno)))")

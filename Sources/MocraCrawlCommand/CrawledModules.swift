@@ -1,6 +1,6 @@
 // What `mocra crawl` runs: the site module as its flags configure it, or the modules of a file.
 package import MocraEngine
-internal import MocraFastPath
+package import MocraFastPath
 
 extension CrawlCommand {
     /// Registers the plan's modules with the engine.
@@ -25,18 +25,20 @@ extension CrawlCommand {
         let canonicalization = engine.configuration.frontier.canonicalization
         let features = try plan.openFeatures(state: state, canonicalization: canonicalization)
         if plan.isList == true {
-            return try engine.register(
-                ListModule(
-                    try pipe.map { StreamedSeeds($0) }
-                        ?? StreamedSeeds(seedFiles, canonicalization: canonicalization),
-                    headers: try headers(plan),
-                    fields: fields, features: features, cookies: cookies, followsCookies: plan.cookies != nil)
-            )
+            var list = ListModule(
+                try pipe.map { StreamedSeeds($0) }
+                    ?? StreamedSeeds(seedFiles, canonicalization: canonicalization),
+                headers: try headers(plan), fields: fields, features: features, cookies: cookies,
+                followsCookies: plan.cookies != nil)
+            list.columns = try CrawlOutputs(plan).listColumns
+            return try engine.register(list)
         }
         var site = SiteModule(
             starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
             sitemaps: plan.sitemap, fields: fields, cookies: cookies, followsCookies: plan.cookies != nil)
         site.features = features
+        site.bareDomains = BareDomains(
+            try (plan.bareStarts ?? []).map { Seed(try WebURL($0), isBareDomain: true) })
         site.relations = plan.followRel ?? []
         site.changes = try plan.changes.map { (try $0.tracking(), plan.siteDefinition) }
         if !seedFiles.isEmpty {
@@ -169,16 +171,14 @@ extension CrawlPlan {
     }
 
     /// The proxies from `--proxy`; nil uses the environment.
-    func proxyPool() throws -> ProxyPool? {
-        guard let proxies else { return nil }
-        return ProxyPool(
-            try proxies.map { text in
-                do throws(FetchError) {
-                    return try FetchProxy(text)
-                } catch {
-                    throw Ending(Ending.wrongUse, "--proxy: \(error.message)")
-                }
-            })
+    func proxyPool() throws -> ProxyPool? { try fetchProxies().map { ProxyPool($0) } }
+
+    package func fetchProxies() throws(Ending) -> [FetchProxy]? {
+        do throws(FetchError) {
+            return try proxies?.map { text throws(FetchError) in try FetchProxy(text) }
+        } catch {
+            throw Ending(Ending.wrongUse, "--proxy: \(error.message)")
+        }
     }
 
     /// The default state directory; nil without a seed or a module.

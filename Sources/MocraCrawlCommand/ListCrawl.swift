@@ -39,7 +39,7 @@ extension CrawlPlan {
     /// hosts in advance, and a stored copy must be compared with the whole list.
     func pipe(of list: StartList) -> PipedInputs? {
         guard isList == true, seedFiles == nil else { return nil }
-        guard !list.urls.isEmpty else { return PipedInputs() }
+        guard !list.seeds.isEmpty else { return PipedInputs() }
         return cookies?.pairs.isEmpty == false ? nil : list.pipe
     }
 

@@ -13,6 +13,11 @@ package enum Program {
     ) async {
         linkedTypes.withLock { $0 = (sinks, downloaders) }
         DataDirectory.defaultSettings.callback = { ConfigurationLayers(file: nil).configuration.encryption }
+        ListCompression.opener.withLock {
+            $0 = { file, compression, bytesMax throws(TextFileError) in
+                try ArchiveDecompressor(file, compression, bytesMax: bytesMax)
+            }
+        }
         // A closed pipe should be a write error, and not kill the process.
         signal(SIGPIPE, SIG_IGN)
         raiseDescriptorLimit()
@@ -61,7 +66,10 @@ package enum Program {
         let code = root.exitCode(for: error)
         if code == .success {
             // Help and version output are not errors.
-            print(root.fullMessage(for: error))
+            let (words, message) = (CommandLine.arguments.dropFirst(), root.fullMessage(for: error))
+            let isBrief = words.contains("-h") && !words.contains("--help") && message.contains("USAGE: ")
+            print(
+                isBrief ? BriefHelp.text(of: root, words: words) : BriefHelp.unwrappingExamples(in: message))
             exit(Ending.done)
         }
         Terminal.printError("mocra: \(root.message(for: error).replacing("\n", with: " "))")

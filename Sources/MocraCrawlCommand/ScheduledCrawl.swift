@@ -87,7 +87,7 @@ actor ScheduledCrawl {
             throw Ending(Ending.wrongUse, "--time-zone requires --every with a cron expression")
         }
         if every == "module" {
-            every = try CrawlPlan(module: command.seeds.module ?? command.settings.config).cron()
+            every = try CrawlPlan(module: command.seeds.module ?? command.connection.config).cron()
         }
         let zone: TimeZoneRules?
         do throws(TimeZoneError) {
@@ -121,14 +121,14 @@ actor ScheduledCrawl {
         var list = try StartList(
             urls: command.urls, from: command.seeds.from, isList: command.seeds.list, isPersistent: true)
         try list.readRest { _ in }
-        let named = list.urls
+        let named = list.seeds
         var probe = command
         (probe.storage.noState, probe.storage.state, probe.storage.resume) = (true, nil, nil)
-        let plan = try probe.openState(named).0
+        let plan = try probe.openState(list).0
         guard let path = try command.storage.state ?? command.storage.resume ?? plan.defaultState(),
             !named.isEmpty || plan.module != nil
         else {
-            throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
+            throw Ending(Ending.wrongUse, command.noSeeds)
         }
         try probe.check(plan)
         try plan.prepareEncryption(of: path)

@@ -10,38 +10,42 @@ struct StartList {
     private static let streamedBytesMax = 8 << 30
 
     /// The arguments and the list, in their order and each once. Of a large list, only its first URL.
-    private(set) var urls: [WebURL] = []
+    private(set) var seeds: [Seed] = []
+    /// With `--list`, the names of a table's other columns.
+    private(set) var columns: [String] = []
     /// The URLs of a large list that follow, and its reader.
-    private var rest: (urls: ArraySlice<WebURL>, reader: SeedReader)?
+    private var rest: (seeds: ArraySlice<Seed>, reader: SeedReader)?
     /// With `--list`, the inputs that have been read, and the reader of the others.
     private var inputs: (first: [ListInput], reader: SeedReader)?
     /// With `--list`, standard input if it is no file.
     private(set) var pipe: PipedInputs?
+    /// Of the seeds that have been read.
+    private var ranks: DomainRanks = DomainRanks()
     private let name: String
 
-    /// - Parameter isList: Whether every row is an input, valid or not. `urls` then has the first valid one.
+    /// - Parameter isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
     init(urls arguments: [String], from path: String?, isList: Bool, isPersistent: Bool) throws {
         name =
             path == "-"
             ? "standard input"
             : path.map { RemoteFiles.store(for: $0) == nil ? $0 : RemoteFiles.place(of: $0) } ?? ""
-        do throws(SeedList.InvalidURL) {
-            for url in arguments { urls.append(try SeedList.url(url)) }
-        } catch {
-            throw Ending(Ending.wrongUse, error.message)
-        }
+        seeds = try arguments.map { try Seed(argument: $0) }
         let bytesMax = isPersistent ? Self.streamedBytesMax : SeedList.bytesMax
-        guard !isList || urls.isEmpty else {
+        guard !isList || seeds.isEmpty else {
             throw Ending(
                 Ending.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
         }
-        if isList, path == "-", Self.hasPipedInput {
-            try readFirstPipedInputs()
-        } else if let path {
-            try isList ? readFirstInputs(path, bytesMax: bytesMax) : read(path, bytesMax: bytesMax)
+        if let path {
+            let text = try open(path, bytesMax: bytesMax)
+            // A compressed stream is checked to its end first, as a file is.
+            if isList, path == "-", Self.hasPipedInput, !text.isCompressed {
+                try readFirstPipedInputs(text)
+            } else {
+                try isList ? readFirstInputs(text) : read(text)
+            }
         }
         var seen: Set<WebURL> = []
-        urls.removeAll { !seen.insert($0).inserted }
+        seeds.removeAll { !seen.insert($0.url).inserted }
     }
 
     /// Copies the rest of a large list to a state directory, or to memory without one. Nil for a small list.
@@ -61,15 +65,28 @@ struct StartList {
     }
 
     /// Reads the rest of a large list and reports its problems.
-    mutating func readRest(_ body: (WebURL) throws -> Void) throws {
-        guard var (urls, reader) = rest.take() else { return }
-        while let url = urls.popFirst() { try body(url) }
+    mutating func readRest(_ body: (Seed) throws -> Void) throws {
+        guard var (seeds, reader) = rest.take() else { return }
+        while let seed = seeds.popFirst() { try body(seed) }
         do {
-            while let url = try reader.next() { try body(url) }
+            while let seed = try reader.next() {
+                noteRank(of: seed)
+                try body(seed)
+            }
         } catch let error as TextFileError {
             throw Ending(Ending.wrongUse, "--from \(error)")
         }
         report(reader)
+    }
+
+    /// Nil if the list has no rank column. Call it after `copyRest`.
+    mutating func takeRanks() -> DomainRanks? {
+        ranks.sort()
+        return ranks.isEmpty ? nil : exchange(&ranks, with: DomainRanks())
+    }
+
+    private mutating func noteRank(of seed: Seed) {
+        if let rank = seed.rank { ranks.add(seed.url, rank: rank) }
     }
 
     private mutating func readInputs(_ body: (ListInput) throws -> Void) throws {
@@ -84,10 +101,10 @@ struct StartList {
     }
 
     /// Reads up to the first valid input. A file that has none near its start is not a list of URLs.
-    private mutating func readFirstInputs(_ path: String, bytesMax: Int) throws {
+    private mutating func readFirstInputs(_ text: TextReader) throws {
         var first: [ListInput] = []
         do {
-            var reader = try SeedReader(try open(path, bytesMax: bytesMax))
+            var reader = try SeedReader(text)
             while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
                 let input = try reader.nextInput()
             {
@@ -105,10 +122,10 @@ struct StartList {
         return unsafe fstat(STDIN_FILENO, &status) == 0 && status.st_mode & S_IFMT != S_IFREG
     }
 
-    private mutating func readFirstPipedInputs() throws {
+    private mutating func readFirstPipedInputs(_ text: TextReader) throws {
         var first: [ListInput] = []
         do {
-            let pipe = try PipedInputs(descriptor: STDIN_FILENO, name: name)
+            let pipe = try PipedInputs(text)
             while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
                 let inputs = try pipe.read(countMax: 1)
             {
@@ -127,26 +144,28 @@ struct StartList {
         guard last.isValid else {
             throw Ending(Ending.wrongUse, "\(name), line \(first[0].line): \(first[0].problem)")
         }
-        urls = [last.url]
+        seeds = [last.seed]
+        columns = last.columnNames
     }
 
-    private mutating func read(_ path: String, bytesMax: Int) throws {
+    private mutating func read(_ text: TextReader) throws {
         var reader: SeedReader
-        var listed: [WebURL] = []
+        var listed: [Seed] = []
         do {
-            reader = try SeedReader(try open(path, bytesMax: bytesMax))
-            while listed.count <= Self.inMemoryCountMax, let url = try reader.next() { listed.append(url) }
+            reader = try SeedReader(text)
+            while listed.count <= Self.inMemoryCountMax, let seed = try reader.next() { listed.append(seed) }
         } catch {
             throw Ending(Ending.wrongUse, "--from \(error)")
         }
+        for seed in listed { noteRank(of: seed) }
         guard listed.count <= Self.inMemoryCountMax else {
-            urls.append(listed[0])
+            seeds.append(listed[0])
             rest = (listed.dropFirst(), reader)
             return
         }
-        urls += listed
+        seeds += listed
         // Invalid lines are skipped, but a list without any valid line is a usage error.
-        if urls.isEmpty, let first = reader.problems.first {
+        if seeds.isEmpty, let first = reader.problems.first {
             throw Ending(Ending.wrongUse, "\(name), \(first)")
         }
         report(reader)
@@ -154,13 +173,15 @@ struct StartList {
     }
 
     private func open(_ path: String, bytesMax: Int) throws -> TextReader {
-        if path == "-" { return TextReader(descriptor: STDIN_FILENO, name: name, bytesMax: bytesMax) }
-        guard let copy = try RemoteFiles.open(path, bytesMax: bytesMax) else {
-            return try TextReader(path: path, bytesMax: bytesMax)
+        do {
+            let file =
+                path == "-"
+                ? FileBytes(descriptor: STDIN_FILENO, name: name)
+                : try RemoteFiles.openList(at: path, orPath: path, bytesMax: bytesMax)
+            return try TextReader(list: file, bytesMax: bytesMax)
+        } catch {
+            throw Ending(Ending.wrongUse, "--from \(error)")
         }
-        lseek(copy.number, 0, SEEK_SET)
-        let descriptor = withExtendedLifetime(copy) { fcntl(copy.number, F_DUPFD_CLOEXEC, 0) }
-        return TextReader(descriptor: descriptor, name: name, bytesMax: bytesMax, closesDescriptor: true)
     }
 
     private func report(_ reader: SeedReader) {

@@ -20,6 +20,7 @@ public final class Engine: Sendable {
         /// Set by a `stop` or `cancel` that came before the run was attached.
         var earlyStop = false
         var earlyCancel = false
+        var isCancelPermanent = false
     }
 
     public let configuration: EngineConfiguration
@@ -329,6 +330,15 @@ public final class Engine: Sendable {
         }?.cancel()
     }
 
+    /// As `cancel`, for a run that will never resume. The sinks get a little time, and the summary counts
+    /// the items that they have not taken.
+    package func cancelPermanently() {
+        state.withLock { state in
+            state.isCancelPermanent = true
+            return state.run
+        }?.cancelPermanently()
+    }
+
     /// The run's progress, which is all zero before it starts. Complexity: one visit of each lane, O(hosts).
     public func progress() async -> RunProgress {
         if let run = currentRun, let progress = await run.gate.pass(run.progress) { return progress }
@@ -365,9 +375,15 @@ public final class Engine: Sendable {
 
     /// Makes the run reachable. Returns false if it was stopped or cancelled before.
     private func attach(_ run: Run) -> Bool {
-        let (stops, cancels) = state.withLock { state in
+        let (stops, cancels, isPermanent) = state.withLock { state in
             state.run = run
-            return (state.earlyStop, state.earlyCancel)
+            return (state.earlyStop, state.earlyCancel, state.isCancelPermanent)
+        }
+        if isPermanent {
+            // The stored items are still loaded for the sinks, but the lanes start nothing.
+            run.stop(.asked)
+            run.cancelPermanently()
+            return true
         }
         if cancels { run.cancel() } else if stops { run.stop(.asked) }
         return !stops && !cancels

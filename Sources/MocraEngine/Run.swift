@@ -8,6 +8,8 @@ import Synchronization
 final class Run: Sendable {
     /// How long sinks get once the run's time is over, or once it has failed.
     private static let overtimeMs = 10_000
+    /// How long they get after a permanent cancellation.
+    private static let lastDelivery: Duration = .milliseconds(500)
 
     let lanes: [CrawlLane]
     let context: RunContext
@@ -21,6 +23,7 @@ final class Run: Sendable {
     private let startedAt: LoopInstant
     /// Whether the run was stopped from outside, and not by a limit or its module.
     private let wasInterrupted: Atomic<Bool> = Atomic(false)
+    private let isCancelPermanent: Atomic<Bool> = Atomic(false)
     private let ticker: RunTicker
     /// The task that feeds the sinks, and the run's entry in `ticker`.
     private let started: Mutex<(deliveries: Task<EngineError?, Never>?, ticks: Int)?> = Mutex(nil)
@@ -93,6 +96,11 @@ final class Run: Sendable {
         lastDeliveries.withLock { $0 }?.cancel()
     }
 
+    func cancelPermanently() {
+        isCancelPermanent.store(true, ordering: .releasing)
+        cancel()
+    }
+
     /// Call it inside `gate`.
     func progress() async -> RunProgress {
         await context.laneWatch.unlessStuck { [reporter] in await reporter.progress() } ?? RunProgress()
@@ -128,7 +136,10 @@ final class Run: Sendable {
     /// Feeds the sinks from the outbox. The task returns their first error.
     private func startDeliveries() -> Task<EngineError?, Never>? {
         guard let durable = context.durable else { return nil }
-        return Task { [coordinator = context.coordinator] in
+        durable.outbox.setHeld(context.outputHold != nil)
+        return Task { [coordinator = context.coordinator, hold = context.outputHold] in
+            guard await hold?.waitForRelease() != false else { return nil }
+            durable.outbox.setHeld(false)
             let failure = Mutex<EngineError?>(nil)
             await durable.outbox.drain { error in
                 failure.withLock { $0 = $0 ?? error }
@@ -202,8 +213,9 @@ final class Run: Sendable {
         let firstEnd = await waitForEnd()
         var (end, failure) = (firstEnd, firstEnd.failure)
         context.coordinator.beforeCompletion(nil)
+        let isPermanent = end.isCancelled && isCancelPermanent.load(ordering: .acquiring)
         if end.isCancelled, let outbox = context.durable?.outbox {
-            context.lifeCycle.releaseWorkers(of: outbox)
+            if isPermanent { outbox.letPass() } else { context.lifeCycle.releaseWorkers(of: outbox) }
         }
         // Workers end before the sinks, so that no item comes too late.
         guard let closing = await context.laneWatch.unlessStuck({ await self.closeLanes() }) else {
@@ -211,10 +223,8 @@ final class Run: Sendable {
             ended(RunProgress(), true)
             throw .stuck(afterMs: context.limits.moduleTimeoutMs)
         }
-        context.durable?.connect([])
-        for feature in features { await feature.stop() }
-        context.durable?.outbox.close()
-        let (sinkError, isLate) = await finish(deliveries, after: end)
+        if let error = await closeFeatures() { failure = failure ?? .sink(error) }
+        let (sinkError, isLate) = await finish(deliveries, after: end, isPermanent: isPermanent)
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
         if !isLate { failure = failure ?? unwritten }
@@ -227,6 +237,7 @@ final class Run: Sendable {
             (end, failure) = (.cancelled, end.failure)
         }
         var progress = await reporter.progress()
+        if isCancelPermanent.load(ordering: .acquiring) { progress.warnAboutUndeliveredItems() }
         ended(progress, false)
         await gate.close()
         await state?.close()
@@ -245,6 +256,18 @@ final class Run: Sendable {
         return summary
     }
 
+    /// Ends everything that can add to the outbox, once the lanes have closed.
+    private func closeFeatures() async -> SinkError? {
+        context.durable?.connect([])
+        for feature in features { await feature.stop() }
+        var error: SinkError?
+        if let hold = context.outputHold {
+            error = await hold.end(await reporter.progress(), context.modules)
+        }
+        context.durable?.outbox.close()
+        return error
+    }
+
     /// Closes all lanes at once, since each may have to wait for a module.
     private func closeLanes() async -> CrawlLane.Closing {
         if lanes.count == 1 { return await lanes[0].close() }
@@ -260,14 +283,16 @@ final class Run: Sendable {
 
     /// Waits until the sinks have all items. A run that is cancelled, has failed or has a time limit does not
     /// wait indefinitely: the rest stays in the outbox for a resume.
-    private func finish(_ deliveries: Task<EngineError?, Never>?, after end: RunCoordinator.End) async -> (
-        EngineError?, isLate: Bool
-    ) {
+    private func finish(
+        _ deliveries: Task<EngineError?, Never>?, after end: RunCoordinator.End, isPermanent: Bool
+    ) async -> (EngineError?, isLate: Bool) {
         guard let deliveries else { return (nil, false) }
         var wait = options.maxTimeMs.map { max(0, $0 - startedAt.milliseconds(to: .now())) }
             .map { Duration.milliseconds($0 + Self.overtimeMs) }
         if case .failed = end { wait = .milliseconds(Self.overtimeMs) }
-        if end.isCancelled {
+        if isPermanent {
+            wait = Self.lastDelivery
+        } else if end.isCancelled {
             if let grace = context.lifeCycle.deliveryGrace { wait = grace } else { deliveries.cancel() }
         }
         lastDeliveries.withLock { $0 = deliveries }
@@ -289,7 +314,8 @@ final class Run: Sendable {
     /// - Parameter end: Nil if a sink has not taken all items.
     private func closeSinks(after end: RunCoordinator.End?) async -> EngineError? {
         let sinks = context.lifeCycle.ownSinks(context.plan)
-        guard !sinks.isEmpty else { return nil }
+        // Closing a file replaces it, even without items.
+        guard !sinks.isEmpty, context.outputHold?.keepsFiles != true else { return nil }
         let uploading = sinks.compactMap { $0 as? any UploadingSink }
         if !uploading.isEmpty, let end, reporter.summary(end, await reporter.progress()).outcome == .completed
         {
@@ -341,5 +367,16 @@ final class Run: Sendable {
         }
         await downloader.shutdown()
         if ownsParsers { context.parserPool.stop() }
+    }
+}
+
+extension RunProgress {
+    fileprivate mutating func warnAboutUndeliveredItems() {
+        guard let count = sinks.map(\.undeliveredItems).max(), count > 0 else { return }
+        counters.warnings.add(
+            CrawlWarning(
+                code: CrawlWarning.undeliveredCode, count: count,
+                cause: "the run was cancelled before a sink had confirmed these items, so it may lack them",
+                remedy: "to lose no item, pause a run and let its sinks catch up before you cancel it"))
     }
 }

@@ -33,8 +33,10 @@ package struct RequestWork: Sendable, Equatable {
         package static let listInput: Traits = Traits(rawValue: 2_048)
         /// It ends without a fetch: its input is invalid, or starts again from its own URL.
         package static let unfetched: Traits = Traits(rawValue: 4_096)
-        /// Its input is a bare domain that was not reachable over HTTPS.
+        /// Its seed is a bare domain that was not reachable over HTTPS.
         package static let fallback: Traits = Traits(rawValue: 8_192)
+        /// Its seed had neither a scheme nor a port, so it may fall back to HTTP.
+        package static let bareDomain: Traits = Traits(rawValue: 16_384)
     }
 
     /// The key in stored `meta`. Versions without this type pass it along unread.
@@ -90,6 +92,9 @@ extension Request {
 
     /// Whether its work has all of these traits.
     package func has(_ traits: RequestWork.Traits) -> Bool { work?.traits.isSuperset(of: traits) ?? false }
+
+    /// False where the session's cookies would travel unencrypted, although the user never asked for HTTP.
+    package var mayCarryCookies: Bool { url.isSecure || !has(.fallback) }
 
     /// Whether its method only reads.
     package var isSafe: Bool { isPlain || ["GET", "HEAD", "OPTIONS", "TRACE"].contains(method) }

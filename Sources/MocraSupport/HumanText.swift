@@ -11,10 +11,13 @@ package enum HumanText {
         return result
     }
 
-    /// `1 retry`, `2 retries`.
-    package static func retries(_ number: Int) -> String {
-        number == 1 ? "1 retry" : "\(count(number)) retries"
+    /// `1 page`, `12,345 pages`.
+    package static func count(_ number: Int, _ noun: String, plural: String? = nil) -> String {
+        "\(count(number)) \(number == 1 ? noun : plural ?? noun + "s")"
     }
+
+    /// `1 retry`, `2 retries`.
+    package static func retries(_ number: Int) -> String { count(number, "retry", plural: "retries") }
 
     /// `512 B`, `1.5 MiB`.
     package static func bytes(_ number: Int) -> String {

@@ -67,8 +67,12 @@ extension NodeAnswer {
     var usageLine: String {
         let runs = self["runs"]
         let total = runs.names.reduce(0) { $0 &+ runs[$1].count }
-        return "\(total) runs (\(runs["running"].count) running, \(runs["queued"].count) queued),"
-            + " \(self["pages"].count) pages, \(self["items"].count) items, \(self["bytes"].count) bytes,"
-            + " \(self["dead_letters"].count) dead letters"
+        return
+            "\(HumanText.count(total, "run")) (\(runs["running"].count) running,"
+            + " \(runs["queued"].count) queued),"
+            + " \(HumanText.count(self["pages"].count, "page")),"
+            + " \(HumanText.count(self["items"].count, "item")),"
+            + " \(self["bytes"].count) bytes,"
+            + " \(HumanText.count(self["dead_letters"].count, "dead letter"))"
     }
 }

@@ -79,7 +79,9 @@ extension Backup.Summary {
     /// Nil unless the destination has backups that the retention has spared.
     func warning(about destination: String) -> String? {
         guard otherBackups > 0 else { return nil }
-        return "\(destination) keeps \(otherBackups) backups of another directory, such as this one before a"
+        return
+            "\(destination) keeps \(HumanText.count(otherBackups, "backup")) of another directory,"
+            + " such as this one before a"
             + " wipe or a restore: restore one, or delete them with `mocra backup stream --delete-others`"
     }
 }

@@ -94,7 +94,10 @@ struct ClusterCommand: ParsableCommand {
             }
             let inTransit = shards.reduce(0) { $0 + $1["in_transit"].count }
             let summary = states.joined(separator: ", ")
-            print("shards   \(summary); \(handovers) handovers, \(inTransit) links in transit")
+            print(
+                "shards   \(summary); \(HumanText.count(handovers, "handover")),"
+                    + " \(HumanText.count(inTransit, "link")) in transit"
+            )
             for shard in shards {
                 if let error = shard["error"].text {
                     print("warning  shard \(shard["shard"].count): \(error)")

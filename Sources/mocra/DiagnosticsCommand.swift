@@ -87,7 +87,7 @@ struct DiagnosticsCommand: AsyncParsableCommand {
             } catch {
                 throw Ending(error.exitCode, error.description)
             }
-            Terminal.printError("mocra: \(file): \(files.count) files")
+            Terminal.printError("mocra: \(file): \(HumanText.count(files.count, "file"))")
             if let fault { throw fault }
         }
 

@@ -5,7 +5,7 @@ internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
-struct FetchCommand: AsyncParsableCommand {
+struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
         commandName: "fetch",
         abstract: "Fetch one URL and print the response.",
@@ -21,14 +21,13 @@ struct FetchCommand: AsyncParsableCommand {
         case headers, body, links, timing
     }
 
-    private static let bufferedBytesMax: Int = 10 << 20
+    static let commonOptions = [
+        "--show", "-X", "-d", "--header", "--cookie-file", "--user-agent", "--proxy", "--resolve", "--http2",
+        "--allow-private", "--set",
+    ]
 
-    @Argument(help: ArgumentHelp("URL to fetch.", valueName: "url"))
+    @Argument(help: ArgumentHelp("URL or domain to fetch.", valueName: "url"))
     var url: String
-    @Option(
-        name: .customShort("H"), parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("Request header, as 'Name: value'. Repeatable.", valueName: "field"))
-    var header: [String] = []
     @Option(
         name: .customShort("X"),
         help: ArgumentHelp("HTTP method (default: GET, or POST with -d).", valueName: "method"))
@@ -41,71 +40,79 @@ struct FetchCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "What to print: headers, body (default), links or timing. Repeatable.", valueName: "what"))
     var show: [View] = []
-    @Option(
-        help: ArgumentHelp(
-            "PEM file with the certificate authorities to trust instead of the system's.", valueName: "file"))
-    var caFile: String?
-    @Option(
-        parsing: .singleValue,
-        help: ArgumentHelp(
-            "Use this address for a host and port instead of DNS; port * matches any. Repeatable.",
-            valueName: "host:port:address"))
-    var resolve: [String] = []
-    @Option(
-        parsing: .singleValue,
-        help: ArgumentHelp(
-            "Use this DNS server, as address or address:port, instead of the system's. Repeatable.",
-            valueName: "server"))
-    var dnsServer: [String] = []
-    @Option(
-        help: ArgumentHelp(
-            "Proxy URL: [http|socks5|socks5h://][user:password@]host[:port]. Defaults to the"
-                + " http_proxy, https_proxy, all_proxy and no_proxy environment variables.",
-            valueName: "url"))
-    var proxy: String?
     @Flag(help: "Fail unless the response uses HTTP/2, which is offered to every https server.")
     var http2 = false
     @Flag(name: .customLong("http1"), help: "Do not offer HTTP/2.")
     var http1 = false
-    @Flag(help: "Allow loopback, private and other non-public addresses.")
-    var allowPrivate = false
+    @OptionGroup(title: "Requests") var session: SessionOptions
+    @OptionGroup(title: "Requests") var connection: ConnectionOptions
 
     func validate() throws {
         guard !http1 || !http2 else { throw ValidationError("--http1 and --http2 cannot be combined") }
     }
 
+    /// The body is streamed unless another view needs all of it.
+    private var isStreamed: Bool { show.isEmpty || show == [.body] || show == [.headers, .body] }
+
     func run() async throws {
-        let request = try fetchRequest()
-        guard !http2 || request.url.isSecure else {
+        let (seed, settings) = (try Seed(argument: url), try RequestSettings(connection, session))
+        guard !http2 || seed.url.isSecure else {
             throw Ending(
                 Ending.wrongUse, "--http2 requires an https URL: HTTP/2 is negotiated in the TLS handshake")
         }
-        var configuration = FetchConfiguration()
-        configuration.caFile = caFile
-        configuration.resolve = resolve
-        configuration.dnsServers = dnsServer
-        configuration.addressPolicy = allowPrivate ? .any : .publicOnly
-        configuration.proxy = try proxyRules()
-        configuration.http2 = !http1
-        configuration.allowsLegacyTLSServers = true
-        configuration.usesSearchDomains = true
-        // The body is streamed unless another view needs all of it.
-        let isStreamed = show.isEmpty || show == [.body] || show == [.headers, .body]
-        configuration.maxResponseSizeBytes = isStreamed ? 1 << 40 : Self.bufferedBytesMax
-        // A download takes as long as it makes progress. The other timeouts still apply.
-        if isStreamed { configuration.timeoutMs = 86_400_000 }
+        let (configuration, signer) = (
+            fetchConfiguration(settings), try RequestSigner.open(settings.configuration.identity)
+        )
+        var request = try fetchRequest(seed.url, settings)
+        func send(_ request: FetchRequest) async throws {
+            var request = request
+            signer?.sign(&request)
+            try await exchange(request, configuration)
+        }
         do {
-            let fetcher = try Fetcher(configuration)
             do {
-                try await isStreamed ? stream(request, with: fetcher) : fetch(request, with: fetcher)
-            } catch {
-                await fetcher.shutdown()
-                throw error
+                try await send(request)
+            } catch let error as FetchError
+                where seed.isBareDomain && data == nil && !http2 && FetchFailure(error).isConnectFailure
+            {
+                request.url = try WebURL("http" + seed.url.href.dropFirst("https".count))
+                request.headers.removeAll { Redirects.isBoundToOrigin($0.name) }
+                Terminal.printError("mocra: \(Self.message(seed.url, error)); trying \(request.url.href)")
+                try await send(request)
             }
-            await fetcher.shutdown()
         } catch let error as FetchError {
             throw Ending(error.isWrongUse ? Ending.wrongUse : Ending.failed, Self.message(request.url, error))
         }
+    }
+
+    private func fetchConfiguration(_ settings: RequestSettings) -> FetchConfiguration {
+        var configuration = settings.configuration.fetchSettings(loops: 1)
+        let defaults = EngineConfiguration().download.fetch
+        configuration.poolSize = defaults.poolSize
+        if configuration.window?.maxBytesPerS == nil { configuration.window = nil }
+        if let proxy = settings.proxies?.first { configuration.proxy = FetchProxyRules(proxy) }
+        if http1 || http2 { configuration.http2 = http2 }
+        configuration.usesSearchDomains = true
+        guard isStreamed else { return configuration }
+        // Unless the user has set limits, a download takes as long as it makes progress.
+        if configuration.maxResponseSizeBytes == defaults.maxResponseSizeBytes {
+            configuration.maxResponseSizeBytes = 1 << 40
+        }
+        if configuration.timeoutMs == defaults.timeoutMs { configuration.timeoutMs = 86_400_000 }
+        return configuration
+    }
+
+    private func exchange(_ request: FetchRequest, _ configuration: FetchConfiguration) async throws {
+        let fetcher = try Fetcher(configuration)
+        do {
+            try await isStreamed
+                ? stream(request, with: fetcher)
+                : fetch(request, with: fetcher, bytesMax: configuration.maxResponseSizeBytes)
+        } catch {
+            await fetcher.shutdown()
+            throw error
+        }
+        await fetcher.shutdown()
     }
 
     private static func message(_ url: WebURL, _ error: FetchError) -> String {
@@ -144,7 +151,7 @@ struct FetchCommand: AsyncParsableCommand {
         return Ending(Ending.failed, "the body may be truncated after \(bytes) bytes: \(reason)")
     }
 
-    private func fetch(_ request: FetchRequest, with fetcher: Fetcher) async throws {
+    private func fetch(_ request: FetchRequest, with fetcher: Fetcher, bytesMax: Int) async throws {
         let response = try await fetcher.fetch(request)
         try checkProtocol(isHTTP2: response.isHTTP2)
         var output: [UInt8] = []
@@ -159,41 +166,27 @@ struct FetchCommand: AsyncParsableCommand {
         try StandardOutput.write(output)
         if response.isTruncated, show.contains(.body) || show.contains(.links) {
             throw Self.truncation(
-                after: response.bodyBytes, isAtLimit: response.bodyBytes >= Self.bufferedBytesMax)
+                after: response.bodyBytes, isAtLimit: response.bodyBytes >= bytesMax)
         }
     }
 
-    private func proxyRules() throws -> FetchProxyRules? {
-        do throws(FetchError) {
-            guard let proxy else { return try FetchProxy.fromEnvironment() }
-            return FetchProxyRules(try FetchProxy(proxy))
-        } catch {
-            throw Ending(Ending.wrongUse, proxy == nil ? error.message : "--proxy: \(error.message)")
-        }
-    }
-
-    private func fetchRequest() throws -> FetchRequest {
-        let target: WebURL
-        do throws(URLError) {
-            target = try WebURL(url)
-        } catch {
-            throw Ending(Ending.wrongUse, Redaction.describe(error, in: url))
-        }
-        guard !target.hasCredentials else {
-            throw Ending(
-                Ending.wrongUse,
-                "\(target.withoutCredentials.href): credentials in a URL are not sent;"
-                    + " use -H 'Authorization: …'")
-        }
-        let fields = try header.map { line in
-            do throws(FetchError) {
-                return try HeaderField(line: line)
+    private func fetchRequest(_ url: WebURL, _ settings: RequestSettings) throws -> FetchRequest {
+        var (jar, headers) = (CookieJar(), settings.headers)
+        for cookie in try settings.cookies(for: url) {
+            do {
+                try jar.set(cookie, at: .now())
             } catch {
-                throw Ending(Ending.wrongUse, "-H: \(error.message)")
+                Terminal.printError(
+                    "mocra: warning: the cookie \(HumanText.printable(cookie.name)) is not sent: \(error)")
             }
         }
+        if let cookies = jar.field(for: url, at: .now()) {
+            let given = headers.filter { $0.name.lowercased() == "cookie" }
+            headers.removeAll(where: given.contains)
+            headers.append(HeaderField("Cookie", (given.map(\.value) + [cookies]).joined(separator: "; ")))
+        }
         return FetchRequest(
-            target, method: method ?? (data == nil ? "GET" : "POST"), headers: fields,
+            url, method: method ?? (data == nil ? "GET" : "POST"), headers: headers,
             body: Array((data ?? "").utf8))
     }
 

@@ -69,8 +69,20 @@ struct IdentityCommand: ParsableCommand {
 
         @Argument(help: "The identity file.")
         var file: String
+        @Flag(
+            help: """
+                Print the signed response headers for a static web server instead. They match the directory \
+                as it is now, and expire in seven days.
+                """)
+        var headers = false
 
-        func run() throws { try printDirectory(of: try reporting { try IdentityFile(file).read() }) }
+        func run() throws {
+            let identity = try reporting { try IdentityFile(file).read() }
+            guard headers else { return try printDirectory(of: identity) }
+            let type = HeaderField("Content-Type", BotIdentity.directoryType)
+            let fields = [type] + identity.directoryHeaders(at: seconds(), ending: "\n")
+            try StandardOutput.write(Array(fields.map { "\($0.name): \($0.value)\n" }.joined().utf8))
+        }
     }
 
     private static func seconds() -> Int64 { WallClockInstant.now().milliseconds / 1_000 }

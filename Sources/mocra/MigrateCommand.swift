@@ -76,7 +76,7 @@ struct MigrateCommand: AsyncParsableCommand {
         var damaged = 0
         for run in runs {
             do throws(StoreError) {
-                print("run \(run.id): \(try await migration.move(run, into: store)) rows")
+                print("run \(run.id): \(HumanText.count(try await migration.move(run, into: store), "row"))")
             } catch {
                 // One damaged run need not keep the others from moving.
                 guard case .corrupt = error else { throw error }

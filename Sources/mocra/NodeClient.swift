@@ -6,8 +6,8 @@ internal import MocraEngine
 internal import MocraFastPath
 internal import MocraNode
 
-/// The options that select a node and authenticate with it.
-struct NodeAddress: ParsableArguments {
+/// The options of `NodeAddress` without `--ca-file`, which `mocra mcp` shares with its options for requests.
+struct NodeAccess: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Node API URL, such as http://127.0.0.1:8080 (default: $MOCRA_API).", valueName: "url"))
@@ -18,11 +18,6 @@ struct NodeAddress: ParsableArguments {
     var keyFile: String?
     @Option(
         help: ArgumentHelp(
-            "PEM file with the CA of the node's certificate (default: $MOCRA_API_CA_FILE).",
-            valueName: "file"))
-    var caFile: String?
-    @Option(
-        help: ArgumentHelp(
             "PEM certificate to present to the node (default: $MOCRA_API_CLIENT_CERT).", valueName: "file"))
     var clientCert: String?
     @Option(
@@ -31,6 +26,18 @@ struct NodeAddress: ParsableArguments {
 
     /// Whether a node is selected, by `--api` or `MOCRA_API`.
     var isGiven: Bool { api != nil || ProcessInfo.processInfo.environment["MOCRA_API"] != nil }
+}
+
+/// The options that select a node and authenticate with it.
+struct NodeAddress: ParsableArguments {
+    @OptionGroup var access: NodeAccess
+    @Option(
+        help: ArgumentHelp(
+            "PEM file with the CA of the node's certificate (default: $MOCRA_API_CA_FILE).",
+            valueName: "file"))
+    var caFile: String?
+
+    var isGiven: Bool { access.isGiven }
 
     /// Sends one request. An error response is thrown as an `Ending`.
     func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false)
@@ -62,7 +69,7 @@ struct NodeAddress: ParsableArguments {
         _ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false
     ) async throws -> (status: Int, bytes: [UInt8]) {
         let environment = ProcessInfo.processInfo.environment
-        guard let base = api ?? environment["MOCRA_API"] else {
+        guard let base = access.api ?? environment["MOCRA_API"] else {
             throw Ending(Ending.wrongUse, "no node specified: use --api URL or set MOCRA_API")
         }
         let response = try await send(path, method, body, to: base, environment, isSlow: isSlow)
@@ -133,7 +140,7 @@ struct NodeAddress: ParsableArguments {
     }
 
     private func key(_ environment: [String: String]) throws -> [HeaderField] {
-        guard let path = keyFile ?? environment["MOCRA_API_KEY_FILE"] else { return [] }
+        guard let path = access.keyFile ?? environment["MOCRA_API_KEY_FILE"] else { return [] }
         let file: TextFile
         do throws(TextFileError) {
             file = try TextFile(path: path)
@@ -158,8 +165,8 @@ struct NodeAddress: ParsableArguments {
         // A node is usually on this machine.
         configuration.addressPolicy = .any
         configuration.caFile = caFile ?? environment["MOCRA_API_CA_FILE"]
-        configuration.clientCert = clientCert ?? environment["MOCRA_API_CLIENT_CERT"]
-        configuration.clientKey = clientKey ?? environment["MOCRA_API_CLIENT_KEY"]
+        configuration.clientCert = access.clientCert ?? environment["MOCRA_API_CLIENT_CERT"]
+        configuration.clientKey = access.clientKey ?? environment["MOCRA_API_CLIENT_KEY"]
         guard (configuration.clientCert == nil) == (configuration.clientKey == nil) else {
             throw Ending(Ending.wrongUse, "--client-cert and --client-key must be given together")
         }

@@ -5,7 +5,7 @@ internal import MocraEngine
 internal import MocraFastPath
 internal import MocraWorkers
 
-struct ParseCommand: AsyncParsableCommand {
+struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
         commandName: "parse",
         abstract: "Run a declared module or a Python spider on one page.",
@@ -18,7 +18,7 @@ struct ParseCommand: AsyncParsableCommand {
             Example: mocra parse https://shop.example/1 --spider shop.py --callback product
             """)
 
-    @Argument(help: ArgumentHelp("URL of the page.", valueName: "url"))
+    @Argument(help: ArgumentHelp("The page, as a URL or a domain.", valueName: "url"))
     var url: String
     @Option(help: ArgumentHelp("The TOML or YAML file with the module.", valueName: "file"))
     var module: String?
@@ -28,9 +28,16 @@ struct ParseCommand: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp("Read the page from this file instead of fetching it.", valueName: "file"))
     var file: String?
-    @OptionGroup var options: PageOptions
+    @OptionGroup(title: "Requests") var session: SessionOptions
+    @OptionGroup(title: "Requests") var pages: PageOptions
+    @OptionGroup(title: "Requests") var connection: ConnectionOptions
     @OptionGroup(title: "Python spiders") var spider: SpiderOptions
     @OptionGroup(title: "Python spiders") var callback: CallbackOptions
+
+    static let commonOptions = [
+        "--module", "--node", "--spider", "--callback", "--file", "--render", "--header", "--cookie-file",
+        "--proxy", "--allow-private", "--set",
+    ]
 
     func validate() throws {
         guard (module == nil) != (spider.command == nil) else {
@@ -47,16 +54,17 @@ struct ParseCommand: AsyncParsableCommand {
     func run() async throws {
         if let module { return try await run(module: module) }
         guard let command = spider.command else { return }
-        try await callback.run(command, on: try pageURL()) { request in
-            try await page(module: nil) { request }
+        let settings = try RequestSettings(connection, session, pages)
+        try await callback.run(command, on: try Seed(argument: url).url) { request in
+            try await page(settings, purposes: settings.configuration.usage.purposes) { _ in request }
         }
     }
 
     private func run(module: String) async throws {
         guard let declared = try CrawlPlan(moduleFile: module).declaredModules()?.first else { return }
-        let purposes = declared.purposes(adding: try CrawlPlan.usage(in: module).purposes)
-        let page = try await page(module: (module, declared.rendering(node: node))) {
-            let url = try pageURL()
+        let settings = try RequestSettings(connection, session, pages, module: module)
+        let purposes = declared.purposes(adding: settings.configuration.usage.purposes)
+        let page = try await page(settings, purposes: purposes, step: declared.rendering(node: node)) { url in
             do {
                 return try declared.request(to: url, node: node)
             } catch let error as MocraFastPath.URLError {
@@ -64,12 +72,6 @@ struct ParseCommand: AsyncParsableCommand {
             } catch {
                 throw Ending(Ending.wrongUse, "\(Redaction.text(self.url)): \(error)")
             }
-        }
-        if !purposes.isEmpty {
-            if let reason = page.reservation(against: purposes) {
-                throw Ending(Ending.failed, "\(page.url.href) is \(HumanText.printable(reason))")
-            }
-            Terminal.printError("mocra: \(UsageConfiguration.ownSignalsNotice)")
         }
         let output: ModuleTester.Output
         do {
@@ -92,40 +94,41 @@ struct ParseCommand: AsyncParsableCommand {
         }
     }
 
-    private func pageURL() throws -> WebURL {
-        do throws(MocraFastPath.URLError) {
-            return try WebURL(url)
-        } catch {
-            throw Ending(Ending.wrongUse, Redaction.describe(error, in: url))
+    /// The page from `--file`, or else the response to the request. Refuses one that reserves itself.
+    private func page(
+        _ settings: RequestSettings, purposes: [UsagePurpose], step: StepRendering? = nil,
+        request: (WebURL) throws -> Request
+    ) async throws -> FixturePage {
+        let seed = try Seed(argument: url)
+        var settings = settings
+        // A file has no site whose preferences could be read, and both ways are to give the same result.
+        settings.configuration.usage.purposes = []
+        let page =
+            if let file {
+                try read(file, as: seed.url)
+            } else {
+                try await PageLoader(settings, home: seed.url).page(
+                    seed.marking(try request(seed.url)), step: step)
+            }
+        guard !purposes.isEmpty else { return page }
+        if let reason = page.reservation(against: purposes) {
+            throw Ending(Ending.failed, "\(page.url.href) is \(HumanText.printable(reason))")
         }
+        Terminal.printError("mocra: \(UsageConfiguration.ownSignalsNotice)")
+        return page
     }
 
-    /// The page from `--file`, or else the response to the request.
-    private func page(module: (file: String, step: StepRendering?)?, request: () throws -> Request)
-        async throws -> FixturePage
-    {
-        if let file {
-            guard options.render == nil else {
-                throw Ending(Ending.wrongUse, "--render cannot be combined with --file")
-            }
-            guard unsafe access(file, R_OK) == 0 else {
-                throw Ending(Ending.wrongUse, "\(file): \(unsafe String(cString: strerror(errno)))")
-            }
-            do {
-                return try FixturePage(url, file: file)
-            } catch {
-                throw Ending(Ending.wrongUse, "\(file): \(error)")
-            }
+    private func read(_ file: String, as url: WebURL) throws -> FixturePage {
+        guard pages.render == nil else {
+            throw Ending(Ending.wrongUse, "--render cannot be combined with --file")
         }
-        let request = try request()
-        let fetcher = try options.fetcher()
+        guard unsafe access(file, R_OK) == 0 else {
+            throw Ending(Ending.wrongUse, "\(file): \(unsafe String(cString: strerror(errno)))")
+        }
         do {
-            let page = try await options.page(request, fetcher, module: module)
-            await fetcher.shutdown()
-            return page
+            return try FixturePage(url.href, file: file)
         } catch {
-            await fetcher.shutdown()
-            throw error
+            throw Ending(Ending.wrongUse, "\(file): \(error)")
         }
     }
 }

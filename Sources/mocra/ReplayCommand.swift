@@ -66,6 +66,7 @@ struct ReplayCommand: AsyncParsableCommand {
             replay.isConcurrent = plan.content?.dependsOnOrder != true
             replay.usage = try CrawlPlan.usage(in: module)
             let paths = try RemoteArchives.localPaths(warc)
+            try outputs.checkInputsAreKept(paths.map { ("--warc", $0) })
             // Check the archives before an output is truncated.
             for path in paths { try ArchiveReplay.check(path) }
             let sinks = try outputs.sinks(appending: [], capacity: 1_024, directory: nil)
@@ -88,8 +89,13 @@ struct ReplayCommand: AsyncParsableCommand {
                 "mocra: incomplete replay (damaged sections: \(summary.damaged), unreadable responses:"
                     + " \(summary.missing), module errors: \(summary.failed))")
         }
-        let dropped = summary.dropped > 0 ? ", \(summary.dropped) duplicates dropped" : ""
-        if !quiet { Terminal.printError("\(summary.pages) pages, \(summary.items) items\(dropped)") }
+        let dropped = summary.dropped > 0 ? ", \(HumanText.count(summary.dropped, "duplicate")) dropped" : ""
+        if !quiet {
+            Terminal.printError(
+                "\(HumanText.count(summary.pages, "page")),"
+                    + " \(HumanText.count(summary.items, "item"))\(dropped)"
+            )
+        }
         if summary.items == 0, module != nil, node == nil, !quiet {
             Terminal.printError(
                 "pages from another crawl go to the module's first step: choose another with --node")

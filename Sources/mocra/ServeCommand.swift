@@ -5,7 +5,7 @@ internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraNode
 
-struct ServeCommand: AsyncParsableCommand {
+struct ServeCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
         commandName: "serve",
         abstract: "Start a node with a Firecrawl-compatible scrape API.",
@@ -22,7 +22,11 @@ struct ServeCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Directory for the key and the jobs (default: mocra-data).", valueName: "directory"))
     var dataDir: String?
-    @OptionGroup var node: ScrapeNodeOptions
+    @OptionGroup(title: "Requests") var node: ScrapeNodeOptions
+
+    static let commonOptions = [
+        "--port", "--data-dir", "--render", "--user-agent", "--proxy", "--allow-private", "--config", "--set",
+    ]
 
     func run() async throws {
         let flags = [("api.port", port.map(String.init), "--port"), ("node.data_dir", dataDir, "--data-dir")]
@@ -42,27 +46,25 @@ struct ServeCommand: AsyncParsableCommand {
 
 /// The settings of the node that `serve` or `mcp` starts.
 struct ScrapeNodeOptions: ParsableArguments {
-    @Flag(help: "Allow connections to loopback, private and other special-use addresses.")
-    var allowPrivate = false
-    @Option(
-        help: ArgumentHelp("Render pages in Chromium: never (default), auto or always.", valueName: "mode"))
-    var render: String?
-    @Option(
-        help: ArgumentHelp("Sign every request with this file from mocra identity new.", valueName: "file"))
-    var identity: String?
-    @Option(
-        help: ArgumentHelp(
-            "Withhold content that is reserved against this use: ai-train, ai-input or search. Repeatable.",
-            valueName: "purpose"))
-    var purpose: [String] = []
-    @Option(
-        name: .long, parsing: .unconditionalSingleValue,
-        help: ArgumentHelp(
-            "Override a configuration key, such as politeness.delay_ms=250. Repeatable.",
-            valueName: "key=value"))
-    var set: [String] = []
+    @OptionGroup var pages: PageOptions
+    @OptionGroup var connection: ConnectionOptions
 
-    var isGiven: Bool { allowPrivate || render != nil || identity != nil || !purpose.isEmpty || !set.isEmpty }
+    private var plan: CrawlPlan {
+        var plan = CrawlPlan(moduleFile: nil)
+        pages.apply(to: &plan)
+        connection.apply(to: &plan)
+        return plan
+    }
+
+    /// The first flag that is given, other than `--ca-file`.
+    var givenFlag: String? {
+        let others = [
+            ("--proxy", !connection.proxy.isEmpty), ("--config", connection.config != nil),
+            ("--set", !connection.set.isEmpty),
+        ]
+        return plan.flags.first { $0.value != nil && $0.flag != "--ca-file" }?.flag
+            ?? others.first(where: \.1)?.0
+    }
 
     /// The settings, and the key in the data directory unless others are configured. The first start
     /// generates that key.
@@ -70,23 +72,28 @@ struct ScrapeNodeOptions: ParsableArguments {
         throws(Ending)
         -> (ConfigurationLayers, key: String?)
     {
-        var layers = ConfigurationLayers(file: nil)
+        var layers = ConfigurationLayers(file: connection.config)
+        guard !layers.hasModules else {
+            throw Ending(
+                Ending.wrongUse, "--config: this command runs no modules: use mocra run with api.scrape")
+        }
+        _ = try plan.fetchProxies()
+        var shared = plan.flags.map { (key: $0.key, value: $0.value, flag: $0.flag) }
+        for (index, proxy) in connection.proxy.enumerated() {
+            shared.append(("proxy.direct.\(index).url", proxy, "--proxy"))
+        }
         let own: [(key: String, value: String?, flag: String)] = [
-            ("download_config.address_policy", allowPrivate ? "any" : nil, "--allow-private"),
-            ("download_config.render", render, "--render"), ("api.scrape", "true", "this command"),
-            ("identity.file", identity, "--identity"),
-            ("usage.purpose", purpose.isEmpty ? nil : purpose.joined(separator: " "), "--purpose"),
-            ("name", layers.name ?? "mocra", "this command"),
+            ("api.scrape", "true", "this command"), ("name", layers.name ?? "mocra", "this command"),
         ]
         // Every caller of the scrape API has an account.
         let defaults = defaults.merging(["identity.accounts": "*"]) { own, _ in own }
         for (key, value) in defaults where layers.source(of: key) == .builtIn {
             try Self.set(key, value, "this command", in: &layers)
         }
-        for case (let key, let value?, let flag) in own + flags {
+        for case (let key, let value?, let flag) in shared + own + flags {
             try Self.set(key, value, flag, in: &layers)
         }
-        try layers.set(set)
+        try layers.set(connection.set)
         let configuration = layers.configuration
         guard configuration.api.apiKey == nil, configuration.api.apiKeyFile == nil else {
             return (layers, nil)

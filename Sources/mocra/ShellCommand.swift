@@ -5,7 +5,7 @@ internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
-struct ShellCommand: AsyncParsableCommand {
+struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
         commandName: "shell",
         abstract: "Try selectors on a page interactively.",
@@ -17,28 +17,20 @@ struct ShellCommand: AsyncParsableCommand {
             Example: echo 'css:h1::text' | mocra shell https://docs.example.org/
             """)
 
-    @Argument(help: ArgumentHelp("URL of the page.", valueName: "url"))
+    @Argument(help: ArgumentHelp("The page, as a URL or a domain.", valueName: "url"))
     var url: String
-    @Option(
-        help: ArgumentHelp("User agent for robots.txt rules (default: mocra).", valueName: "name"))
-    var userAgent = "mocra"
-    @OptionGroup var options: PageOptions
+    @OptionGroup(title: "Requests") var session: SessionOptions
+    @OptionGroup(title: "Requests") var pages: PageOptions
+    @OptionGroup(title: "Requests") var connection: ConnectionOptions
+
+    static let commonOptions = [
+        "--render", "--header", "--cookie-file", "--user-agent", "--proxy", "--allow-private", "--set",
+    ]
 
     func run() async throws {
-        let fetcher = try options.fetcher()
-        do {
-            try await run(fetcher)
-        } catch {
-            await fetcher.shutdown()
-            throw error
-        }
-        await fetcher.shutdown()
-    }
-
-    private func run(_ fetcher: Fetcher) async throws {
-        var page = try await options.page(url, fetcher)
-        // Only this origin gets the `--header` fields, and not the target of a redirect.
-        let home = try WebURL(url).origin
+        let (seed, settings) = (try Seed(argument: url), try RequestSettings(connection, session, pages))
+        let loader = PageLoader(settings, home: seed.url)
+        var page = try await loader.page(seed.marking(Request(seed.url)))
         Self.show(page)
         var isRight = true
         var editor = LineEditor()
@@ -51,10 +43,10 @@ struct ShellCommand: AsyncParsableCommand {
                 switch word {
                 case "quit", "exit": return
                 case "fetch":
-                    let target = try? WebURL(rest, base: page.url)
-                    page = try await options.page(target?.href ?? rest, fetcher, home: home)
+                    let target = try (try? WebURL(rest, base: page.url)) ?? Seed(argument: rest).url
+                    page = try await loader.page(Request(target.withoutCredentials))
                     Self.show(page)
-                case "robots": try Self.write([try await robots(rest, page, fetcher, home)])
+                case "robots": try Self.write([try await robots(rest, page, settings, home: seed.url)])
                 default:
                     guard let answer = try query.run(word, rest, line: line, on: page) else {
                         Terminal.printError("unknown command; available commands:\n" + ShellQuery.help)
@@ -91,10 +83,15 @@ struct ShellCommand: AsyncParsableCommand {
     }
 
     private func robots(
-        _ text: String, _ page: FixturePage, _ fetcher: Fetcher, _ home: String
+        _ text: String, _ page: FixturePage, _ settings: RequestSettings, home: WebURL
     ) async throws -> String {
         let target = text.isEmpty ? page.url : try WebURL(text, base: page.url)
-        let file = try await options.page(target.origin + "/robots.txt", fetcher, home: home)
+        var settings = settings
+        // No preference withholds the file that states it.
+        settings.configuration.usage.purposes = []
+        let request = Request(try WebURL(target.origin + "/robots.txt"))
+        let file = try await PageLoader(settings, home: home).page(request)
+        let userAgent = settings.configuration.download.effectiveUserAgent
         switch file.status {
         case 200..<300:
             let rules = RobotsRules.parse(file.body.span, productToken: userAgent)

@@ -113,7 +113,8 @@ struct VerifyCommand: AsyncParsableCommand {
         for path in ([directory] + below).filter(Self.isArchive).sorted() {
             let found = WARCVerification(path: path)
             let text =
-                "\(path): \(found.records) records" + (found.isTorn ? ", followed by a truncated record" : "")
+                "\(path): \(HumanText.count(found.records, "record"))"
+                + (found.isTorn ? ", followed by a truncated record" : "")
             // A torn last record is an error only if no resume will truncate it.
             let isCut = found.isTorn && (path == directory || completed.contains { path.contains($0) })
             if let fault = found.fault ?? (isCut ? text : nil) {
@@ -225,7 +226,7 @@ struct VerifyCommand: AsyncParsableCommand {
     private static func show(_ report: StoreVerification.Report) {
         for table in StoreTable.allCases {
             guard let found = report.tables[table], found.rows > 0 else { continue }
-            print("\(table.rawValue): \(found.rows) rows, \(found.bytes) bytes")
+            print("\(table.rawValue): \(HumanText.count(found.rows, "row")), \(found.bytes) bytes")
         }
         for fault in report.faults { print("error: \(fault)") }
         let left = report.faultCount - report.faults.count

@@ -10,12 +10,19 @@ import Testing
 
 private func seedFile(_ urls: [String], in directory: String? = nil) throws -> SeedFile {
     let writer = try SeedFileWriter(directory: directory)
-    for url in urls { try writer.append(try WebURL(url)) }
+    for url in urls { try writer.append(Seed(try WebURL(url))) }
     return try writer.finish()
 }
 
 private func streamed(_ urls: [String]) throws -> StreamedSeeds {
     try StreamedSeeds([try seedFile(urls)], canonicalization: .default)
+}
+
+/// Reads the bytes as a file with this name.
+func seedList(_ bytes: [UInt8], name: String = "a") throws -> SeedList {
+    let directory = try TemporaryDirectory()
+    try Data(bytes).write(to: URL(fileURLWithPath: directory.file(name)))
+    return try withExtendedLifetime(directory) { try SeedList(path: directory.file(name)) }
 }
 
 @Suite("Reading large seed lists")
@@ -51,10 +58,35 @@ struct SeedReadingTests {
         var reader = try SeedReader(file, lookaheadBytes: 1_024)
         #expect(!file.isAtEnd)
         var hosts: [String] = []
-        while let url = try reader.next() { hosts.append(String(url.host)) }
+        while let seed = try reader.next() { hosts.append(String(seed.url.host)) }
         #expect(hosts == (0..<600).map { "h\($0).test" } + ["last.test"])
         #expect(reader.problems.map { $0.prefix(9) } == ["line 902:"])
         #expect(reader.warnings.map { $0.prefix(9) } == ["line 903 "])
+    }
+
+    @Test func `random JSON gives the same inputs in chunks of any size`() {
+        var random = SeededRandom(seed: 85)
+        let parts = [
+            "[", "]", "{", "}", ",", ":", "\"", "\\", "\n", "\r", " ", "#", "1", "null", "é", "\"url\":",
+            "\"a.test\"", "{\"url\":\"b.test\",\"n\":[1]}",
+        ]
+        for _ in 0..<2_000 {
+            let start = Array(
+                (Bool.random(using: &random) ? "[\"a.test\",\n" : "{\"url\":\"a.test\"}\n").utf8)
+            let rest = Array((0..<20).map { _ in parts.randomElement(using: &random) ?? "" }.joined().utf8)
+            let found = [rest.count, Int.random(in: 1...7, using: &random)].map { size in
+                var (parser, inputs) = (JSONSeedParser(start, isLast: false), [ListInput]())
+                for offset in stride(from: 0, to: rest.count, by: size) {
+                    parser.append(Array(rest[offset...].prefix(size)), isLast: offset + size >= rest.count)
+                    while parser.remainingCount > 0 {
+                        if let input = parser.parseInput() { inputs.append(input) }
+                    }
+                }
+                return inputs
+            }
+            #expect(found[0] == found[1] && found[0].first?.isValid == true)
+            #expect(zip(found[0], found[0].dropFirst()).allSatisfy { $0.line < $1.line })
+        }
     }
 
     /// Indentation takes a row off the fast path without changing its meaning.
@@ -72,7 +104,7 @@ struct SeedReadingTests {
         let head =
             (prefix.isEmpty ? "url\n" : "rank,url\n") + String(repeating: prefix + "a.test\n", count: 200)
         let lists = try ["\n", "\n "].map { gap in
-            SeedList(try TextFile(Array((head + cells.map { gap + prefix + $0 }.joined()).utf8), name: "a"))
+            try seedList(Array((head + cells.map { gap + prefix + $0 }.joined()).utf8))
         }
         #expect(lists[0].urls == lists[1].urls && lists[0].urls.count > 250)
         #expect(lists[0].problems == lists[1].problems && lists[0].warnings == lists[1].warnings)

@@ -28,7 +28,7 @@ struct TextFilesTests {
 
     @Test(arguments: layouts) func seedLayouts(layout: String) throws {
         let (first, second) = ("http://a.test/a", "http://b.test/b")
-        let list = SeedList(try textFile(layout.replacing("@A", with: first).replacing("@B", with: second)))
+        let list = try seedList(Array(layout.replacing("@A", with: first).replacing("@B", with: second).utf8))
         #expect(list.urls.map(\.href) == [first, second])
         #expect(list.problems + list.warnings == [])
     }
@@ -54,7 +54,7 @@ struct TextFilesTests {
             ("a", "My list\na.test\n1.5\nme@b.test\nindex.html", "https://a.test/", 4),
         ]
         for row in rows {
-            let list = SeedList(try textFile(row.text, row.name))
+            let list = try seedList(Array(row.text.utf8), name: row.name)
             #expect(list.urls.map(\.href).joined(separator: " ") == row.urls)
             #expect((list.problems + list.warnings).count == row.messages, "\(row.text)")
         }
@@ -128,7 +128,7 @@ struct TextFilesTests {
                     bytes.insert(byte, at: Int.random(in: bytes.indices, using: &random))
                 }
                 let file = try TextFile(bytes, name: "a.csv")
-                #expect(SeedList(file).urls.count <= file.lines.count)
+                #expect(try seedList(bytes, name: "a.csv").urls.count <= file.lines.count)
                 let cookies = CookieImport(file).cookies
                 #expect(try CookieFile.cookies(in: CookieFile.text(of: cookies)).count == cookies.count)
             }

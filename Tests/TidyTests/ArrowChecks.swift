@@ -71,7 +71,7 @@ enum ArrowChecks {
             module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/MocraSinks/Postgres"]),
         ImportRule(
             module: "CLibArchive", within: ["Sources", "Tests"],
-            only: ["Sources/MocraBackup"]),
+            only: ["Sources/MocraBackup", "Sources/MocraCrawlCommand/Archives"]),
         ImportRule(
             module: "CMocraDashboard", within: ["Sources", "Tests"], only: ["Sources/MocraNode/Dashboard"]),
         ImportRule(module: "CLibURing", within: ["Sources", "Tests"], only: []),

@@ -15,6 +15,11 @@ import Testing
         "validator",
         "file", "saving", "pdf", "linkcheck", "warc", "archive", "trap",
     ]
+    /// What only lists have. The engine's core may name them on a few lines.
+    private static let listWords = [
+        "isList", "listInput", "ListInput", "ListRetries", "ListSt", "PipedInputs", "unfetched",
+    ]
+    private static let listLinesMax = 5
     private static let leaseEnds = ["putBack", "finish", "bury", "refuse", "retry"].map { "frontier.\($0)(" }
 
     private static func faults(_ source: SourceText) -> [Violation] {
@@ -36,8 +41,32 @@ import Testing
             {
                 return "a stage uses its Attempt, and not the lane"
             }
+            if path.hasPrefix("Stages/"),
+                ["addOutstanding", "removeOutstanding"].contains(where: line.contains)
+            {
+                return "a feature keeps its run open with a RunHold"
+            }
             return nil
         }
+    }
+
+    private static func listLines(_ source: SourceText) -> [Violation] {
+        let parts = source.path.dropFirst(root.count).split(separator: "/")
+        guard ["Runtime", "Frontier"].contains(parts[0]) || parts[0] == "RunState" && parts.count == 2 else {
+            return []
+        }
+        return source.violations("lists", in: source.code) { line in
+            listWords.contains(where: line.contains) ? "lists belong in Stages/Lists" : nil
+        }
+    }
+
+    @Test func listsStayOutOfTheCore() throws {
+        let lines = try Repository.paths().filter { $0.hasPrefix(Self.root) }.flatMap {
+            Self.listLines(SourceText(path: $0, text: try Repository.text($0)))
+        }
+        #expect(lines.count <= Self.listLinesMax, "\(lines)")
+        let planted = SourceText(path: Self.root + "Runtime/Lane/New.swift", text: "if module.isList {}\n")
+        #expect(Self.listLines(planted).count == 1)
     }
 
     @Test func featuresStayOutOfThePagePath() throws {
@@ -54,6 +83,7 @@ import Testing
         ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
         ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
         ("Stages/New/New.swift", "func run(on lane: isolated CrawlLane) {}"),
+        ("Stages/New/New.swift", "context.coordinator.addOutstanding(1)"),
     ])
     func aPlantedFaultIsFound(path: String, line: String) {
         #expect(Self.faults(SourceText(path: Self.root + path, text: line + "\n")).count == 1)

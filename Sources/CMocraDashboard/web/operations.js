@@ -1,10 +1,10 @@
-// The panels that need an API key: runs, warnings, hosts, dead letters and the log.
+// The panels that need an API key: runs, modules, warnings, hosts, dead letters and the log.
 
 import { get, isKeyRejected, post } from './api.js';
 import { refreshCluster } from './cluster.js';
 import { byId, numeric, renderTable, setBanner, setText, wide } from './dom.js';
 import { formatDateTime, formatDuration, formatNumber } from './format.js';
-import { refreshRun, runLink, stateCell, warningCells } from './run.js';
+import { gapsOf, refreshRun, runLink, stateCell, warningCells } from './run.js';
 
 /**
  * The response fields that the panels use. GET /openapi.json has the full schemas.
@@ -22,6 +22,7 @@ import { refreshRun, runLink, stateCell, warningCells } from './run.js';
  *   blocked_ms: number, resting: boolean, order?: {dropped_for?: string, blocked_until?: string}}} Host
  * @typedef {{id: string, url?: string, node: string, kind: string, text: string,
  *   last_failed: string}} DeadLetter
+ * @typedef {{name: string, paused: boolean, active_runs: number, cron?: string, next?: string}} Module
  * @typedef {{number: number, time: string, level: string, message: string, module?: string}} LogLine
  */
 
@@ -153,7 +154,7 @@ async function refreshDeadLetters() {
 const linkTo = run => runLink(run.id, run.modules.join('+'), run.node);
 
 /** @type {(run: Run) => Row[]} */
-const warningRows = run => (run.figures.warnings || []).map(warning =>
+const warningRows = run => gapsOf(run.figures).map(warning =>
   [`${run.id} ${warning.code} ${warning.subject}`, [linkTo(run), ...warningCells(warning)]]);
 
 /** @type {(run: Run) => Row} */
@@ -180,6 +181,17 @@ async function refreshRuns() {
   renderTable('ended', [...remote, ...recent].map(recentRunRow));
   renderTable('warnings', warnings);
   byId('incomplete').hidden = !warnings.length;
+}
+
+/** @type {() => Promise<void>} */
+async function refreshModules() {
+  /** @type {{modules: Module[]}} */
+  const { modules } = await get('/modules');
+  renderTable('modules', modules.map(({ name, paused, active_runs, cron, next }) => [name, [
+    wide(name), paused ? { text: 'paused', style: 'warn' } : 'ready', active_runs, cron || 'none',
+    next ? formatDateTime(next) : '',
+    cron && !isBound ? button('Run now', () => post(`/schedules/${encodeURIComponent(name)}/fire`)) : '',
+  ]]));
 }
 
 /**
@@ -214,7 +226,8 @@ async function refreshFrontier() {
  */
 export async function refreshLists() {
   try {
-    await Promise.all([refreshRun(), refreshRuns(), refreshDeadLetters(), refreshFrontier()]);
+    await Promise.all(
+      [refreshRun(), refreshRuns(), refreshModules(), refreshDeadLetters(), refreshFrontier()]);
     setBanner('stale-lists');
   } catch (error) {
     if (isKeyRejected(error)) throw error;

@@ -1,4 +1,4 @@
-// A run's page, at #runs/ID: its record, warnings, changes, latest items and a lookup of URLs.
+// A run's page, at #runs/ID: its record, warnings, changes, failures, latest items and a lookup of URLs.
 
 import { get, isKeyRejected } from './api.js';
 import { byId, renderList, renderTable, setBanner, setColumns, setText, wide } from './dom.js';
@@ -9,8 +9,10 @@ import { formatCompact, formatDateTime, formatDuration, formatNumber } from './f
  * The response fields that the dashboard uses. GET /openapi.json has the full schemas.
  * @typedef {import('./dom.js').Cell} Cell
  * @typedef {Record<string, number>} Counts
- * @typedef {{code: string, subject: string, count: number, example: string, cause: string,
- *   remedy: string}} Warning
+ * @typedef {{code: string, subject: string, severity: string, count: number, example: string,
+ *   cause: string, remedy: string}} Warning
+ * @typedef {{at: string, url: string, end: string, attempt: number, status?: number, error: string,
+ *   message?: string}} Fetch
  * @typedef {{id: string, modules: string[], account: string, platform: string, state: string,
  *   created_at: string, ended_at?: string, paused?: string, reason?: string, waits_for?: string,
  *   forecast?: string, node?: string, dead_letters: number,
@@ -20,6 +22,9 @@ import { formatCompact, formatDateTime, formatDuration, formatNumber } from './f
  */
 
 const ITEMS_MAX = 10;
+const FAILURES_MAX = 20;
+/** The node searches the run's whole log for its failures. */
+const FAILURES_INTERVAL_MS = 30000;
 const COLUMNS_MAX = 8;
 const VALUE_CHARACTERS_MAX = 300;
 /** @type {Record<string, string>} */
@@ -28,6 +33,9 @@ const CHANGES = {
   new: 'New', changed: 'Changed', removed: 'Removed', unchanged: 'Unchanged',
   not_modified: 'Pages not modified', overdue: 'Pages overdue',
 };
+
+/** The run's figures when its failures were last listed. */
+let listed = { id: '', state: '', pages: 0, atMs: 0 };
 
 /** The run that the address names; empty for the overview. */
 const selectedRun = () => (/^#runs\/([0-9a-f-]+)$/.exec(location.hash) || ['', ''])[1];
@@ -39,8 +47,15 @@ const selectedRun = () => (/^#runs\/([0-9a-f-]+)$/.exec(location.hash) || ['', '
 export const runLink = (id, modules, node) =>
   ({ text: `${modules}\u00a0#${id.slice(-6)}${node ? ` on ${node}` : ''}`, fragment: `runs/${id}` });
 
+/**
+ * A run's warnings without the note about links to other sites, which nearly every crawl has.
+ * @type {(figures: Run['figures']) => Warning[]}
+ */
+export const gapsOf = ({ warnings = [] }) =>
+  warnings.filter(({ code, severity }) => code !== 'out_of_scope' || severity === 'limit');
+
 /** @type {(run: Run) => import('./dom.js').StyledCell} */
-export const stateCell = ({ state, paused, figures }) => (state === 'completed' && figures.warnings
+export const stateCell = ({ state, paused, figures }) => (state === 'completed' && gapsOf(figures).length
   ? { text: 'completed with warnings', style: 'warn' }
   : { text: paused ? 'paused' : state, style: STATE_COLORS[state] });
 
@@ -81,6 +96,8 @@ function renderRun(run) {
   renderList('run-change-counts', Object.entries(CHANGES).map(([name, label]) =>
     [label, formatNumber(changes ? changes[name] : 0)]));
   byId('run-incomplete').hidden = !warnings.length;
+  byId('run-incomplete').classList.toggle('incomplete', gapsOf(figures).length > 0);
+  setText(byId('run-warnings-note'), gapsOf(figures).length ? 'this run may be incomplete' : '');
   renderTable('run-warnings', warnings.map(warning =>
     [`${warning.code} ${warning.subject}`, [warning.code, ...warningCells(warning)]]));
 }
@@ -112,6 +129,24 @@ function renderItems(lines, run) {
   setText(byId('run-items-note'), note);
 }
 
+/** @type {(run: Run) => Promise<void>} */
+async function refreshFailures({ id, state, figures }) {
+  const pages = figures.pages + figures.retries + figures.ledger.done + figures.ledger.dead;
+  const isDue = pages !== listed.pages && Date.now() - listed.atMs >= FAILURES_INTERVAL_MS;
+  if (id === listed.id && state === listed.state && !isDue) return;
+  /** @type {{fetches: Fetch[]}} */
+  const { fetches } = await get(`/runs/${id}/logs?failed=true&limit=${FAILURES_MAX}`);
+  if (id !== selectedRun()) return;
+  listed = { id, state, pages, atMs: Date.now() };
+  const latest = fetches.sort((left, right) => right.at.localeCompare(left.at)).slice(0, FAILURES_MAX);
+  byId('run-failed').hidden = !latest.length;
+  setText(byId('run-failures-note'), latest.length === FAILURES_MAX ? `the latest ${FAILURES_MAX}` : '');
+  renderTable('run-failures', latest.map(({ at, url, end, status, error, message }, row) => [`${row}`, [
+    wide(url), wide(`${error}: ${message || `status ${status}`}`), end === 'dead' ? 'dead letter' : end,
+    formatDateTime(at),
+  ]]));
+}
+
 /**
  * Updates the run's page, if it is open. Throws only if the API key is rejected.
  * @type {() => Promise<void>}
@@ -129,6 +164,7 @@ export async function refreshRun() {
     const { items } = await get(`/runs/${id}/items?limit=${ITEMS_MAX}`);
     if (id !== selectedRun()) return;
     renderItems(items, run);
+    await refreshFailures(run);
     setBanner('run-message');
     await refreshDomains(id);
   } catch (error) {
@@ -144,7 +180,8 @@ export async function refreshRun() {
 export function showPage() {
   byId('run').hidden = !selectedRun();
   byId('overview').hidden = Boolean(selectedRun());
-  byId('run-details').hidden = byId('why-result').hidden = true;
+  byId('run-details').hidden = byId('why-result').hidden = byId('run-failed').hidden = true;
+  listed.id = '';
   setColumns('run-items', []);
   setBanner('run-message', byId('inside').hidden && new Error('Enter an API key to see this run.'));
 }

@@ -1,5 +1,6 @@
 import COpenSSL
 import Foundation
+import MocraEngine
 
 /// Creates the CA and the node certificates for mutual TLS between nodes.
 package enum ClusterCertificates {
@@ -35,7 +36,8 @@ package enum ClusterCertificates {
         }
         guard secondsLeft / 86_400 < days - 1 else { return nil }
         return
-            "\(base).pem expires in \(secondsLeft / 86_400) days, and these certificates stop working then:"
+            "\(base).pem expires in \(HumanText.count(Int(secondsLeft / 86_400), "day")), and these"
+            + " certificates stop working then:"
             + " use an empty directory for a new CA"
     }
 

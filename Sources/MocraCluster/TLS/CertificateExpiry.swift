@@ -26,7 +26,10 @@ package struct CertificateExpiry: Sendable, Equatable {
     package func warning(remedy: String) -> String? {
         let left = secondsLeft
         guard left < Self.warningDays * 86_400 else { return nil }
-        return "\(key) \(left > 0 ? "expires in \((left - 1) / 86_400) days" : "has expired"): \(remedy)"
+        return
+            left > 0
+            ? "\(key) expires in \(HumanText.count(Int((left - 1) / 86_400), "day")): \(remedy)"
+            : "\(key) has expired: \(remedy)"
     }
 
     private static func times(in path: String) -> [Int64] {

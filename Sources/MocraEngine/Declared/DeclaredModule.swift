@@ -68,6 +68,9 @@ public struct DeclaredModule: Sendable {
         return "\(hasher.finish())"
     }
 
+    /// The paths of the seed lists that it has read.
+    package var seedFiles: [String] { nodes.first?.starts?.files ?? [] }
+
     /// What was guessed or skipped while reading its seed lists and requests.
     package var seedWarnings: [String] { nodes.first?.starts?.warnings ?? [] }
 
@@ -117,7 +120,10 @@ public struct DeclaredModule: Sendable {
         }
         let starts = nodes.first?.starts.map { $0.urls.count + $0.sitemaps.count } ?? 0
         let times = cron.map { ", at \($0)" } ?? ""
-        let stream = parts.options.stream.map { ", a stream of tasks of up to \($0.maxPages) pages" } ?? ""
+        let stream =
+            parts.options.stream.map {
+                ", a stream of tasks of up to \(HumanText.count($0.maxPages, "page"))"
+            } ?? ""
         let origin = parts.workflow.nodes[0].external.map { "spider \($0.source)" } ?? "seeds \(starts)"
         let head = "\(name), version \(version)\(isEnabled ? "" : ", disabled")\(times): \(origin)\(stream)"
         return ([head] + lines).joined(separator: "\n")

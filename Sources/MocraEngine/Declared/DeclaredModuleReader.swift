@@ -286,7 +286,10 @@ struct DeclaredModuleReader {
     private func addSeeds(inFile name: String, to starts: inout DeclaredStarts, _ table: TableReader) {
         let path = URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
         do {
-            let list = try RemoteFiles.seedList(at: name, orPath: path, keepsInputs: starts.inputs != nil)
+            let file = try RemoteFiles.openList(at: name, orPath: path, bytesMax: SeedList.bytesMax)
+            let list = try SeedList(file, keepsInputs: starts.inputs != nil)
+            starts.files.append(path)
+            starts.bareDomains += list.seeds.filter(\.isBareDomain)
             starts.inputs? += list.inputs
             for problem in list.problems { table.fault("from", "\(name), \(problem)") }
             starts.urls += list.urls

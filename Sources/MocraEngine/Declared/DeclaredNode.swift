@@ -88,7 +88,8 @@ struct DeclaredNode: Sendable {
             }
             return [try request(DeclaredInput())]
         }
-        return try starts.urls.map { try request(to: $0, DeclaredInput()) }
+        return BareDomains(starts.bareDomains).marking(
+            try starts.urls.map { try request(to: $0, DeclaredInput()) })
             + starts.sitemaps.map { url in
                 var sitemap = SiteSitemap.request(url, level: 0, pages: key)
                 sitemap.headers = try request(to: url, DeclaredInput()).headers
@@ -396,9 +397,13 @@ private struct DeclaredBudget {
 /// A module's seeds.
 struct DeclaredStarts: Sendable {
     var urls: [WebURL] = []
+    /// Those of `urls` that may fall back to HTTP.
+    var bareDomains: [Seed] = []
     var sitemaps: [WebURL] = []
     /// Set for a module with `list = true`. `urls` then has the valid ones.
     var inputs: [ListInput]?
+    /// The paths of its seed lists.
+    var files: [String] = []
     /// What was guessed or skipped while reading the module and its seed lists.
     var warnings: [String] = []
 

@@ -326,6 +326,11 @@ package struct CompiledModule: Sendable {
     /// Whether its first step is a `ListStep`.
     var isList: Bool { nodes[0].rules?.reach == .listInput }
 
+    /// The first step's requests for seeds.
+    func requests(for seeds: [Seed]) throws -> [Request] {
+        BareDomains(seeds).marking(try taskRules.requests(seeds.map(\.url), nodes[0].key))
+    }
+
     /// The first step's requests for the inputs of a list.
     func requests(for inputs: [ListInput]) throws -> [Request] {
         zip(inputs, try taskRules.requests(inputs.map(\.url), nodes[0].key)).map { input, request in

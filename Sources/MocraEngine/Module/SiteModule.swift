@@ -16,6 +16,8 @@ public struct SiteModule: Module {
     public let cookies: [Cookie]
     private let followsCookies: Bool
     package var features: SiteFeatures?
+    /// Those of `starts` that may fall back to HTTP.
+    package var bareDomains: BareDomains = BareDomains()
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
     package var relations: [String] = []
     /// Set to emit only the items that changed, with a text that changes whenever the extraction does.
@@ -70,7 +72,7 @@ public struct SiteModule: Module {
     public var workflow: Workflow {
         let page = SitePage(
             starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
-            relations: relations)
+            relations: relations, bareDomains: bareDomains)
         return features?.workflow(around: page)
             ?? Workflow {
                 page
@@ -106,10 +108,12 @@ struct SitePage: Node, SitemapReadingNode {
     let fields: [SiteField]
     var features: SiteFeatures?
     var relations: [String] = []
+    var bareDomains: BareDomains = BareDomains()
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         try await features?.links?.recordSeeds(starts)
-        return starts.map { Request($0) } + (usesSitemaps ? SiteRobots.requests(for: starts) : [])
+        let sitemaps = usesSitemaps ? SiteRobots.requests(for: starts) : []
+        return bareDomains.marking(starts.map { Request($0) } + sitemaps)
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {

@@ -14,6 +14,7 @@ final class StepRules: Sendable {
 
         /// Whether the step must hear how each request ends.
         var carriesWork: Bool { self == .itemFile || self == .listInput }
+        var allowsDeadLetters: Bool { self != .listInput }
     }
 
     let reach: Reach

@@ -9,6 +9,46 @@ package struct StreamedSeeds: Sendable {
     /// Nil for a pipe, whose seeds are not known in advance.
     let index: SeedIndex?
     var pipe: PipedInputs?
+
+    var isPiped: Bool { pipe != nil }
+
+    /// What has come through the pipe, which is nothing after a short wait. Nil at its end.
+    func readPipe(countMax: Int) -> SeedBatch? { pipe?.next(countMax: countMax).map(SeedBatch.inputs) }
+
+    /// The run has stored everything that `readPipe` has returned.
+    func confirmPiped() { pipe?.confirm() }
+}
+
+/// Some of a module's streamed seeds.
+enum SeedBatch: Sendable {
+    case seeds([Seed])
+    case inputs([ListInput])
+
+    /// The seeds from a byte offset on, and the offset after them. It may block.
+    static func read(_ file: SeedFile, at offset: Int, countMax: Int, for module: CompiledModule)
+        throws(StoreError) -> (SeedBatch, end: Int)
+    {
+        guard module.isList else {
+            let (seeds, end) = try file.read(at: offset, countMax: countMax)
+            return (.seeds(seeds), end)
+        }
+        let (inputs, end) = try file.readInputs(at: offset, countMax: countMax)
+        return (.inputs(inputs), end)
+    }
+
+    var count: Int {
+        switch self {
+        case .seeds(let seeds): seeds.count
+        case .inputs(let inputs): inputs.count
+        }
+    }
+
+    func requests(_ module: CompiledModule) throws -> [Request] {
+        switch self {
+        case .seeds(let seeds): try module.requests(for: seeds)
+        case .inputs(let inputs): try module.requests(for: inputs)
+        }
+    }
 }
 
 extension StreamedSeeds {

@@ -347,7 +347,8 @@ package final class StoredRun: Sendable {
         }
         let rows = ledger.found.load(ordering: .relaxed)
         if report.isWhole, let queued = ledger.queued, queued != rows {
-            report.add(.frontier, nil, "it holds \(rows) URLs, the ledger counts \(queued)")
+            report.add(
+                .frontier, nil, "it holds \(HumanText.count(rows, "URL")), the ledger counts \(queued)")
         }
         return report
     }

@@ -3,6 +3,8 @@ extension RunPlan {
     func features(_ context: RunContext, _ options: RunOptions) async throws(EngineError) -> [any Feature] {
         let usage = UsageGate(context, options)
         let all: [(any Feature)?] = [
+            ListStage(context),
+            HTTPFallbackStage(),
             CookieStage(context),
             MiddlewareStage(context),
             try SigningStage(context),
@@ -21,6 +23,7 @@ extension RunPlan {
             BlockWatch(context),
             UsageOutput(usage),
             FileStage(context, usage),
+            OutputHoldStage(context),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options, configuration),

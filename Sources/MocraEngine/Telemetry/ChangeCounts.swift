@@ -29,8 +29,8 @@ public struct ChangeCounts: Sendable, Equatable, Codable {
     /// The line of a summary.
     var text: String {
         "\(HumanText.count(new)) new, \(HumanText.count(changed)) changed, \(HumanText.count(removed))"
-            + " removed, \(HumanText.count(unchanged)) unchanged (\(HumanText.count(notModified)) pages not"
-            + " modified)" + (overdue > 0 ? ", \(HumanText.count(overdue)) pages overdue" : "")
+            + " removed, \(HumanText.count(unchanged)) unchanged (\(HumanText.count(notModified, "page")) not"
+            + " modified)" + (overdue > 0 ? ", \(HumanText.count(overdue, "page")) overdue" : "")
     }
 }
 

@@ -87,7 +87,8 @@ extension CrawlWarning {
     /// Does not change the exit code, because such a chain is usually endless.
     static func tooManyRedirects(_ url: WebURL, limit: Int) -> CrawlWarning {
         CrawlWarning(
-            "redirect_limit", at: url, cause: "redirect chains were abandoned after \(limit) redirects",
+            "redirect_limit", at: url,
+            cause: "redirect chains were abandoned after \(HumanText.count(limit, "redirect"))",
             remedy: "if they do end, crawl again with a higher --set download_config.max_redirects=N")
     }
 
@@ -193,6 +194,15 @@ extension CrawlWarning {
             code: "robots_unavailable", subject: home.origin, example: url.href,
             cause: "pages were not fetched because the request for robots.txt failed: \(reason)",
             remedy: "crawl again later, or use --robots ignore if you have permission")
+    }
+
+    static func robotsTruncated(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "robots_truncated", example: url.href,
+            cause:
+                "robots.txt is longer than \(RobotsParser.bytesMax >> 10) KiB, and its later"
+                + " rules were ignored",
+            remedy: "read the rest, and pass what it disallows to --exclude")
     }
 
     static func hostBlocked(_ url: WebURL, count: Int, isPersistent: Bool) -> CrawlWarning {

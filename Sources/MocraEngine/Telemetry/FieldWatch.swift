@@ -17,7 +17,7 @@ public struct MissingField: Sendable, Equatable {
 extension MissingField: CustomStringConvertible {
     /// One sentence for the user.
     public var description: String {
-        let share = "\(HumanText.count(count)) of \(HumanText.count(items)) items"
+        let share = "\(HumanText.count(count)) of \(HumanText.count(items, "item"))"
         let question = isAlarming ? ": has the site changed?" : ""
         return "field \"\(field)\" of \(module)/\(node) in \(share)\(question)"
     }

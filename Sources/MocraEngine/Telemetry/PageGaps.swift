@@ -26,6 +26,7 @@ package struct PageGaps: Sendable {
 
 extension CrawlWarning {
     package static let usageReservedCode: String = "usage_reserved"
+    package static let undeliveredCode: String = "items_undelivered"
     static let usageUnknownCode: String = "usage_unknown"
 
     private static let missedPageCodes: Set<String> = [

@@ -41,7 +41,7 @@ public enum ProgressLine {
         }
         if let outage = progress.outage { parts.append("paused: \(outage.cause)") }
         parts += [
-            "\(HumanText.count(counters.pages)) pages",
+            "\(HumanText.count(counters.pages, "page"))",
             "\(HumanText.decimal(rate(progress, previous)))/s",
             "\(HumanText.count(progress.ledger.queued)) queued",
         ]
@@ -68,7 +68,7 @@ public enum ProgressLine {
         let classes = counters.statusClasses.named.map { "\($0.name) \(HumanText.count($0.count))" }
         if !classes.isEmpty { parts.append(classes.joined(separator: " ")) }
         let errors = counters.errors.values.reduce(0, +)
-        if errors > 0 { parts.append("\(HumanText.count(errors)) errors") }
+        if errors > 0 { parts.append("\(HumanText.count(errors, "error"))") }
         if progress.ledger.filtered > 0 {
             parts.append("\(HumanText.count(progress.ledger.filtered)) skipped")
         }

@@ -101,6 +101,8 @@ package struct SinkProgress: Sendable, Equatable {
     package var waitingBytes = 0
     /// Items that it has taken.
     package var items = 0
+    /// Items that it has not made durable yet.
+    package var undeliveredItems = 0
     /// Pages that had to wait for it.
     package var waits = 0
     /// Commits that made its items durable.

@@ -48,18 +48,18 @@ extension RunSummary {
         var lines: [String] = []
         let rate = HumanText.decimal(progress.pagesPerSecond)
         lines.append(
-            "\(outcome): \(HumanText.count(pages)) pages, \(HumanText.bytes(bytes)) in"
+            "\(outcome): \(HumanText.count(pages, "page")), \(HumanText.bytes(bytes)) in"
                 + " \(HumanText.duration(ms: durationMs)), \(rate) pages/s")
         let classes = statusClasses.named.map { "\($0.name) \(HumanText.count($0.count))" }
         if !classes.isEmpty { lines.append("status   " + classes.joined(separator: ", ")) }
         lines.append(
             "fetches  \(HumanText.count(requests)) (\(HumanText.retries(retries))),"
-                + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
+                + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items, "item"))"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
         if let bottleneck = progress.bottlenecks.main { lines.append("speed    \(bottleneck.advice)") }
         if let changes = progress.changes { lines.append("changes  \(changes.text)") }
         if progress.counters.rendered > 0 {
-            lines.append("rendered \(HumanText.count(progress.counters.rendered)) pages")
+            lines.append("rendered \(HumanText.count(progress.counters.rendered, "page"))")
         }
         if progress.suspended > 0 {
             lines.append("waiting  \(HumanText.count(progress.suspended)) for approval")

@@ -17,6 +17,12 @@ public struct FixturePage: Sendable {
         self.body = body
     }
 
+    package init(_ response: borrowing Response) {
+        let answer = response.download.owned()
+        self.init(response.url, status: answer.status, headers: answer.headers, body: answer.body)
+        rendering = answer.rendering
+    }
+
     /// Errors: `URLError`.
     public init(_ url: String, html: String) throws(URLError) {
         self.init(

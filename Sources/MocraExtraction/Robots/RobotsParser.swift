@@ -63,8 +63,10 @@ package struct RobotsParser {
             left.specificity == right.specificity
                 ? left.isAllowed && !right.isAllowed : left.specificity > right.specificity
         }
-        return RobotsRules(
+        var rules = RobotsRules(
             rules: chosen.rules, patterns: chosen.patterns, crawlDelay: chosen.crawlDelay, sitemaps: sitemaps)
+        rules.isTruncated = bytes.count > Self.bytesMax
+        return rules
     }
 
     /// RFC 9309 §2.2 knows UTF-8 only. Of the big crawlers Google's published parser takes a file in UTF-16
@@ -158,6 +160,7 @@ package struct RobotsParser {
             if addressesAnyone { anyone.crawlDelay = max(anyone.crawlDelay ?? .zero, delay) }
         case .contentUsage, .contentSignal:
             hasRules = true
+            guard readsUsage else { return }
             let line = unsafe value.withUnsafeBufferPointer { unsafe Array($0) }
             let rule = UsageRules.Rule(field == .contentUsage ? .contentUsage : .contentSignal, line: line)
             if addressesNamed { named.usage.append(rule) }
@@ -229,7 +232,7 @@ package struct RobotsParser {
 
     /// The field's name in any case; for the two that matter most also the misspellings seen in the wild.
     private func field(_ line: Span<UInt8>, _ range: Range<Int>) -> Field? {
-        guard range.count >= 5, range.count <= (readsUsage ? 14 : 11) else { return nil }
+        guard range.count >= 5, range.count <= 14 else { return nil }
         var name = ""
         for index in range { name.unicodeScalars.append(Unicode.Scalar(Self.lowercased(line[index]))) }
         return switch name {

@@ -34,6 +34,9 @@ public struct RobotsRules: Sendable, Equatable {
     /// Some are relative: `sitemapURLs(of:)` resolves them. At most 500 of at most 2,048 bytes each.
     public let sitemaps: [String]
 
+    /// Whether the file was longer than the parser reads.
+    package var isTruncated: Bool = false
+
     package init(rules: [Rule], patterns: [UInt8], crawlDelay: Duration?, sitemaps: [String]) {
         self.rules = rules
         self.patterns = patterns

@@ -15,6 +15,8 @@ package struct UsageStatement: Sendable, Equatable {
         case wellKnown = "tdmrep.json"
         case header
         case html
+        /// The metadata of a PDF or EPUB file.
+        case document
     }
 
     /// Longer texts are evaluated whole, and stored cut. Units: Unicode scalars.
@@ -61,6 +63,7 @@ package struct UsageStatement: Sendable, Equatable {
             case .robots, .wellKnown: source.rawValue
             case .header: "the header"
             case .html: "the meta element"
+            case .document: "the document's metadata"
             }
         return "\(place) \"\(signal.rawValue): \(path.isEmpty ? "" : path + " ")\(value)\""
     }

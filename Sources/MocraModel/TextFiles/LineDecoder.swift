@@ -12,16 +12,23 @@ struct LineDecoder {
     /// Decoded text after the last line ending.
     private var partialLine: [UInt8] = []
 
-    init(name: String) { self.name = name }
+    /// The first bytes of a list, which tell whether it is JSON. Nil for other files.
+    private var head: [UInt8]?
+
+    /// - Parameter mayBeJSON: Whether the long lines of a JSON file are returned in parts.
+    init(name: String, mayBeJSON: Bool = false) {
+        self.name = name
+        head = mayBeJSON ? [] : nil
+    }
 
     /// The lines that `chunk` completes, with their line endings.
     mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
         let decoded = transcode(chunk, isLast: isLast)
         guard !Self.has(0, in: decoded) else {
-            throw TextFileError(
-                path: name, reason: "not UTF-8 or UTF-16 text; decompress the file or export it as plain text"
-            )
+            let remedy = head == nil ? "decompress the file or export it as plain text" : "export it as CSV"
+            throw TextFileError(path: name, reason: "not UTF-8 or UTF-16 text; \(remedy)")
         }
+        if let count = head?.count { head? += decoded.prefix(1_024 - count) }
         // A final CR may be half of a CRLF, so it ends its line only with the next chunk.
         let settled = decoded.last == 0x0D ? decoded.dropLast() : decoded[...]
         let endsPartialLine = partialLine.last == 0x0D && !decoded.isEmpty
@@ -33,6 +40,9 @@ struct LineDecoder {
         if isLast || lineEnd != nil || endsPartialLine { swap(&text, &partialLine) }
         text += decoded[..<end]
         partialLine += decoded[end...]
+        if partialLine.count > 1 << 16, let head, JSONEntries.isJSON(head, name: "") {
+            text += exchange(&partialLine, with: [])
+        }
         guard partialLine.count <= Self.lineBytesMax else {
             throw TextFileError(
                 path: name,

@@ -27,8 +27,12 @@ package struct ListInput: Sendable, Equatable {
     /// A JSON object. Empty unless the list is a table.
     package let columnsJSON: String
 
-    /// - Parameter columns: The other cells of a table's row, with their names.
-    package init(_ text: String, line: Int, columns: [(name: String, cell: String)]? = nil) {
+    /// - Parameters:
+    ///   - columns: The other cells of a table's row, with their names.
+    ///   - problem: Makes the input invalid, whatever its text.
+    package init(
+        _ text: String, line: Int, columns: [(name: String, cell: String)]? = nil, problem: String? = nil
+    ) {
         var (text, columns) = (text, columns.map(Self.json) ?? "")
         var parsed = Result { () throws(SeedList.InvalidURL) in try SeedList.url(inCell: text) }
         let length = max(Self.json(text).utf8.count, (try? parsed.get())?.href.utf8.count ?? 0)
@@ -36,13 +40,14 @@ package struct ListInput: Sendable, Equatable {
             parsed = .failure(.init(message: "the row is longer than \(HumanText.bytes(Self.bytesMax))"))
             (text, columns) = (String(decoding: text.utf8.prefix(2_048), as: UTF8.self), "")
         }
+        if let problem { parsed = .failure(.init(message: problem)) }
         switch parsed {
         case .success(let valid):
-            (url, problem) = (valid, "")
-            let hasPort = text.utf8.prefix { !"/?#".utf8.contains($0) }.contains(UInt8(ascii: ":"))
-            isBareDomain = valid.isSecure && !hasPort
+            (url, self.problem) = (valid, "")
+            isBareDomain = Seed(valid, writtenAs: text).isBareDomain
         case .failure(let error):
-            (url, problem, isBareDomain) = (Self.invalidURL.url, HumanText.printable(error.message), false)
+            (url, isBareDomain) = (Self.invalidURL.url, false)
+            self.problem = HumanText.printable(error.message)
             if text.contains("@") { text = Redaction.text(text) }
         }
         (self.line, textJSON, columnsJSON) = (line, Self.json(text), columns)
@@ -71,6 +76,10 @@ package struct ListInput: Sendable, Equatable {
     }
 
     package var isValid: Bool { problem.isEmpty }
+    package var seed: Seed { Seed(url, isBareDomain: isBareDomain) }
+
+    /// The names of the other cells.
+    package var columnNames: [String] { (try? JSONDocument(columnsJSON).root.names) ?? [] }
 
     /// Makes a request for `url` this input's own, so that it is no duplicate of another input's.
     package func attach(to request: inout Request) {

@@ -26,7 +26,7 @@ package final class PipedInputs: @unchecked Sendable {
     private static let quoteWaitsMax: Int = 20
 
     /// Nil for a crawl that was resumed without its pipe.
-    private var source: (text: TextReader, parser: SeedParser)?
+    private var source: (text: TextReader, parser: any SeedRows)?
     private var returned: [ListInput] = []
     private var lastLine: Int = 0
     private var quoteWaits: Int = 0
@@ -36,17 +36,17 @@ package final class PipedInputs: @unchecked Sendable {
     package init() {}
 
     /// Waits until a row with a URL has come, or the pipe has ended.
-    package init(descriptor: Int32, name: String) throws(TextFileError) {
-        let text = TextReader(descriptor: descriptor, name: name, bytesMax: .max)
+    package init(_ text: TextReader) throws(TextFileError) {
         var sample: [UInt8] = []
+        func parser() -> any SeedRows { SeedFormat.parser(for: sample, name: "", isLast: text.isAtEnd) }
         var checkAt: LoopInstant?
         while !text.isAtEnd, sample.count < Self.sampleBytes {
             sample += try text.readAvailable(waitMs: Self.waitMs) ?? []
             guard !sample.isEmpty, checkAt ?? .now() <= .now() else { continue }
-            if checkAt != nil, SeedLayout.detect(in: LineCursor(sample), name: name).hasURLs { break }
+            if checkAt != nil, parser().sampleHasURLs { break }
             checkAt = LoopInstant.now().advanced(byMs: Self.waitMs)
         }
-        source = (text, SeedParser(sample, name: name))
+        source = (text, parser())
     }
 
     package var progress: Progress { state.withLock { $0 } }
@@ -66,7 +66,11 @@ package final class PipedInputs: @unchecked Sendable {
             guard !text.isAtEnd else { return nil }
             hasWaited = true
             let lines = try text.readAvailable(waitMs: Self.waitMs)
-            if let lines { parser.append(lines) } else if parser.remainingCount > 0 { quoteWaits += 1 }
+            if let lines {
+                parser.append(lines, isLast: text.isAtEnd)
+            } else if parser.remainingCount > 0 {
+                quoteWaits += 1
+            }
         }
         return nil
     }
@@ -88,7 +92,7 @@ package final class PipedInputs: @unchecked Sendable {
     package func confirm() { state.withLock { [lastLine] in $0.line = lastLine } }
 
     private func parse(
-        into inputs: inout [ListInput], countMax: Int, _ parser: inout SeedParser, isAtEnd: Bool
+        into inputs: inout [ListInput], countMax: Int, _ parser: inout any SeedRows, isAtEnd: Bool
     ) {
         while inputs.count < countMax, parser.remainingCount > 0 {
             var trial = parser

@@ -2,6 +2,7 @@ import Glibc
 package import MocraFastPath
 
 /// A crawl's own copy of a large seed list: one serialized URL per line, or one encoded `ListInput`.
+/// A tab follows the URL of a bare domain.
 ///
 /// The copy never changes, so a byte offset in it stays valid when the user's list is edited or was a pipe.
 ///
@@ -77,9 +78,12 @@ package final class SeedFile: Sendable {
         }
     }
 
-    /// The URLs from a byte offset on, and the offset after them. Empty at the end of the file.
-    package func read(at offset: Int, countMax: Int) throws(StoreError) -> (urls: [WebURL], end: Int) {
-        try read(at: offset, countMax: countMax) { line throws(StoreError) in try url(line) }
+    /// The seeds from a byte offset on, and the offset after them. Empty at the end of the file.
+    package func read(at offset: Int, countMax: Int) throws(StoreError) -> (seeds: [Seed], end: Int) {
+        try read(at: offset, countMax: countMax) { line throws(StoreError) in
+            let isBare = !line.isEmpty && line[line.count - 1] == 0x09
+            return Seed(try url(line.extracting(droppingLast: isBare ? 1 : 0)), isBareDomain: isBare)
+        }
     }
 
     /// As `read`, for a file of inputs.

@@ -1,5 +1,5 @@
 import Glibc
-package import MocraFastPath
+import MocraFastPath
 
 /// Writes a `SeedFile`. An unfinished file is removed.
 package final class SeedFileWriter {
@@ -30,7 +30,9 @@ package final class SeedFileWriter {
         unsafe unlink(file.temporaryPath)
     }
 
-    package func append(_ url: WebURL) throws(StoreError) { try append(line: url.href) }
+    package func append(_ seed: Seed) throws(StoreError) {
+        try append(line: seed.isBareDomain ? seed.url.href + "\t" : seed.url.href)
+    }
 
     package func append(_ input: ListInput) throws(StoreError) { try append(line: input.encoded) }
 

@@ -5,6 +5,7 @@ struct SeedLayout {
     /// Nil for one URL per line.
     let delimiter: UInt8?
     private(set) var column = 0
+    private(set) var rankColumn: Int?
     /// Line number of the header row; 0 without one.
     private(set) var headerLine = 0
     private(set) var header: [String] = []
@@ -77,10 +78,25 @@ struct SeedLayout {
             (headerLine, header) = (row.line.number, row.cells)
         }
         chooseColumn(counts)
+        rankColumn = header.firstIndex {
+            ["rank", "globalrank"].contains($0.lowercased().filter(\.isLetter))
+        }
+        // Published rankings have no header: 1,example.org
+        if header.isEmpty, column == 1, data.first?.cells.first == "1",
+            data.allSatisfy({ $0.cells.count == 2 && Int($0.cells[0]) != nil })
+        {
+            rankColumn = 0
+        }
     }
 
-    private enum NameMatch: Comparable {
+    enum NameMatch: Comparable {
         case exact, partial, unrelated
+    }
+
+    /// How well a name suits the column with the URLs to fetch.
+    static func preference(forName name: String) -> NameMatch {
+        // A report's domain column only summarises its page URLs.
+        ["domain", "host"].contains(name.lowercased()) ? .partial : rank(ofName: name)
     }
 
     private static func rank(ofName name: String) -> NameMatch {
@@ -95,9 +111,7 @@ struct SeedLayout {
     private mutating func chooseColumn(_ counts: [Int: Int]) {
         let header = header
         let ranked = counts.map { index, count -> (NameMatch, Int, Int) in
-            let name = index < header.count ? header[index].lowercased() : ""
-            // A report's domain column only summarises its page URLs.
-            return (name == "domain" || name == "host" ? .partial : Self.rank(ofName: name), -count, index)
+            (Self.preference(forName: index < header.count ? header[index] : ""), -count, index)
         }.sorted(by: <)
         guard let best = ranked.first else { return }
         column = best.2

@@ -13,10 +13,11 @@ package struct SeedList: Sendable {
     /// Endings that mark a file name, which would otherwise pass for a domain.
     private static let fileExtensions: Set<String> = [
         "csv", "tsv", "txt", "xls", "xlsx", "htm", "html", "php", "aspx", "xml", "json", "pdf", "jpg", "png",
+        "jsonl", "ndjson", "toml", "yaml", "yml", "gz", "zst",
     ]
 
     /// In file order, with duplicates.
-    package private(set) var urls: [WebURL] = []
+    package private(set) var seeds: [Seed] = []
     /// Every row, including the invalid ones. Empty unless the list was read with `keepsInputs`.
     package private(set) var inputs: [ListInput] = []
     /// Invalid rows, as `line 3: …`.
@@ -24,22 +25,19 @@ package struct SeedList: Sendable {
     /// Guesses about the encoding or layout.
     package let warnings: [String]
 
-    package init(path: String, keepsInputs: Bool = false) throws(TextFileError) {
-        self.init(try TextFile(path: path, bytesMax: Self.bytesMax), keepsInputs: keepsInputs)
-    }
+    package var urls: [WebURL] { seeds.map(\.url) }
+
+    package init(path: String) throws(TextFileError) { try self.init(try FileBytes(path: path)) }
 
     /// - Parameter keepsInputs: Whether to fill `inputs`, which has the invalid rows instead of `problems`.
-    package init(_ file: TextFile, keepsInputs: Bool = false) {
-        var parser = SeedParser(file.bytes, name: file.path)
-        while parser.remainingCount > 0 {
-            if !keepsInputs {
-                if let url = parser.parseRow() { urls.append(url) }
-            } else if let input = parser.parseInput() {
-                inputs.append(input)
-                if input.isValid { urls.append(input.url) }
-            }
+    package init(_ file: FileBytes, keepsInputs: Bool = false) throws(TextFileError) {
+        var reader = try SeedReader(try TextReader(list: file, bytesMax: Self.bytesMax))
+        while !keepsInputs, let seed = try reader.next() { seeds.append(seed) }
+        while keepsInputs, let input = try reader.nextInput() {
+            inputs.append(input)
+            if input.isValid { seeds.append(input.seed) }
         }
-        (problems, warnings) = (parser.problems, parser.warnings)
+        (problems, warnings) = (reader.problems, reader.warnings)
     }
 
     /// Parses an absolute seed URL.

@@ -1,15 +1,12 @@
 import MocraFastPath
 
-/// Finds the URL in each row of a seed list, and keeps an account of the rows that gave none.
-struct SeedParser {
-    private static let messagesMax = 20
-
+/// Reads a seed list that has one URL per line, or is a table.
+struct SeedParser: SeedRows {
     private let layout: SeedLayout
     private var rows: DelimitedRows
     private var hasURLs = false
-    private var firstProblems: [String] = []
+    private var invalidRows = RowProblems()
     private var firstWarnings: [String]
-    private var invalidCount = 0
     private var guessedLine: Int?
     private var wideLine: Int?
 
@@ -21,49 +18,34 @@ struct SeedParser {
         firstWarnings = layout.warning.map { [$0] } ?? []
     }
 
-    /// Bytes that have not been parsed yet.
     var remainingCount: Int { rows.lines.remainingCount }
-
-    /// Whether the text ended within a quoted cell of the last row, whose quote was then read as text.
+    var sampleHasURLs: Bool { layout.hasURLs }
     var endedInQuotes: Bool { rows.endedInQuotes }
+    var problems: [String] { invalidRows.messages }
 
-    /// Invalid rows, as `line 3: …`.
-    var problems: [String] {
-        let more = invalidCount - Self.messagesMax
-        return firstProblems + (more > 0 ? ["\(more) more invalid rows"] : [])
-    }
-
-    /// Guesses about the encoding or layout.
     var warnings: [String] {
         var warnings = firstWarnings
         if let wideLine {
             warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
         }
-        if let guessedLine {
-            warnings.append(
-                "line \(guessedLine) is not UTF-8 and was read as Windows-1252; if that is wrong, save the"
-                    + " file as UTF-8")
-        }
+        if let guessedLine { warnings.append(RowProblems.guessedEncoding(line: guessedLine)) }
         return warnings
     }
 
-    /// Adds the next whole lines of the list.
-    mutating func append(_ text: [UInt8]) { rows.lines.append(text) }
+    mutating func append(_ text: [UInt8], isLast: Bool) { rows.lines.append(text) }
 
-    /// Consumes one row. Nil if it has no valid URL.
-    mutating func parseRow() -> WebURL? {
-        let url = parseSimpleRow() ?? rows.popRow().flatMap { self.url(in: $0) }
-        if url != nil { hasURLs = true }
-        return url
+    mutating func parseRow() -> Seed? {
+        let seed = parseSimpleRow() ?? rows.popRow().flatMap { self.seed(in: $0) }
+        if seed != nil { hasURLs = true }
+        return seed
     }
 
-    /// Consumes one row. Nil if it is empty, a comment or a header: an invalid URL is an input too.
     mutating func parseInput() -> ListInput? {
         guard let row = rows.popRow() else { return nil }
         guard let column = urlColumn(of: row) else {
             let (number, isHeader) = (row.line.number, row.line.number == layout.headerLine)
             if number < layout.headerLine || isHeader && layout.isHeaderDoubtful,
-                firstWarnings.count < Self.messagesMax
+                firstWarnings.count < RowProblems.messagesMax
             {
                 firstWarnings.append(
                     "line \(number) was read as a \(isHeader ? "header" : "title"), not an input")
@@ -91,24 +73,27 @@ struct SeedParser {
 
     /// The fast path for a one-line row whose URL cell is printable ASCII. Consumes nothing if the row needs
     /// any other rule or a message.
-    private mutating func parseSimpleRow() -> WebURL? {
-        guard rows.lines.number > layout.headerLine, let (cell, end) = simpleCell(),
+    private mutating func parseSimpleRow() -> Seed? {
+        guard rows.lines.number > layout.headerLine, let (cell, rank, end) = simpleCell(),
             layout.column >= layout.header.count || cell != layout.header[layout.column],
-            let url = try? SeedList.url(SeedList.addingScheme(to: cell) ?? cell)
+            var seed = try? Seed(cell)
         else { return nil }
+        seed.rank = rank
         rows.lines.advance(past: end)
-        return url
+        return seed
     }
 
-    /// The next line's URL cell, and where that line ends.
-    private func simpleCell() -> (cell: String, end: Int)? {
+    /// The next line's URL cell and rank, and where that line ends.
+    private func simpleCell() -> (cell: String, rank: Int?, end: Int)? {
         let (bytes, start) = (rows.lines.bytes, rows.lines.offset)
         guard start < bytes.count, (0x21...0x7E).contains(bytes[start]), bytes[start] != UInt8(ascii: "#")
         else { return nil }
         var (position, column, urlCell) = (start, 0, start..<start)
+        var rank: Int?
         while true {
             guard let (content, end) = cell(in: bytes, at: position) else { return nil }
             if column == layout.column { urlCell = content }
+            if column == layout.rankColumn { rank = Self.rank(in: bytes[content]) }
             position = end
             if end == bytes.count || bytes[end] == 0x0A || bytes[end] == 0x0D { break }
             guard bytes[end] == layout.delimiter else { return nil }
@@ -117,7 +102,14 @@ struct SeedParser {
         guard !urlCell.isEmpty, bytes[urlCell].allSatisfy({ $0 > 0x20 && $0 < 0x7F }),
             layout.header.isEmpty || column < layout.header.count || wideLine != nil
         else { return nil }
-        return (String(decoding: bytes[urlCell], as: UTF8.self), position)
+        return (String(decoding: bytes[urlCell], as: UTF8.self), rank, position)
+    }
+
+    /// A positive integer, which a spreadsheet may have padded or given thousands separators.
+    private static func rank(in cell: some Sequence<UInt8>) -> Int? {
+        Int(String(decoding: cell.filter { $0 != 0x20 && $0 != 0x2C }, as: UTF8.self)).flatMap {
+            $0 > 0 ? $0 : nil
+        }
     }
 
     /// Scans a cell up to its closing quote, or else to the first delimiter, quote or line ending.
@@ -149,7 +141,7 @@ struct SeedParser {
         return row.cells.firstIndex(where: SeedList.looksLikeURL) ?? layout.column
     }
 
-    private mutating func url(in row: DelimitedRows.Row) -> WebURL? {
+    private mutating func seed(in row: DelimitedRows.Row) -> Seed? {
         if row.line.isBlankOrComment, !row.cells.contains(where: SeedList.looksLikeURL) { return nil }
         guard let column = urlColumn(of: row) else { return nil }
         let (cell, number) = (column < row.cells.count ? row.cells[column] : "", row.line.number)
@@ -158,15 +150,20 @@ struct SeedParser {
             if row.line.hasGuessedEncoding, !cell.allSatisfy(\.isASCII) {
                 guessedLine = guessedLine ?? number
             }
-            return url
+            var seed = Seed(url, writtenAs: cell)
+            if let index = layout.rankColumn, index < row.cells.count {
+                seed.rank = Self.rank(in: row.cells[index].utf8)
+            }
+            return seed
         } catch {
             let isPreamble = !hasURLs && !row.line.text.contains("/")
-            if isPreamble, layout.headerLine == 0, layout.hasURLs, firstWarnings.count < Self.messagesMax {
+            if isPreamble, layout.headerLine == 0, layout.hasURLs,
+                firstWarnings.count < RowProblems.messagesMax
+            {
                 firstWarnings.append("line \(number) has no URL and was skipped as a title")
                 return nil
             }
-            invalidCount += 1
-            if invalidCount <= Self.messagesMax { firstProblems.append("line \(number): \(error.message)") }
+            invalidRows.add("line \(number): \(error.message)")
             return nil
         }
     }

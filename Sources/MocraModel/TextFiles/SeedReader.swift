@@ -1,5 +1,3 @@
-package import MocraFastPath
-
 /// Reads a seed list of any length in a few MiB of memory.
 package struct SeedReader {
     /// How far ahead a quoted cell may end.
@@ -7,7 +5,7 @@ package struct SeedReader {
 
     private let text: TextReader
     private let lookaheadBytes: Int
-    private var parser: SeedParser
+    private var parser: any SeedRows
 
     package init(_ text: TextReader) throws(TextFileError) {
         try self.init(text, lookaheadBytes: Self.lookaheadBytes)
@@ -15,7 +13,8 @@ package struct SeedReader {
 
     init(_ text: TextReader, lookaheadBytes: Int) throws(TextFileError) {
         (self.text, self.lookaheadBytes) = (text, lookaheadBytes)
-        parser = SeedParser(try text.read(countMin: 4 * lookaheadBytes), name: text.name)
+        let start = try text.read(countMin: 4 * lookaheadBytes)
+        parser = SeedFormat.parser(for: start, name: text.textName, isLast: text.isAtEnd)
     }
 
     /// The invalid rows so far, as `line 3: …`.
@@ -24,15 +23,16 @@ package struct SeedReader {
     package var warnings: [String] { parser.warnings }
 
     /// The next URL in file order, including duplicates. Nil at the end.
-    package mutating func next() throws(TextFileError) -> WebURL? { try next { $0.parseRow() } }
+    package mutating func next() throws(TextFileError) -> Seed? { try next { $0.parseRow() } }
 
     /// The next row, valid or not. Nil at the end.
     package mutating func nextInput() throws(TextFileError) -> ListInput? { try next { $0.parseInput() } }
 
-    private mutating func next<Row>(_ parse: (inout SeedParser) -> Row?) throws(TextFileError) -> Row? {
+    private mutating func next<Row>(_ parse: (inout any SeedRows) -> Row?) throws(TextFileError) -> Row? {
         while true {
             if parser.remainingCount < lookaheadBytes, !text.isAtEnd {
-                parser.append(try text.read(countMin: 2 * lookaheadBytes))
+                let more = try text.read(countMin: 2 * lookaheadBytes)
+                parser.append(more, isLast: text.isAtEnd)
             }
             guard parser.remainingCount > 0 else { return nil }
             if let row = parse(&parser) { return row }

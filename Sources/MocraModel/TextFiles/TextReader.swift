@@ -1,88 +1,78 @@
-import Glibc
-
 /// Reads a text file or pipe in blocks of whole lines.
 package final class TextReader {
-    let name: String
+    /// Beyond its first bytes, no real list expands further. One that does is refused before it costs time.
+    private static let expansion: (ratioMax: Int, freeBytes: Int) = (500, 4 << 20)
+
     private(set) var isAtEnd = false
 
-    private let descriptor: Int32
-    private let closesDescriptor: Bool
+    private let file: FileBytes
+    private let decompressor: (any Decompressor)?
     private let bytesMax: Int
     private var bytesRead = 0
     private var decoder: LineDecoder
-    private var buffer = [UInt8](repeating: 0, count: 1 << 16)
 
     /// Opens a file or pipe.
-    package convenience init(path: String, bytesMax: Int) throws(TextFileError) {
-        guard !path.utf8.contains(0) else { throw Self.systemError(EINVAL, path) }
-        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw Self.systemError(errno, path) }
-        self.init(descriptor: descriptor, name: path, bytesMax: bytesMax, closesDescriptor: true)
+    package init(path: String, bytesMax: Int) throws(TextFileError) {
+        file = try FileBytes(path: path)
+        decompressor = nil
+        self.bytesMax = bytesMax
+        decoder = LineDecoder(name: path)
     }
 
-    package init(descriptor: Int32, name: String, bytesMax: Int, closesDescriptor: Bool = false) {
-        (self.descriptor, self.closesDescriptor) = (descriptor, closesDescriptor)
-        (self.name, self.bytesMax) = (name, bytesMax)
-        decoder = LineDecoder(name: name)
+    /// Opens a seed list, which may be compressed, or JSON with lines of any length. Waits for its first
+    /// bytes.
+    ///
+    /// - Parameter bytesMax: Applies after decompression.
+    package init(list file: FileBytes, bytesMax: Int) throws(TextFileError) {
+        self.file = file
+        decompressor = try ListCompression(file)?.open(file, bytesMax: bytesMax)
+        self.bytesMax = bytesMax
+        decoder = LineDecoder(name: file.name, mayBeJSON: true)
     }
 
-    deinit {
-        if closesDescriptor { close(descriptor) }
+    package var isCompressed: Bool { decompressor != nil }
+
+    /// The name whose extension tells the text's format: `top.csv` for `top.csv.gz`. Read some text first.
+    var textName: String {
+        guard let decompressor else { return file.name }
+        let suffix = [".gz", ".gzip", ".zst", ".zstd"].first(where: file.name.lowercased().hasSuffix)
+        return decompressor.entryName ?? String(file.name.dropLast(suffix?.count ?? 0))
     }
 
     /// Whole lines as `LineDecoder` returns them: at least `countMin` bytes, unless the file ends first.
     func read(countMin: Int) throws(TextFileError) -> [UInt8] {
-        var status = stat()
-        if bytesRead == 0, unsafe fstat(descriptor, &status) == 0, status.st_size > bytesMax {
-            throw tooLarge
-        }
+        if bytesRead == 0, file.size > bytesMax { throw tooLarge }
         var text: [UInt8] = []
         while text.count < countMin, !isAtEnd {
-            let count = try fillBuffer()
-            bytesRead += count
-            guard bytesRead <= bytesMax else { throw tooLarge }
-            isAtEnd = count < buffer.count
-            text += try decoder.decode(isAtEnd ? Array(buffer[..<count]) : buffer, isLast: isAtEnd)
+            let chunk = if let decompressor { try decompressor.next() } else { try file.next() }
+            bytesRead += chunk.count
+            try checkLimits()
+            isAtEnd = chunk.isEmpty
+            text += try decoder.decode(chunk, isLast: isAtEnd)
         }
         return text
     }
 
-    /// The lines that one read of a pipe completes. Nil if nothing came in time.
+    /// The lines that one read of an uncompressed pipe completes, without a limit on their total. Nil if
+    /// nothing came in time.
     func readAvailable(waitMs: Int) throws(TextFileError) -> [UInt8]? {
-        var request = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-        guard unsafe poll(&request, 1, Int32(waitMs)) > 0 else { return nil }
-        let count = unsafe buffer.withUnsafeMutableBytes { [descriptor] in
-            unsafe Glibc.read(descriptor, $0.baseAddress, $0.count)
-        }
-        if count < 0, errno == EINTR || errno == EAGAIN { return nil }
-        guard count >= 0 else { throw Self.systemError(errno, name) }
-        isAtEnd = count == 0
-        return try decoder.decode(Array(buffer[..<count]), isLast: isAtEnd)
+        guard file.isReady(waitMs: waitMs) else { return nil }
+        let chunk = try file.next()
+        isAtEnd = chunk.isEmpty
+        return try decoder.decode(chunk, isLast: isAtEnd)
     }
 
-    /// Returns less than the buffer's size only at the end of the file.
-    private func fillBuffer() throws(TextFileError) -> Int {
-        var filled = 0
-        while filled < buffer.count {
-            let count = unsafe buffer.withUnsafeMutableBytes { [descriptor] bytes in
-                let free = unsafe UnsafeMutableRawBufferPointer(rebasing: bytes[filled...])
-                return unsafe Glibc.read(descriptor, free.baseAddress, free.count)
-            }
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw Self.systemError(errno, name) }
-            if count == 0 { break }
-            filled += count
-        }
-        return filled
+    private func checkLimits() throws(TextFileError) {
+        guard bytesRead <= bytesMax else { throw tooLarge }
+        let (ratioMax, freeBytes) = Self.expansion
+        guard bytesRead > freeBytes, bytesRead / ratioMax > file.count else { return }
+        throw TextFileError(
+            path: file.name,
+            reason: "it expands more than \(ratioMax) times; if it really is a list, decompress it first")
     }
 
     private var tooLarge: TextFileError {
-        TextFileError(path: name, reason: "the file is larger than \(bytesMax >> 20) MiB")
-    }
-
-    private static func systemError(_ code: Int32, _ path: String) -> TextFileError {
-        TextFileError(
-            path: path, reason: "the file cannot be read: \(SmallFile.Failure(code: code).reason)",
-            isMissing: code == ENOENT)
+        let form = isCompressed ? " once it is decompressed" : ""
+        return TextFileError(path: file.name, reason: "the file is larger than \(bytesMax >> 20) MiB\(form)")
     }
 }

@@ -61,7 +61,8 @@ struct AccountEraser: Sendable {
                 hint: "delete them or move them out of node.data_dir, and repeat the request")
         }
         let count = Set(ids + reports.flatMap { $0.erased ?? [] }).count
-        manager.log.info("erased the data of account \(account.debugDescription): \(count) runs")
+        manager.log.info(
+            "erased the data of account \(account.debugDescription): \(HumanText.count(count, "run"))")
         return try .json(Result(runs: count, taskDeadLetters: taskDeadLetters))
     }
 

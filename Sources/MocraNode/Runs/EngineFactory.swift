@@ -205,7 +205,7 @@ final class EngineFactory: Sendable {
             if let scrape { try engine.register(scrape) } else { try module.register(engine) }
         }
         try use(middleware, in: engine)
-        if let headers = scrape.flatMap({ CallerHeaders($0.request) }) { try engine.use(headers) }
+        if let headers = scrape?.request.headerFilter { try engine.use(headers) }
         if let most = setup.configuration.limits.accounts.first(where: { $0.matches(record.account) })?
             .itemBytesMax
         {

@@ -26,7 +26,7 @@ extension Logger {
             // A stream's engine completes once its cancelled tasks have their results.
             let shown: RunOutcome = record.state == .cancelled ? .cancelled : outcome
             var line = "run \(id): \(isInterrupted ? "interrupted" : "\(shown)"),"
-            line += " \(figures.pages) pages, \(figures.items) items"
+            line += " \(HumanText.count(figures.pages, "page")), \(HumanText.count(figures.items, "item"))"
             if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
             // A run without items would otherwise look successful.
             guard figures.items == 0, let notice = figures.notices.first else { return log.info("\(line)") }

@@ -350,6 +350,7 @@ actor RunManager: RunDispatcher {
         engines[record.id] = engine
         if record.isCancelling == true { factory.cancellingRuns.withLock { _ = $0.insert(record.id) } }
         if isStopping || table.isToRest(record.id) { engine.stop() }
+        if table.runs[record.id]?.isCancelled == true { engine.cancelPermanently() }
         pulse.began(
             record, engine, key: record.id, isNew: record.starts <= 1, deadLetters: record.deadLetters)
         log.about(record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
@@ -489,7 +490,7 @@ actor RunManager: RunDispatcher {
         case .breakOff:
             // A second copy could overwrite the run's last record.
             if before.isCancelled != true { save(id) }
-            engines[id]?.cancel()
+            engines[id]?.cancelPermanently()
         case .done:
             save(id)
             resumeWaiters(of: id)

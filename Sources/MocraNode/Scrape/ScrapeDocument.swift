@@ -6,11 +6,8 @@ struct ScrapeDocument: JSONRepresentable {
     /// A page of results must fit into one message between cluster members.
     static let bytesMax = 15 << 20
 
-    private static let gapCode: String = "document_incomplete"
-    /// These are about a page's links or about the node, and say nothing about the document.
-    private static let otherCodes: Set<String> = [
-        "browser_protection", "pattern_limit", "seed_links_refused", "session_ids",
-    ]
+    private static let remedies = ScrapedContent.Remedies(
+        wholePage: "set onlyMainContent to false", render: "set waitFor")
 
     private let json: [UInt8]
     let gaps: [CrawlWarning]
@@ -32,33 +29,16 @@ struct ScrapeDocument: JSONRepresentable {
             fault = error
         }
         json = writer.bytes
-        let url = response.url.href
-        gaps = causes.map {
-            CrawlWarning(code: Self.gapCode, example: url, cause: $0, remedy: "see each document's warning")
-        }
+        let url = response.url
+        gaps = causes.map { ScrapedContent.warning($0, at: url) }
     }
 
     /// A document's `warning`.
     @Sendable static func describe(_ gaps: PageGaps) -> String {
-        gaps.warnings.filter { !otherCodes.contains($0.code) }
-            .map { gap -> String in
-                switch gap.code {
-                case gapCode: gap.cause
-                case "needs_javascript": "the page seems to need JavaScript: set waitFor to render it"
-                case "render_unsettled": "the page was still changing"
-                default: "\(gap.code): \(gap.cause) (\(gap.example))"
-                }
-            }
-            .joined(separator: "; ")
+        ScrapedContent.describe(gaps, remedies).joined(separator: "; ")
     }
 
     func writeJSON(to writer: inout JSONWriter) { writer.raw(json.span) }
-
-    /// Whether the response is text of any kind, or a PDF.
-    static func canRead(_ response: borrowing Response) -> Bool {
-        if response.hasContent { return true }
-        return response.contentType?.isText == true
-    }
 
     /// Returns what the document lacks.
     private static func write(
@@ -73,12 +53,10 @@ struct ScrapeDocument: JSONRepresentable {
         writer.beginObject()
         for (name, format) in [(DocumentOptions.Format.markdown, ContentFormat.markdown), (.html, .html)]
         where options.formats.contains(name) {
-            let content = try content(of: response, as: format, options)
-            writer.field(name.rawValue, content.body)
-            if format == .markdown || !response.isHTML { metadata = content.metadata }
-            if let gap = gap(in: content, as: format, of: response, options), !warnings.contains(gap) {
-                warnings.append(gap)
-            }
+            let text = try text(of: response, as: format, options)
+            writer.field(name.rawValue, text.content.body)
+            if format == .markdown || !response.isHTML { metadata = text.content.metadata }
+            if let gap = text.gap, !warnings.contains(gap) { warnings.append(gap) }
         }
         if response.isHTML, metadata == nil {
             metadata = response.document.content(as: .text, wholePage: false).metadata
@@ -86,7 +64,7 @@ struct ScrapeDocument: JSONRepresentable {
         if options.formats.contains(.rawHtml) {
             let isText = response.isHTML || response.contentType?.isText == true
             writer.field(
-                "rawHtml", isText ? response.text() : try content(of: response, as: .html, options).body)
+                "rawHtml", isText ? response.text() : try text(of: response, as: .html, options).content.body)
         }
         if options.formats.contains(.links) {
             var seen: Set<String> = []
@@ -111,46 +89,21 @@ struct ScrapeDocument: JSONRepresentable {
         return warnings
     }
 
-    private static func gap(
-        in content: PageContent, as format: ContentFormat, of response: borrowing Response,
-        _ options: DocumentOptions
-    ) -> String? {
-        if content.isTruncated { return "the end of the \(format) is missing: it is too long" }
-        guard content.body.isEmpty else {
-            let cause = content.warning(for: response.url)?.cause
-            return content.isDoubtful
-                ? cause.map { "\($0); to keep it, set onlyMainContent to false" } : cause
-        }
-        guard response.isSuccess else { return nil }
-        if response.bodyBytes == 0 { return "the response is empty" }
-        return options.tags.includes ? "no text matches includeTags" : "the page has no text"
-    }
-
-    private static func content(
+    private static func text(
         of response: borrowing Response, as format: ContentFormat, _ options: DocumentOptions
     )
-        throws(APIFault) -> PageContent
+        throws(APIFault) -> ScrapedContent
     {
-        guard response.isHTML, response.documentFormat == nil else {
-            if !response.hasContent, canRead(response) || response.bodyBytes == 0 {
-                return PageContent(plainText: response.text(), as: format)
-            }
-            do {
-                return try response.loadedContent(format, wholePage: true)
-            } catch {
-                throw APIFault(422, error.code, error.description)
-            }
+        var reading = ScrapedContent.Options(isWholePage: !options.isMainContentOnly, remedies)
+        reading.tags = options.tags
+        reading.keepsMarkup = true
+        let text: ScrapedContent
+        do {
+            text = try ScrapedContent(response, as: format, reading)
+        } catch {
+            throw APIFault(422, error.code, error.description)
         }
-        let isWhole = !options.isMainContentOnly || options.tags.includes
-        let document = response.document
-        func convert(wholePage: Bool) -> PageContent {
-            format == .html
-                ? document.filteredHTML(wholePage: wholePage, tags: options.tags)
-                : document.content(as: format, wholePage: wholePage, tags: options.tags)
-        }
-        var content = convert(wholePage: isWhole)
-        if content.body.isEmpty, !isWhole { content = convert(wholePage: true) }
         if let fault = response.takeExtractionFault() { throw APIFault(422, "selector", "\(fault)") }
-        return content
+        return text
     }
 }

@@ -104,7 +104,8 @@ private struct ScrapeStep: Node, SitemapReadingNode {
             seed.meta[DocumentMetadata.sourceKey] = source
             return seed
         }
-        return seeds + (request.sitemap == .skip ? [] : SiteParts.sitemapRequests(for: request.urls))
+        let sitemaps = request.sitemap == .skip ? [] : SiteParts.sitemapRequests(for: request.urls)
+        return BareDomains(request.seeds).marking(seeds + sitemaps)
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
@@ -121,7 +122,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
             return output
         } else if response.robots.forbidsIndexing(at: response.fetchedAt) {
             output.skip(for: .noindex)
-        } else if ScrapeDocument.canRead(response) {
+        } else if ScrapedContent.canRead(response) {
             emit(response, to: &output)
         } else {
             output.warn(

@@ -123,7 +123,7 @@ final class NodeSettings: Sendable {
         "download_config.client_cert", "download_config.client_key", "download_config.crl_file",
         "download_config.verify_tls", "crawler.idle_stop_secs", "crawler.node_id",
         "crawler.task_concurrency", "frontier.exclude", "frontier.include", "frontier.canonicalize",
-        "download_config.dns_servers", "frontier.block_lists",
+        "download_config.dns_servers", "download_config.resolve", "frontier.block_lists",
     ]
 
     /// Whether an entry may override a key.

@@ -115,7 +115,8 @@ actor OpenShard {
         var part = parts[id] ?? Part()
         let isActive = run?.phase == .active && run?.cancellation == nil
         guard let run, isActive else {
-            part.session?.value.stop(run?.phase == .queued ? .pause : .cancel)
+            let cancel: PartSession.Stop = run?.cancellation == nil ? .cancel : .cancelRun
+            part.session?.value.stop(run?.phase == .queued ? .pause : cancel)
             parts[id] = part.session != nil || part.holds > 0 || run?.phase == .active ? part : nil
             return
         }

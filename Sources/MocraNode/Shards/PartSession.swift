@@ -10,7 +10,10 @@ final class PartSession: Sendable {
     enum Stop: Comparable {
         case pause
         case close
+        /// The node lets go of the shard, or of a run that has ended.
         case cancel
+        /// An operator has cancelled the run.
+        case cancelRun
     }
 
     struct Result: Sendable {
@@ -50,7 +53,11 @@ final class PartSession: Sendable {
             state.stop = reason
             return state.engine
         }
-        if reason == .cancel { engine?.cancel() } else { engine?.stop() }
+        switch reason {
+        case .pause, .close: engine?.stop()
+        case .cancel: engine?.cancel()
+        case .cancelRun: engine?.cancelPermanently()
+        }
     }
 
     @concurrent func run(in store: ShardStore, lease: LeaseDeadline, hosts: SharedHosts, isNew: Bool) async
@@ -75,7 +82,7 @@ final class PartSession: Sendable {
                 state.engine = engine
                 return state.stop
             }
-            if reason != nil { engine.cancel() }
+            if reason == .cancelRun { engine.cancelPermanently() } else if reason != nil { engine.cancel() }
             manager.pulse.began(
                 record, engine, key: key, isNew: isNew,
                 deadLetters: isNew ? 0 : store.letterCount(of: record.id) ?? 0)
@@ -85,7 +92,9 @@ final class PartSession: Sendable {
         } catch {
             end = RunTableMachine.End(error)
             // A cancelled engine stops waiting for its shared sinks, which it sees as closed.
-            if case .sink(.closed)? = error as? EngineError, stop == .cancel { end = .outcome(.cancelled) }
+            if case .sink(.closed)? = error as? EngineError, stop ?? .pause >= .cancel {
+                end = .outcome(.cancelled)
+            }
             // An engine that has not resumed its work knows no totals.
             progress = part.activity == nil ? nil : await state.withLock { $0.engine }?.progress()
             if case .sink? = error as? EngineError { hasSinkFailed = true }
@@ -100,7 +109,7 @@ final class PartSession: Sendable {
         let letters = isNew && progress?.hasFailures == false ? 0 : store.letterCount(of: record.id) ?? 0
         var result = Result(end: end, totals: progress.map { totals($0, deadLetters: letters) })
         result.totals?.add(closing.warnings)
-        if let error = closing.error, stop == .cancel {
+        if let error = closing.error, stop ?? .pause >= .cancel {
             let notice = "some output may not be delivered yet: \(error)"
             result.totals?.figures.notices.append(notice)
             context.log.warning("run \(record.id): \(notice)")

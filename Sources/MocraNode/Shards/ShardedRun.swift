@@ -60,7 +60,10 @@ struct ShardedRun {
     /// Returns when the run has ended or the task is cancelled.
     mutating func coordinate() async {
         let (id, log) = (record.id, context.log.about(record))
-        log.info("run \(id) \(record.starts > 1 ? "resumed" : "started") on \(context.count) shards")
+        log.info(
+            "run \(id) \(record.starts > 1 ? "resumed" : "started")"
+                + " on \(HumanText.count(context.count, "shard"))"
+        )
         await report(.active)
         var reportedAt = LoopInstant.now()
         var endingSince: LoopInstant?
@@ -87,7 +90,10 @@ struct ShardedRun {
         if end.state == .failed { context.runCounts.runFailed() }
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
-        log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
+        log.info(
+            "run \(id) \(end.state)\(reason): \(HumanText.count(figures.pages, "page")),"
+                + " \(HumanText.count(figures.items, "item"))"
+        )
     }
 
     /// A node that is back with its disk has lost nothing, and finishes its output by itself.
@@ -183,6 +189,9 @@ struct ShardedRun {
             if isRunning {
                 record.figures.notices.append(
                     "some shards were still stopping, so output may not be delivered: see the nodes' logs")
+            }
+            if !isRunning, let left = record.figures.backlog?.tasks, left > 0 {
+                record.figures.notices.append("unfinished tasks without a result: \(HumanText.count(left))")
             }
             if let missing = reports.first(where: { !$0.isOpen })?.shard {
                 record.figures.notices.append("shard \(missing) was unavailable: the figures may be too low")

@@ -1,3 +1,4 @@
+internal import Glibc
 package import MocraFastPath
 internal import Synchronization
 
@@ -61,12 +62,11 @@ package enum RemoteFiles {
         return file
     }
 
-    /// Reads a seed list from a path or from a store's URL.
-    package static func seedList(at url: String, orPath path: String, keepsInputs: Bool) throws -> SeedList {
-        guard let file = try open(url, bytesMax: SeedList.bytesMax) else {
-            return try SeedList(path: path, keepsInputs: keepsInputs)
-        }
-        let text = try TextFile(try file.read(bytesMax: SeedList.bytesMax), name: place(of: url))
-        return SeedList(text, keepsInputs: keepsInputs)
+    /// Opens a seed list at a store's URL, or else at a path.
+    package static func openList(at url: String, orPath path: String, bytesMax: Int) throws -> FileBytes {
+        guard let copy = try open(url, bytesMax: bytesMax) else { return try FileBytes(path: path) }
+        lseek(copy.number, 0, SEEK_SET)
+        let descriptor = withExtendedLifetime(copy) { fcntl(copy.number, F_DUPFD_CLOEXEC, 0) }
+        return FileBytes(descriptor: descriptor, name: place(of: url), closesDescriptor: true)
     }
 }

@@ -4,30 +4,37 @@ internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraNode
 
-struct MCPCommand: AsyncParsableCommand {
+struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
     static let configuration = CommandConfiguration(
         commandName: "mcp",
         abstract: "Serve tools to scrape, map and crawl over the Model Context Protocol.",
         discussion: """
             An agent starts this command and talks to it on standard input and output. With --api, the tools \
-            use a node that has api.scrape. Otherwise the command runs a temporary node of its own.
+            use a node that has api.scrape, and --ca-file is the CA of its certificate. Otherwise the \
+            command runs a temporary node of its own.
 
             Example: mocra mcp --render auto
             """)
 
-    @OptionGroup var node: ScrapeNodeOptions
-    @OptionGroup var address: NodeAddress
+    @OptionGroup var access: NodeAccess
+    @OptionGroup(title: "Requests") var node: ScrapeNodeOptions
+
+    static let commonOptions = [
+        "--render", "--user-agent", "--proxy", "--allow-private", "--config", "--set", "--api", "--key-file",
+    ]
 
     func run() async throws {
-        guard address.isGiven else { return try await runWithOwnNode() }
-        guard !node.isGiven else {
-            throw Ending(
-                Ending.wrongUse, "--allow-private, --render and --set cannot change the node at --api")
+        var address = try NodeAddress.parse([])
+        address.access = access
+        guard address.isGiven else { return try await runWithOwnNode(address) }
+        if let flag = node.givenFlag {
+            throw Ending(Ending.wrongUse, "\(flag) cannot change the node at --api")
         }
+        address.caFile = node.connection.caFile
         await MCPServer(MCPTools(address)).serve()
     }
 
-    private func runWithOwnNode() async throws {
+    private func runWithOwnNode(_ address: NodeAddress) async throws {
         let directory: String
         do {
             directory = try TemporaryFiles.directory()
@@ -47,9 +54,9 @@ struct MCPCommand: AsyncParsableCommand {
             flags: fixed.map { ($0.key, $0.value, "this command") })
         try await RunCommand.serve {
             (layers, [])
-        } onReady: { [address] service in
+        } onReady: { service in
             var own = address
-            (own.api, own.keyFile) = ("http://127.0.0.1:\(service.port ?? 0)", keyFile)
+            (own.access.api, own.access.keyFile) = ("http://127.0.0.1:\(service.port ?? 0)", keyFile)
             await MCPServer(MCPTools(own)).serve()
             // Nobody can read the jobs of this node any more.
             service.stop()

@@ -51,7 +51,7 @@ def test_keys_dispatch_only_as_their_accounts(lab: Lab) -> None:
     usage = reader.get("/accounts/acme")["usage"]
     assert (usage["runs"], usage["pages"], usage["items"]) == ({"completed": 1}, 1, 1) and usage["bytes"] > 0
     assert [each["account"] for each in node.get("/accounts")["accounts"]] == ["", "acme", "zeta"]
-    assert acme.cli(lab, "accounts").stdout.startswith("acme  1 runs (0 running, 0 queued), 1 pages, 1 items")
+    assert acme.cli(lab, "accounts").stdout.startswith("acme  1 run (0 running, 0 queued), 1 page, 1 item,")
 
 
 def test_invalid_bindings_are_refused(lab: Lab) -> None:

@@ -59,6 +59,7 @@ async def look(page: Page) -> None:
     await enter_key(page, KEY)
     await expect(page, "runs", "watched #", "zeta", "1 new, 0 changed")
     await expect(page, "ended", f"shop #{RUN[-6:]}", MARKUP, "6 new, 0 changed, 0 removed")
+    await expect(page, "modules", "shop ready", "watched ready")
     await check_network_notice(page)
 
     await page.value("document.querySelector('#ended a').click()")
@@ -68,6 +69,7 @@ async def look(page: Page) -> None:
     await expect(page, "run-items", "shop 5", MARKUP, "<b>bold</b>")
     assert "_mocra_" not in await page.value(text_of("run-items")), "ids crowd out the item's fields"
     await expect(page, "run-warnings", "selector_unmatched", "try it with mocra shell")
+    await expect(page, "run-failures", URL, "dead letter")
     await look_up(page, URL + "/unknown")
     await expect(page, "why-result", "no run has found")
     await look_up(page, URL)

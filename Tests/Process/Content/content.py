@@ -177,7 +177,7 @@ def test_scrape(lab: Lab) -> None:
     assert run(lab, "scrape", site.url, "--allow-private").stdout.startswith("# About bees\n\nThis sentence")
     done = run(lab, "scrape", site.url, "--allow-private", "--front-matter", "--content", "text")
     assert done.stdout.startswith(f'---\nurl: "{site.url}/bees"\ntitle: "bees"\n'), done.stdout
-    for path, message in (("/gone", "status 404"), ("/empty", "--whole-page"), ("/a.png", "image/png")):
+    for path, message in (("/gone", "status 404"), ("/empty", "no text"), ("/a.png", "image/png")):
         done = run(lab, "scrape", site.url + path, "--allow-private", code=1)
         assert message in done.stderr and not done.stdout, done
     assert "--allow-private" in run(lab, "scrape", site.url, code=1).stderr

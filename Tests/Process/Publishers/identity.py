@@ -204,6 +204,18 @@ def test_unusable_identities_are_refused(lab: Lab) -> None:
     assert "backups" in inside.stderr and not site.seen, inside.stderr
 
 
+def test_a_static_server_gets_the_directorys_signed_headers(lab: Lab) -> None:
+    new_identity(lab)
+    body = run(lab, "identity", "directory", "bot.json").stdout.encode()
+    lines = run(lab, "identity", "directory", "bot.json", "--headers").stdout.splitlines()
+    headers = dict(line.split(": ", 1) for line in lines)
+    digest = base64.b64encode(hashlib.sha256(body).digest()).decode()
+    assert headers["Content-Digest"] == f"sha-256=:{digest}:"
+    request = SimpleNamespace(method="GET", url=AGENT + DIRECTORY, headers={})
+    message = SimpleNamespace(status_code=200, headers=headers, request=request)
+    assert Verifier(body).verify(message, expect_tag="http-message-signatures-directory", body=body)
+
+
 def test_node_serves_its_directory_and_signs_for_chosen_accounts(lab: Lab) -> None:
     file, _ = new_identity(lab)
     run(lab, "identity", "rotate", "bot.json")

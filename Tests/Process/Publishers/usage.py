@@ -1,7 +1,11 @@
 """Publishers' usage preferences: usage.py PATH_OF_MOCRA [--only REGEX]."""
 
+import io
 import json
+import random
 import socket
+import zipfile
+import zlib
 from itertools import pairwise
 
 from support import (
@@ -395,6 +399,46 @@ def test_browser_judges_a_navigation_by_its_own_origin(lab: Lab) -> None:
     site = Origin(lab, {"/": page("App", form), TDMREP: data([{"location": "/news", "tdm-reservation": 1}])})
     items, summary = crawl(lab, site, *TRAIN, *RENDER, "--allow-host=127.0.0.2")
     assert "Elsewhere" in str(items) and "usage_reserved" not in warnings(summary), (items, summary)
+
+
+def pdf(xmp: str, is_deflated: bool = False) -> bytes:
+    stream = zlib.compress(xmp.encode()) if is_deflated else xmp.encode()
+    head = f"<</Type/Metadata/Subtype/XML{'/Filter/FlateDecode' * is_deflated}/Length {len(stream)}>>"
+    return b"%PDF-1.7\n1 0 obj\n" + head.encode() + b"\nstream\r\n" + stream + b"\nendstream\nendobj\n"
+
+
+def epub(metadata: str, method: int = zipfile.ZIP_DEFLATED) -> bytes:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w") as book:
+        book.writestr("mimetype", "application/epub+zip")
+        book.writestr("EPUB/book.opf", f"<package><metadata>{metadata}</metadata></package>", method)
+        book.writestr("EPUB/text.xhtml", '<meta property="tdm:reservation">1</meta>')
+    return buffer.getvalue()
+
+
+def test_a_documents_own_reservation_reaches_no_item(lab: Lab) -> None:
+    reserved = [
+        pdf("<tdm:reservation>1</tdm:reservation>"),
+        pdf("<rdf:Description tdm:reservation='1'/>", is_deflated=True),
+        epub('<meta property="tdm:reservation">1</meta>'),
+        epub('<meta content="1" name="tdm:reservation"/>', zipfile.ZIP_STORED),
+    ]
+    free = [pdf("<tdm:reservation>0</tdm:reservation>"), pdf("") + b"tdm:reservation='1'"]
+    free += [epub(""), epub("", zipfile.ZIP_STORED)]
+    dice, mutated = random.Random(1), []
+    for document in reserved * 100:
+        at = dice.randrange(len(document))
+        rest = document[at + dice.choice([1, 999]) :]
+        mutated.append(document[:at] + dice.randbytes(dice.randrange(4)) + rest)
+    kinds = {"reserved": reserved, "free": free, "mutated": mutated}
+    pages = {
+        f"/{kind}/{index}": Reply(document, "application/octet-stream")
+        for kind, documents in kinds.items()
+        for index, document in enumerate(documents)
+    }
+    site = Origin(lab, pages | {"/": links(*pages)})
+    items, _ = crawl(lab, site, *TRAIN, "--set=frontier.trap_guard=false")
+    assert {path for path in items if "mutated" not in path} == {"/", *(f"/free/{n}" for n in range(4))}
 
 
 if __name__ == "__main__":

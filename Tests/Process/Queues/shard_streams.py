@@ -129,6 +129,18 @@ def test_tasks_get_their_outcomes_from_any_node(lab):
     assert verdicts(first, tasks[:1]) == ["accepted"] and len(first.runs()) == 2
 
 
+def test_cancelled_tasks_get_their_results(lab):
+    origin, broker = lab.origin(), NATS(lab)
+    node = start_cluster(lab, broker).nodes[0]
+    origin.hold("held")
+    tasks = [{"id": f"held-{n}", "url": origin.url(1 + n % 8, "held", 1, 1)} for n in range(40)]
+    verdicts(node, tasks)
+    (run,) = wait_until("the run", node.runs)
+    node.post(f"/runs/{run['id']}/cancel")
+    results = wait_for_results(broker, len(tasks))
+    assert {each["task_id"]: each["state"] for each in results} == {task["id"]: "cancelled" for task in tasks}
+
+
 def test_politeness_backlog_and_reload(lab):
     origin, broker = lab.origin(), NATS(lab)
     cluster = start_cluster(lab, broker, {"politeness": {"delay_ms": 200}}, max_backlog=2 * SHARDS)

@@ -7,6 +7,7 @@ import argparse
 import json
 import random
 import re
+import socket
 import threading
 import time
 import tomllib
@@ -346,6 +347,20 @@ def test_lost_disk_on_kafka(lab):
 
 def test_lost_disk_on_nats(lab):
     check_lost_disk(lab, NATS(lab))
+
+
+def test_a_cancelled_run_counts_the_items_that_a_sink_lacks(lab):
+    origin = lab.origin()
+    # It accepts connections, and never responds.
+    hook = lab.enter_context(socket.create_server(("127.0.0.1", 0)))
+    sinks = [{"type": "http", "name": "items", "url": f"http://127.0.0.1:{hook.getsockname()[1]}/"}]
+    config = {"modules": [site_module("pages", origin.url(1, "pages", 3))], "sinks": sinks}
+    node = ready(lab.node("node", config))
+    run = node.dispatch("pages")
+    wait_until("the items", lambda: node.run(run)["figures"]["items"] == 3)
+    node.post(f"/runs/{run}/cancel")
+    warnings = wait_until("the count", lambda: node.run(run)["figures"].get("warnings"))
+    assert {each["code"]: each["count"] for each in warnings} == {"items_undelivered": 3}
 
 
 if __name__ == "__main__":

@@ -98,6 +98,16 @@ def test_a_schedule_is_steered_while_it_waits(lab):
     assert crawl.process.poll() is None
 
 
+def test_a_seed_lists_ranks_become_weights(lab):
+    web = Web(lab, ["a.test", "b.test"], flat(1))
+    first, last = web.url("a.test"), web.url("b.test")
+    for text in (f"1,{first}\n1000,{last}\n", f'url,Rank\n{last},"1,000"\n{first},1\n'):
+        (lab.directory / "ranks.csv").write_text(text)
+        web.crawl("--from", "ranks.csv", "--allow-host", "*", "--state", "state", "--fresh")
+        weights = {name: each["weight"] for name, each in listing(lab).items()}
+        assert weights["a.test"] > 100 > 3 > weights["b.test"], weights
+
+
 def test_weights_survive_a_resume(lab):
     def serve(host, path):
         return page(host + path, [web.url("linked.test"), *map("/{}".format, range(20))])

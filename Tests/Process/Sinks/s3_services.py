@@ -9,6 +9,8 @@ import base64
 import hashlib
 import json
 import os
+import socket
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -46,6 +48,28 @@ def check_nested_names(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
 def test_no_saved_file_is_below_another(lab: Lab) -> None:
     gateway = Gateway(lab)
     check_nested_names(lab, gateway, gateway.store)
+
+
+def test_the_switches_for_fips_and_configured_endpoints(lab: Lab) -> None:
+    """A proxy that forwards nothing learns which host mocra wants."""
+    proxy = lab.enter_context(socket.create_server(("127.0.0.1", 0)))
+    proxy.settimeout(120)
+    environment = {
+        "https_proxy": f"socks5h://127.0.0.1:{proxy.getsockname()[1]}",
+        "AWS_ACCESS_KEY_ID": "key",
+        "AWS_SECRET_ACCESS_KEY": "secret",
+        "AWS_REGION": "us-west-2",
+        "AWS_ENDPOINT_URL": "https://127.0.0.1:9",
+        "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "true",
+        "AWS_USE_FIPS_ENDPOINT": "True",
+    }
+    command = [lab.binary, "crawl", "--from", "s3://lists/a.txt", "--no-state"]
+    process = lab.enter_context(subprocess.Popen(command, cwd=lab.directory, env=environment))
+    lab.callback(process.kill)
+    with proxy.accept()[0] as client:
+        client.recv(100)
+        client.sendall(b"\5\0")
+        assert b"lists.s3-fips.us-west-2.amazonaws.com" in client.recv(300)
 
 
 def test_minio_lists_every_saved_file(lab: Lab) -> None:

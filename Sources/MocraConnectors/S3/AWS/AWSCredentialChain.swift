@@ -111,7 +111,8 @@ struct AWSCredentialChain {
     ) async throws(AWSError) -> AWSCredentials {
         let common = ["Version": "2011-06-15", "RoleArn": role, "RoleSessionName": session ?? "mocra"]
         let endpoint =
-            try environment.endpoint(of: "STS") ?? AWSEnvironment.standardEndpoint(of: "sts", in: region)
+            try environment.endpoint(of: "STS")
+            ?? AWSEnvironment.standardEndpoint(of: "sts", in: region, usesFIPS: environment.usesFIPS)
         var request = FetchRequest(
             try AWSEnvironment.url(endpoint, "the STS endpoint"), method: "POST",
             headers: [HeaderField("content-type", "application/x-www-form-urlencoded")],

@@ -51,9 +51,11 @@ struct AWSEnvironment: Sendable {
 
     var region: String? { self["AWS_REGION"] ?? self["AWS_DEFAULT_REGION"] ?? profile["region"] }
     var caFile: String? { self["AWS_CA_BUNDLE"] ?? profile["ca_bundle"] }
+    var usesFIPS: Bool { isOn("use_fips_endpoint") }
 
     /// The endpoint that replaces AWS's own for a service, such as `S3`, in the order of the AWS SDKs.
     func endpoint(of service: String) throws(AWSError) -> String? {
+        guard !isOn("ignore_configured_endpoint_urls") else { return nil }
         if let url = self["AWS_ENDPOINT_URL_\(service)"] ?? self["AWS_ENDPOINT_URL"] { return url }
         guard let name = profile["services"] else { return profile["endpoint_url"] }
         guard let services = sections.services[name] else {
@@ -75,9 +77,11 @@ struct AWSEnvironment: Sendable {
     }
 
     /// The URL of AWS's own endpoint.
-    static func standardEndpoint(of service: String, in region: String) -> String {
+    static func standardEndpoint(of service: String, in region: String, usesFIPS: Bool) -> String {
         let domain = domains.first { region.hasPrefix($0.key) }?.value ?? "amazonaws.com"
-        return "https://\(service).\(region).\(domain)"
+        // In GovCloud, the usual endpoint of STS is the FIPS one.
+        let hasSuffix = usesFIPS && !(service == "sts" && region.hasPrefix("us-gov-"))
+        return "https://\(service)\(hasSuffix ? "-fips" : "").\(region).\(domain)"
     }
 
     /// Parses an endpoint. The error does not quote it, since it may contain a password.
@@ -86,6 +90,11 @@ struct AWSEnvironment: Sendable {
             throw AWSError("\(what) must be an http or https URL without credentials")
         }
         return url
+    }
+
+    /// A switch of the profile, or its variable.
+    private func isOn(_ key: String) -> Bool {
+        (self["AWS_" + key.uppercased()] ?? profile[key])?.lowercased() == "true"
     }
 
     /// Reads an INI file. The indented keys below `s3 =` become `s3.KEY`.

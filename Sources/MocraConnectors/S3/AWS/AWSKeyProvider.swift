@@ -82,7 +82,8 @@ struct AWSKeyProvider: KeyProvider {
         _ action: String, _ call: Call, _ region: String, _ environment: AWSEnvironment, _ fetcher: Fetcher
     ) async throws(AWSError) -> [UInt8] {
         let endpoint =
-            try environment.endpoint(of: "KMS") ?? AWSEnvironment.standardEndpoint(of: "kms", in: region)
+            try environment.endpoint(of: "KMS")
+            ?? AWSEnvironment.standardEndpoint(of: "kms", in: region, usesFIPS: environment.usesFIPS)
         var request = FetchRequest(
             try AWSEnvironment.url(endpoint, "the KMS endpoint"), method: "POST",
             headers: [

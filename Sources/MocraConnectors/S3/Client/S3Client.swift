@@ -29,6 +29,7 @@ final class S3Client: Sendable {
     let supportsConditionalWrites = Atomic(true)
     private let endpoint: WebURL?
     private let usesPathStyle: Bool
+    private let usesFIPS: Bool
     private let isRegionSet: Bool
     private let timeoutMs: Int
     private let retryMs: Int?
@@ -61,6 +62,7 @@ final class S3Client: Sendable {
         // AWS's certificate covers only one label in front of its endpoint.
         let isLabel = location.bucket.allSatisfy { $0.isLowercase || $0.isNumber || $0 == "-" }
         usesPathStyle = connection.usesPathStyle ?? style ?? (endpoint != nil || !isLabel)
+        usesFIPS = environment.usesFIPS
         (bucket, self.endpoint, isRegionSet) = (location.bucket, endpoint, region != nil)
         (timeoutMs, self.retryMs, self.onTrouble) = (connection.timeoutMs, retryMs, onTrouble)
         let retryMaxMs = connection.retryMaxMs ?? max(10_000, connection.retryBaseMs ?? 0)
@@ -149,7 +151,7 @@ final class S3Client: Sendable {
     }
 
     private func url(of request: S3Request, in region: String) throws(AWSError) -> WebURL {
-        let standard = AWSEnvironment.standardEndpoint(of: "s3", in: region)
+        let standard = AWSEnvironment.standardEndpoint(of: "s3", in: region, usesFIPS: usesFIPS)
         let base = try AWSEnvironment.url(endpoint?.href ?? standard, "the endpoint")
         var text = "\(base.scheme)://\(usesPathStyle ? "" : bucket + ".")\(base.authority)"
         text += base.path.hasSuffix("/") ? base.path.dropLast() : base.path

@@ -78,8 +78,10 @@ package struct BotIdentity: Sendable {
     package func directory(at now: Int64) -> [UInt8] { json(published(at: now), isPrivate: false) }
 
     /// The fields that prove possession of each key of the directory.
-    package func directoryHeaders(at now: Int64) -> [HeaderField] {
-        let body = directory(at: now)
+    ///
+    /// - Parameter ending: What follows the directory in the response's body.
+    package func directoryHeaders(at now: Int64, ending: String = "") -> [HeaderField] {
+        let body = directory(at: now) + ending.utf8
         let digest = "sha-256=:\(Base64.encode(ContentHash(of: body.span).bytes)):"
         let signatures = published(at: now).enumerated().map { index, key in
             MessageSignature(

@@ -60,6 +60,7 @@ struct OriginUsage: Sendable {
         download.forEachHeader { headers.append(HeaderField($0, $1)) }
         var preferences = preferences(for: url, headers: headers)
         preferences.add(Self.metaStatements(in: download, url: url))
+        preferences.add(download.withBody { DocumentReservations.statements(in: $0) })
         return preferences
     }
 

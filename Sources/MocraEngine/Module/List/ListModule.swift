@@ -14,6 +14,7 @@ package struct ListModule: Module {
 
     package let headers: [HeaderField]
     package let cookies: [Cookie]
+    package var columns: ListColumns = ListColumns()
     private let inputs: StreamedSeeds
     private let page: ListPage
     private let followsCookies: Bool
@@ -40,7 +41,7 @@ package struct ListModule: Module {
     package var workflow: Workflow {
         var node = ErasedNode(page)
         node.rules = StepRules(saving: page.features?.saving, readsPDFs: page.features?.content != nil)
-        return Workflow(nodes: [ListStep.wrap(node)])
+        return Workflow(nodes: [ListStep.wrap(node, columns: columns)])
     }
 
     package func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {

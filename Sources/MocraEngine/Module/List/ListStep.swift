@@ -10,21 +10,23 @@ enum ListStep {
     ]
 
     /// - Parameter inner: Emits at most one item for a page, whose fields join the row.
-    static func wrap(_ inner: ErasedNode) -> ErasedNode {
+    static func wrap(_ inner: ErasedNode, columns: ListColumns = ListColumns()) -> ErasedNode {
         var node = inner
         node.rules = StepRules(
             reach: .listInput, saving: inner.rules?.saving, readsPDFs: inner.rules?.readsPDFs ?? false)
         node.parse = { response, context in
             let output = try await inner.parse(response, context)
-            let row = ListRow(response).joined(with: output.items.splitLines.first)
+            let row = ListRow(response, columns).joined(with: output.items.splitLines.first)
             return output.replacing(requests: [], items: row)
         }
         node.handleStatus = { response, _ in
             // The redirect's target continues the input.
             if response.redirectTarget != nil, response.failure == nil { return NodeOutput() }
-            return .items([ListRow(response)])
+            return .items([ListRow(response, columns)])
         }
-        node.handleFailure = { failure, request, context in .items([ListRow(failure, of: request, context)]) }
+        node.handleFailure = { failure, request, context in
+            .items([ListRow(failure, of: request, context, columns)])
+        }
         return node
     }
 }
@@ -41,6 +43,7 @@ private struct ListRow: JSONRepresentable {
     }
 
     private let input: ListInput
+    private let columns: ListColumns
     private let url: WebURL
     private let redirectChain: [WebURL]
     private let answer: Answer?
@@ -48,7 +51,8 @@ private struct ListRow: JSONRepresentable {
     private let fetchMs: Int
     private let fetchedAt: WallClockInstant
 
-    init(_ response: borrowing Response) {
+    init(_ response: borrowing Response, _ columns: ListColumns) {
+        self.columns = columns
         (url, redirectChain, failure) = (response.url, response.redirectChain, response.failure)
         input = Self.input(of: response.request, redirectChain)
         answer = Answer(
@@ -59,7 +63,8 @@ private struct ListRow: JSONRepresentable {
         (fetchMs, fetchedAt) = (response.fetchMs, response.fetchedAt)
     }
 
-    init(_ failure: FetchFailure, of request: Request, _ context: ParseContext) {
+    init(_ failure: FetchFailure, of request: Request, _ context: ParseContext, _ columns: ListColumns) {
+        self.columns = columns
         (url, redirectChain, self.failure, answer) = (request.url, context.redirectChain, failure, nil)
         input = Self.input(of: request, redirectChain)
         (fetchMs, fetchedAt) = (context.fetchMs, context.at)
@@ -89,6 +94,7 @@ private struct ListRow: JSONRepresentable {
         writer.field("input_line", input.line)
         writer.field("input_attempt", input.attempt)
         if !input.columnsJSON.isEmpty { Self.write("input_columns", json: input.columnsJSON, to: &writer) }
+        columns.write(input, to: &writer)
         writer.field("url", input.isValid ? url.href : nil)
         writer.field("redirect_chain", redirectChain.map(\.href))
         if let answer {

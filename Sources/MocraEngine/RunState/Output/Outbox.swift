@@ -28,6 +28,8 @@ final class Outbox: Sendable {
         var progress = SinkProgress()
         var lag: SinkLagMachine = SinkLagMachine()
         var hasFailed = false
+        /// The value of `progress.items` at the last commit.
+        var committedItems = 0
         /// The drain's pause between commits, which `close` cuts short.
         var pause: Task<Void, Never>?
         /// Its delivery task, while that waits for entries.
@@ -41,7 +43,13 @@ final class Outbox: Sendable {
             return entries
         }
 
+        mutating func committed() {
+            progress.checkpoints += 1
+            progress.undeliveredItems -= progress.items - exchange(&committedItems, with: progress.items)
+        }
+
         mutating func add(_ entry: Entry) {
+            progress.undeliveredItems += entry.items.count
             guard !hasFailed else { return }
             // The rows that a stalled sink skips must not pile up in memory.
             if entry.items.isEmpty, entries.last?.items.isEmpty == true { entries.removeLast() }
@@ -61,10 +69,12 @@ final class Outbox: Sendable {
         var isClosed = false
         /// Set when the lanes are closing, so that they need not wait for the sinks.
         var letsPass = false
+        /// Set while an `OutputHold` keeps the sinks from starting. It bounds the backlog instead.
+        var isHeld = false
         /// Workers that wait for the backlog to shrink.
         var waiting: [CheckedContinuation<Void, Never>] = []
 
-        var hasRoom: Bool { isClosed || letsPass || !lines.contains { $0.isFull } }
+        var hasRoom: Bool { isClosed || letsPass || isHeld || !lines.contains { $0.isFull } }
 
         mutating func takeWaiting() -> [CheckedContinuation<Void, Never>] {
             guard hasRoom else { return [] }
@@ -212,6 +222,8 @@ final class Outbox: Sendable {
             if goesOn { continuation.resume() }
         }
     }
+
+    func setHeld(_ isHeld: Bool) { state.withLock { $0.isHeld = isHeld } }
 
     /// Ends backpressure, because the lanes are closing.
     func letPass() {
@@ -511,7 +523,7 @@ final class Outbox: Sendable {
                 endSpan?(true)
                 throw .sink(error)
             }
-            state.withLock { $0.lines[index].progress.checkpoints += 1 }
+            state.withLock { $0.lines[index].committed() }
         }
         if let receipts = (sinks[index] as? SinkShare)?.receipts { return await receipts.add(sequence) }
         try await write([names[index]: Position.Place(sequence: sequence, position: end)])

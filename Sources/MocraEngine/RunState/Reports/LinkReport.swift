@@ -108,7 +108,7 @@ package struct LinkReport: Sendable {
             lines += problem.referrers.map { "    on \($0)" }
         }
         lines.append(
-            "links: \(HumanText.count(urlCount)) URLs, \(HumanText.count(brokenCount)) broken,"
+            "links: \(HumanText.count(urlCount, "URL")), \(HumanText.count(brokenCount)) broken,"
                 + " \(HumanText.count(problems.count - brokenCount)) unverified"
                 + (excludedCount > 0 ? ", \(HumanText.count(excludedCount)) excluded" : ""))
         return lines.joined(separator: "\n")

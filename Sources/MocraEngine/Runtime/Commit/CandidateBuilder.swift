@@ -179,9 +179,9 @@ final class CandidateBuilder: Sendable {
             isInScope: isInScope, obeysRobots: politeness.obeysRobots(pending),
             parent: pending.parent, payload: pending)
         // The operator's URL patterns do not apply to a list of pages, such as a sitemap.
-        let isList = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
+        let isIndex = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
         let reach = modules[module].nodes[pending.nodeIndex].rules?.reach ?? .scope
-        candidate.isLink = pending.parent != nil && !isList && !reach.carriesWork
+        candidate.isLink = pending.parent != nil && !isIndex && !reach.carriesWork
         candidate.isRedirect = pending.isRedirect
         candidate.isUnscoped = reach != .scope
         if let work = pending.request.work, work.traits.contains(.urgent) {

@@ -27,7 +27,9 @@ final class InMemoryCommitPath: CommitPath {
         defer { lane.sinkGate.endWait(&lane.frontier.workingSet) }
         do throws(SinkError) {
             for index in context.sinks.indices where !items.isEmpty {
-                if context.routing.sink(at: index, takes: items) {
+                if context.routing.sink(at: index, takes: items),
+                    context.outputHold?.postpone(items, for: context.sinks[index]) != true
+                {
                     try await context.sinks[index].write(items)
                 }
             }

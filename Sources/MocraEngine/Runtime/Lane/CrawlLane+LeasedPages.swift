@@ -15,9 +15,9 @@ extension CrawlLane {
             && context.isInScope(entry.url, module: entry.payload.moduleIndex, isSeed: entry.payload.isStart)
     }
 
-    /// Whether the page may become a dead letter. An input of a list gets a row instead.
+    /// Whether the page may become a dead letter. Some steps must hear of every failure instead.
     func keepsDeadLetter(_ id: RequestID) -> Bool {
-        policy.keepsDeadLetters && stepRules(id)?.reach != .listInput
+        policy.keepsDeadLetters && stepRules(id)?.reach.allowsDeadLetters != false
     }
 
     /// Whether the delay of the page's host takes care of a 429. An operator's backoff holds the whole host.

@@ -13,7 +13,6 @@ import MocraFastPath
         indirect case fail(RequestID, FetchFailure, wasTried: Bool)
         /// Tells a page's step of a failure that has no retry.
         indirect case report(RequestID, FetchFailure)
-        case unfetched(RequestID)
         indirect case robots(RobotsTicket)
         indirect case lookup(WebURL, host: Int)
     }
@@ -268,9 +267,6 @@ import MocraFastPath
         case .report(let id, let failure):
             page = attempt(id)
             verdict = await failures.giveUp(page, failure, wasTried: true, on: self)
-        case .unfetched(let id):
-            page = attempt(id)
-            verdict = await failures.endUnfetched(page, on: self)
         }
         await pages.finish(page, verdict, on: self)
         pump()
@@ -313,7 +309,7 @@ import MocraFastPath
             switch action {
             case .fetch(let id) where frontier.entry(id).subject.payload.request.has(.unfetched):
                 frontier.undoFirstStart(id)
-                return .unfetched(id)
+                return .report(id, .notSent)
             case .fetch(let id):
                 if frontier.entry(id).starts != 1 || takePageBudget(id, at: now) {
                     return .page(id, pacedTurn)

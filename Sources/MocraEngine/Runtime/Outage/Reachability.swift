@@ -201,7 +201,7 @@ final class Reachability {
     private func suspect(_ error: FetchError, _ url: WebURL, at address: InternetAddress?, module: Int?)
         -> OutageWatch.Failure?
     {
-        guard error.isRetryable else { return nil }
+        guard error.isRetryable, context.waitsForOutages else { return nil }
         var path = path(to: url, at: address, module: module)
         // Without an address, the host may be on either side.
         var witnessPaths = path.part == .network && address == nil ? [false, true].map(directPath) : [path]

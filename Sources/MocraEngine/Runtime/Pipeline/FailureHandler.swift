@@ -31,10 +31,9 @@ struct FailureHandler: Sendable {
         case .retry(let afterMs, let blocksHost):
             return .retry(afterMs: afterMs, cause: .target, blocksHost: blocksHost)
         case .retryLocally(let afterMs): return .retry(afterMs: afterMs, cause: .machine)
-        case .fail(_, let isDeadLetter)
-        where lane.keepsDeadLetter(id) && (isDeadLetter || lane.isRefetchForInputs(id)):
-            return .deadLetter(failure.kind, failure.message)
-        case .fail, .skip, .parse, .status, .redirect: return await passToStep(attempt, failure, on: lane)
+        case .fail(_, let isDeadLetter):
+            return await end(attempt, failure, isDeadLetter: isDeadLetter, on: lane)
+        case .skip, .parse, .status, .redirect: return await passToStep(attempt, failure, on: lane)
         }
     }
 
@@ -58,34 +57,31 @@ struct FailureHandler: Sendable {
     func giveUp(_ attempt: Attempt, _ failure: FetchFailure, wasTried: Bool, on lane: isolated CrawlLane)
         async -> Verdict
     {
-        if attempt.page.request.has(.unfetched) { return await endUnfetched(attempt, on: lane) }
         attempt.record = FetchRecord(failure, fetchMs: 0, at: .now())
-        let (id, isLost, progress) = (
-            attempt.id, failure.kind != .blocked && !wasTried, lane.attempts(attempt.id)
-        )
-        let isLetter =
-            isLost || lane.isRefetchForInputs(id) || lane.classifier.isDeadLetter(failure, progress)
-        if isLetter, lane.keepsDeadLetter(id) { return .deadLetter(failure.kind, failure.message) }
-        return await passToStep(attempt, failure, on: lane)
+        let isLost = failure.kind != .blocked && !wasTried
+        let isDeadLetter = isLost || lane.classifier.isDeadLetter(failure, lane.attempts(attempt.id))
+        return await end(attempt, failure, isDeadLetter: isDeadLetter, on: lane)
     }
 
-    /// Ends an invalid input of a list with its row, or starts a failed one again from its own URL.
-    @inline(never)
-    func endUnfetched(_ attempt: Attempt, on lane: isolated CrawlLane) async -> Verdict {
-        let page = attempt.entry.payload
-        var failure = FetchFailure(
-            kind: .config, message: "the module no longer takes the URL", isRetryable: false)
-        if let input = ListInput(page.request) {
-            if !input.isValid {
-                (failure.kind, failure.message) = (.scope, input.problem)
-                attempt.gaps.add(.invalidInput(input))
-            } else if let next = ListInputs.restart(input, of: page, context.modules[page.moduleIndex]) {
-                (attempt.next, attempt.record) = (next, FetchRecord(at: .now()))
+    /// Runs the `giveUp` phase, and then ends the page as failed unless a stage has another way.
+    private func end(
+        _ attempt: Attempt, _ failure: FetchFailure, isDeadLetter: Bool, on lane: isolated CrawlLane
+    ) async -> Verdict {
+        for stage in lane.pipeline.giveUp {
+            switch stage.giveUp(attempt, after: failure) {
+            case nil: break
+            case .replace(let next):
+                attempt.next = next
                 return .commit
+            case .refuse(let refusal):
+                attempt.record = FetchRecord(refusal, fetchMs: 0, at: .now())
+                return await steps.handle(refusal, attempt, on: lane)
             }
         }
-        attempt.record = FetchRecord(failure, fetchMs: 0, at: .now())
-        return await steps.handle(failure, attempt, on: lane)
+        if isDeadLetter || lane.isRefetchForInputs(attempt.id), lane.keepsDeadLetter(attempt.id) {
+            return .deadLetter(failure.kind, failure.message)
+        }
+        return await passToStep(attempt, failure, on: lane)
     }
 
     /// Ends a page that has no response, with whatever its step makes of the failure.
@@ -93,10 +89,6 @@ struct FailureHandler: Sendable {
         -> Verdict
     {
         if failure.kind == .blocked, attempt.rules?.reach.carriesWork != true { return .filter(.blocked) }
-        if let next = ListInputs.fallback(for: attempt.entry.payload, after: failure) {
-            attempt.next = next
-            return .commit
-        }
         lane.countFailure(attempt, failure.kind, failure.message, isNoted: attempt.page.isStart)
         return await steps.handle(failure, attempt, on: lane)
     }
@@ -148,6 +140,9 @@ struct FailureHandler: Sendable {
 }
 
 extension FetchFailure {
+    /// Stands in for the failure of a request that goes straight to the `giveUp` phase.
+    static let notSent = FetchFailure(kind: .config, message: "the request was not sent", isRetryable: false)
+
     /// False if this machine was at fault, or its address policy refused the request.
     fileprivate var concernsSite: Bool { kind != .blocked && !(kind == .internal && isRetryable) }
 }

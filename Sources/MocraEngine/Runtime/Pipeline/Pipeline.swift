@@ -10,6 +10,8 @@ final class Pipeline {
     var send: [any SendStage] = []
     /// In place of the next four phases, for a page without a response.
     var failure: [any FailureStage] = []
+    /// A page without a response that gets no further attempt.
+    var giveUp: [any GiveUpStage] = []
     /// Every response, before the retry policy.
     var response: [any ResponseStage] = []
     /// After the retry policy, with `Attempt.decision`.

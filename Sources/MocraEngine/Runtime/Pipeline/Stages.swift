@@ -53,6 +53,11 @@ protocol FailureStage: AnyObject {
     func failed(_ failure: FetchFailure, _ attempt: Attempt) async -> Verdict?
 }
 
+/// Sees a page that gets no further attempt, before it becomes a dead letter or its step hears of it.
+protocol GiveUpStage: AnyObject {
+    func giveUp(_ attempt: Attempt, after failure: FetchFailure) -> GiveUpResult?
+}
+
 /// Reads a response before its step does.
 protocol ResponseStage: AnyObject {
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult

@@ -31,3 +31,11 @@ enum StageResult: Sendable {
     /// The page skips everything up to the verdict phase.
     case end(Verdict)
 }
+
+/// What a stage does in place of counting a page's final failure.
+enum GiveUpResult: Sendable {
+    /// The page is done, and this request continues its work.
+    case replace(PendingRequest)
+    /// The page's step gets this failure, for which the site is not to blame.
+    case refuse(FetchFailure)
+}

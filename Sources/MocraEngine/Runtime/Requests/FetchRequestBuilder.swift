@@ -30,7 +30,6 @@ final class FetchRequestBuilder {
             if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
             if Redirects.isBoundToOrigin(name),
                 !coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
-                    || modules[module].isList && !ListInputs.keepsCredentials(pending)
             {
                 continue
             }
@@ -38,7 +37,7 @@ final class FetchRequestBuilder {
         }
         if let field = request.idempotencyField { headers.append(field) }
         for stage in stages where isPage { stage.addHeaders(to: &headers, of: pending) }
-        if request.url.isSecure || !request.has(.fallback) { sessions.addCookies(to: &headers, of: pending) }
+        if request.mayCarryCookies { sessions.addCookies(to: &headers, of: pending) }
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? modules[module].timeoutMs
         fetch.bodyBytesMax = modules[module].nodes[pending.nodeIndex].bodyBytesMax

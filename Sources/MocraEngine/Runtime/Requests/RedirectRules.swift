@@ -25,8 +25,9 @@ struct RedirectRules: Sendable {
         {
             gaps.add(.cookieGate(next.redirectChain[0]))
         }
-        if context.modules[module].isList { return ListInputs.continuing(next) }
-        if page.isStart {
+        let carriesWork = context.modules[module].nodes[page.nodeIndex].rules?.reach.carriesWork == true
+        // Such a step needs no scope.
+        if page.isStart, !carriesWork {
             followSeed(next.redirectChain[0], to: target, on: page.request.url, module: module)
         }
         // A spider's `dont_filter` covers the target, as in Scrapy. The flag from above has no lineage.
@@ -36,11 +37,7 @@ struct RedirectRules: Sendable {
             next.request.dontFilter = true
         }
         // Other work waits for this page, even if it has moved to a URL that the crawl has seen.
-        if page.fallsBackFor > 0
-            || context.modules[module].nodes[page.nodeIndex].rules?.reach.carriesWork == true
-        {
-            next.request.dontFilter = true
-        }
+        if page.fallsBackFor > 0 || carriesWork { next.request.dontFilter = true }
         return next
     }
 

@@ -291,7 +291,9 @@ struct RobotsFetcher: Sendable {
         _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int, on lane: isolated CrawlLane
     ) {
         lane.frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
-        guard case .rules(let rules) = outcome, let delay = rules.crawlDelay else { return }
+        guard case .rules(let rules) = outcome else { return }
+        if rules.isTruncated { lane.statistics.warn(.robotsTruncated(home)) }
+        guard let delay = rules.crawlDelay else { return }
         let ms = min(delay.millisecondsRoundedUp, context.limits.frontier.crawlDelayMaxMs)
         lane.commitPath.updateHost(String(home.host), &lane.frontier) {
             $0.crawlDelayMs = max($0.crawlDelayMs, ms)

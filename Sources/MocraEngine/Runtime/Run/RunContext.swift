@@ -30,6 +30,7 @@ final class RunContext: Sendable {
 
     /// That of the shared runtime, if there is one.
     let outages: OutageWatch
+    let waitsForOutages: Bool
     let confirmation: ConfirmationRecord = ConfirmationRecord()
     /// How long the run waits for the end of an outage. Nil for no limit.
     let outageMaxMs: Int?
@@ -41,6 +42,8 @@ final class RunContext: Sendable {
     /// The sinks that take items.
     let sinks: [any Sink]
     let routing: SinkRouting
+    /// Nil unless the sinks would replace earlier output.
+    let outputHold: OutputHold?
 
     let parserPool: ParserPool
     let cache: ModuleCache
@@ -88,11 +91,11 @@ final class RunContext: Sendable {
             robotsCache: Self.robotsCache(plan, options, plan.recordsResponses ? nil : loops),
             state: state)
         self.politeness = politeness
-        let listOverrides = ListInputs.defaultOverrides(modules, configuration)
+        let defaultOverrides = ListRetries.overrides(modules, configuration)
         limits = RunLimits(
             configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
-            failsHostsEarly: !listOverrides.isEmpty,
+            failsHostsEarly: !defaultOverrides.isEmpty,
             demotesWaste: !plan.isStanding && modules.allSatisfy(\.followsAllLinks),
             isStanding: plan.isStanding)
         let itemSinks = plan.itemSinks
@@ -102,6 +105,8 @@ final class RunContext: Sendable {
             }
             ?? .inMemory(WorkflowKeeper())
         (self.storage, sinks) = (storage, itemSinks)
+        outputHold = OutputHold(files: options.replacedFiles)
+        waitsForOutages = options.waitsForOutages
         marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
@@ -113,10 +118,10 @@ final class RunContext: Sendable {
             events: events, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
             isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer)
         let crawler = configuration.crawler
-        robotsPolicy = ErrorPolicy(requestMaxRetries: crawler.requestMaxRetries, overrides: listOverrides)
+        robotsPolicy = ErrorPolicy(requestMaxRetries: crawler.requestMaxRetries, overrides: defaultOverrides)
         let policy = ErrorPolicy(
             requestMaxRetries: crawler.requestMaxRetries,
-            overrides: listOverrides + configuration.policy.overrides)
+            overrides: defaultOverrides + configuration.policy.overrides)
         (outages, loopSettings) = (options.runtime?.outages ?? OutageWatch(), loops?.settings)
         outageMaxMs = options.runtime == nil && crawler.outageMaxMs > 0 ? crawler.outageMaxMs : nil
         classifier = ResponseClassifier(

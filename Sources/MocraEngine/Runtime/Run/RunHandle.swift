@@ -48,27 +48,27 @@ struct RunHandle: Sendable {
         let node = request.node.map { key in
             context.modules[module].nodes.firstIndex { $0.key.name == key }
         }
-        guard let node = node ?? 0, context.coordinator.addOutstandingFromOutside() else { return nil }
-        defer { context.coordinator.removeOutstanding(1) }
+        guard let node = node ?? 0, let hold = RunHold(fromOutside: context.coordinator) else { return nil }
+        defer { hold.release() }
         return try await lanes[0].add(request.urls, module: module, node: node, refetches: request.isAgain)
     }
 
     func requeue(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
         // The run must not complete before the requeued work counts as outstanding.
-        guard let durable = context.durable, context.coordinator.addOutstandingFromOutside() else {
+        guard let durable = context.durable, let hold = RunHold(fromOutside: context.coordinator) else {
             return nil
         }
-        defer { context.coordinator.removeOutstanding(1) }
+        defer { hold.release() }
         let workflows = WorkflowDriver(lanes: lanes, context: context)
         return try await durable.requeue(ids) { workflows.begin($0.map { ($0.0, $0.1) }) }
     }
 
     /// As `StoredRun.retryFailed`.
     func retryFailed() async throws(StoreError) -> Int? {
-        guard let durable = context.durable, context.coordinator.addOutstandingFromOutside() else {
+        guard let durable = context.durable, let hold = RunHold(fromOutside: context.coordinator) else {
             return nil
         }
-        defer { context.coordinator.removeOutstanding(1) }
+        defer { hold.release() }
         let letters = try durable.frontier.letters.transientIDs()
         return try await durable.retryFailed() + (try await requeue(letters)?.done.count ?? 0)
     }

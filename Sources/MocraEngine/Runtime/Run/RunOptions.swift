@@ -50,6 +50,11 @@ public struct RunOptions: Sendable, Equatable {
     package var history = HistoryOptions()
     /// Set for the run of a task stream.
     package var standing: StandingRun?
+    /// The files with earlier output that the run's sinks would replace. If there are any, the sinks get
+    /// nothing until a page has succeeded.
+    package var replacedFiles: [String] = []
+    /// Whether a failure that our own network may have caused waits for a check, and then for recovery.
+    package var waitsForOutages: Bool = true
 
     public init(maxTimeMs: Int? = nil, seed: UInt64? = nil, startsAgain: Bool = false) {
         self.maxTimeMs = maxTimeMs

@@ -1,4 +1,4 @@
-import MocraFastPath
+package import MocraFastPath
 
 /// What a run is made of: its configuration, its modules, and where their requests and items go. It never
 /// changes.
@@ -113,7 +113,7 @@ extension EngineConfiguration {
     func poolSize(loops: Int) -> Int { download.poolSize ?? PoolSize.automatic(loops: loops) }
 
     /// The settings of the fetch client on each of `loops` loops.
-    func fetchSettings(loops: Int) -> FetchConfiguration {
+    package func fetchSettings(loops: Int) -> FetchConfiguration {
         var fetch = download.fetch
         (fetch.userAgent, fetch.poolSize) = (download.effectiveUserAgent, poolSize(loops: loops))
         // Connections, the store and parsing need the rest of the memory.

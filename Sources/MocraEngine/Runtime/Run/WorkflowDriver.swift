@@ -97,13 +97,13 @@ struct WorkflowDriver: Sendable {
     /// `then` receives whether the named input was waiting.
     private func release(_ choice: HeldChoice, then: @escaping @Sendable (Bool) -> Void = { _ in }) {
         // The run must not complete between the decision and the start of its input.
-        guard context.coordinator.addOutstandingFromOutside() else { return then(false) }
+        guard let hold = RunHold(fromOutside: context.coordinator) else { return then(false) }
         @Sendable func finish(_ release: HeldRelease?, _ tasks: [(StoredStepInput, StoredStepInput.Place?)]) {
             begin(tasks)
             if let release, context.waitsForDecisions {
                 context.coordinator.removeOutstanding(release.tasks.count + release.rejected)
             }
-            context.coordinator.removeOutstanding(1)
+            hold.release()
             then(release?.isFound ?? false)
         }
         switch context.storage {

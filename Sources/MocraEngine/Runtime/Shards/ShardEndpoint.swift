@@ -48,8 +48,8 @@ struct ShardEndpoint: Sendable {
             throw .io(
                 path: frontier.store.path, reason: "cannot read links from shard \(batch.sender): \(error)")
         }
-        guard !context.storage.isPaused, coordinator.addOutstandingFromOutside() else { return false }
-        defer { coordinator.removeOutstanding(1) }
+        guard !context.storage.isPaused, let hold = RunHold(fromOutside: coordinator) else { return false }
+        defer { hold.release() }
         for case (_, .origins(let origins, let module)) in messages {
             coordinator.addStartOrigins(Set(origins), module: module)
         }
@@ -76,11 +76,11 @@ struct ShardEndpoint: Sendable {
         let rest = workflows.rest.without(context.errorWatch.heldModules)
         guard !rest.isEmpty || durable.suspensions.waiting > 0 else { return }
         // The part is busy until the result is committed. A failed commit ends the engine instead.
-        context.coordinator.addOutstanding(1)
+        let hold = RunHold(context.coordinator)
         durable.takeRest(rest) { tasks in
             if !tasks.isEmpty { context.coordinator.countArrival() }
             workflows.begin(tasks.map { ($0.0, $0.1) })
-            context.coordinator.removeOutstanding(1)
+            hold.release()
         }
         _ = await durable.counts()
     }

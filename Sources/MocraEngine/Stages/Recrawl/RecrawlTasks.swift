@@ -29,6 +29,8 @@ final class RecrawlTasks: Sendable {
         var sweepers: [HistorySweeper]?
         var context: RunContext?
         var tasks: [Task<Void, Never>] = []
+        /// Never released, so only a stop or a limit ends a continuous crawl.
+        var revisitHold: RunHold?
         var isRunningStage = false
         var results: [SweepOrder.Stage: Bool] = [:]
     }
@@ -47,8 +49,7 @@ final class RecrawlTasks: Sendable {
                 continue
             }
             guard context.lifeCycle.startsWork else { continue }
-            // It is never dealt with, so only a stop or a limit ends the run.
-            context.coordinator.addOutstanding(1)
+            state.withLock { $0.revisitHold = $0.revisitHold ?? RunHold(context.coordinator) }
             let feeder = RevisitFeeder(sweeper: sweeper, machine: machine)
             tasks.append(Task { await Self.run(context) { try await feeder.feed() } })
             tasks.append(Task { await Self.run(context) { try await feeder.audit() } })
@@ -87,7 +88,7 @@ final class RecrawlTasks: Sendable {
         state.withLock { state in
             if let result = state.results[order.stage] { return result }
             guard let sweepers = state.sweepers, let context = state.context, !state.isRunningStage,
-                context.coordinator.stopCause == nil, context.coordinator.addOutstandingFromOutside()
+                context.coordinator.stopCause == nil, let hold = RunHold(fromOutside: context.coordinator)
             else { return nil }
             state.isRunningStage = true
             let task = Task {
@@ -96,7 +97,7 @@ final class RecrawlTasks: Sendable {
                 self.state.withLock { [result] in
                     ($0.results[order.stage], $0.isRunningStage) = (result, false)
                 }
-                context.coordinator.removeOutstanding(1)
+                hold.release()
             }
             state.tasks.append(task)
             return nil

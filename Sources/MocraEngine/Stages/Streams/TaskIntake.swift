@@ -28,8 +28,8 @@ struct TaskIntake: Sendable {
     /// - Parameter reportsRefusals: For a producer that sees no verdicts. A refused task then gets a result
     ///   in the sink, and a warning in the summary.
     func add(_ tasks: [StreamTask], reportsRefusals: Bool) async throws(StoreError) -> TaskReceipt? {
-        guard context.coordinator.addOutstandingFromOutside() else { return nil }
-        defer { context.coordinator.removeOutstanding(1) }
+        guard let hold = RunHold(fromOutside: context.coordinator) else { return nil }
+        defer { hold.release() }
         stream.hold()
         if let pause = durable.intake?.pause { return .full(pause.description) }
         // Checked early too, so that a flood costs the store thread nothing.
@@ -130,7 +130,7 @@ struct TaskIntake: Sendable {
         do {
             return try module.isList
                 ? module.requests(for: [input])[0]
-                : module.taskRules.requests([input.url], module.nodes[0].key)[0]
+                : module.requests(for: [input.seed])[0]
         } catch {
             throw TaskError("step \"\(module.nodes[0].key)\" cannot take the URL: \(error)")
         }

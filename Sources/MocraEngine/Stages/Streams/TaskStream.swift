@@ -6,8 +6,7 @@ import Synchronization
 /// Isolation: any thread.
 final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     private struct State {
-        /// Whether the stream counts as outstanding work, so that its run does not complete.
-        var holdsRun: Bool = false
+        var hold: RunHold?
         var isClosed: Bool = false
         var busyAt: LoopInstant = .now()
         var upkeep: Task<Void, Never>?
@@ -256,9 +255,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     func hold() {
         state.withLock { state in
             state.busyAt = .now()
-            guard !state.holdsRun, !state.isClosed else { return }
-            state.holdsRun = true
-            context.coordinator.addOutstanding(1)
+            if state.hold == nil, !state.isClosed { state.hold = RunHold(context.coordinator) }
         }
     }
 
@@ -268,11 +265,7 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         release()
     }
 
-    private func release() {
-        if state.withLock({ exchange(&$0.holdsRun, with: false) }) {
-            context.coordinator.removeOutstanding(1)
-        }
-    }
+    private func release() { state.withLock { $0.hold.take() }?.release() }
 
     private func cancelIfAsked(_ lanes: [CrawlLane]) {
         guard standing.isCancelling(), !hasCancelled.exchange(true, ordering: .releasing) else { return }

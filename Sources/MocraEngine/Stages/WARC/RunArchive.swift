@@ -10,10 +10,12 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let userAgent: String
     private let acceptEncoding: String
     private let usage: UsageGate?
+    private let hold: OutputHold?
 
     init?(_ context: RunContext, _ usage: UsageGate?) {
         guard context.plan.recordsResponses else { return nil }
         self.usage = usage
+        hold = context.outputHold
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         userAgent = configuration.download.effectiveUserAgent
@@ -78,9 +80,13 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
             // A downloader of the author's own may send what the fetch core refuses to.
             page.request = Array("\(request.method) \(request.url.requestTarget) HTTP/1.1\r\n\r\n".utf8)
         }
-        return sinks.map { sink -> Attempt.Write in
-            let receipt = sink.add(page)
-            return { await receipt.wait() }
+        return sinks.compactMap { [page] sink in
+            @Sendable func start() -> Attempt.Write {
+                let receipt = sink.add(page)
+                return { await receipt.wait() }
+            }
+            guard let hold, hold.isHolding else { return start() }
+            return hold.postpone(bytes: 1_024 + page.body.count, start) ? nil : start()
         }
     }
 

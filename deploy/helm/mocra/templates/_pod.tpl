@@ -32,6 +32,13 @@ spec:
             labelSelector:
               matchLabels: {{- include "mocra.selector" . | nindent 16 }}
   {{- end }}
+  {{- if not (or .Values.raft.enabled (hasKey .Values.podSpec "dnsConfig")) }}
+  # With the default of 5, each listed domain is first looked up in every search domain. Raft members keep
+  # that, so that finding each other never waits for a resolver outside the cluster.
+  dnsConfig:
+    options:
+      - {name: ndots, value: "1"}
+  {{- end }}
   {{- with .Values.podSpec }}
   {{- toYaml . | nindent 2 }}
   {{- end }}

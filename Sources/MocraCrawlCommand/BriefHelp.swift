@@ -1,0 +1,107 @@
+package import ArgumentParser
+
+/// A command with too many options for one screen.
+package protocol BrieflyExplained: ParsableCommand {
+    /// The long names of the options that `-h` shows.
+    static var commonOptions: [String] { get }
+}
+
+/// Makes the text of `-h`, which fits 24 lines of 80 columns, from that of `--help`.
+enum BriefHelp {
+    private static let screen: (lines: Int, columns: Int) = (24, 80)
+    private static let nameColumns: Int = 26
+
+    /// The text of `--help` with each example on one line, so that it can be copied.
+    static func unwrappingExamples(in help: String) -> String {
+        var lines: [String] = []
+        for line in help.split(separator: "\n", omittingEmptySubsequences: false) {
+            if lines.last?.hasPrefix("Example: ") == true, !line.isEmpty, !line.hasPrefix("Example: ") {
+                lines[lines.count - 1] += " " + line
+            } else {
+                lines.append(String(line))
+            }
+        }
+        return lines.joined(separator: "\n")
+    }
+
+    /// - Parameter words: The command line, which names the subcommand.
+    static func text(of root: any ParsableCommand.Type, words: some Sequence<String>) -> String {
+        var (command, path) = (root, [root._commandName])
+        for word in words {
+            guard let next = command.configuration.subcommands.first(where: { $0._commandName == word })
+            else {
+                break
+            }
+            command = next
+            path.append(word)
+        }
+        let name = path.joined(separator: " ")
+        let full = unwrappingExamples(in: root.helpMessage(for: command, columns: screen.columns))
+        let lines = full.split(separator: "\n", omittingEmptySubsequences: false)
+        if lines.count <= screen.lines, lines.allSatisfy({ $0.count <= screen.columns }) { return full }
+        let help = root.helpMessage(for: command, columns: 100_000).split(separator: "\n")
+        let examples = help.filter { $0.hasPrefix("Example: ") && $0.count <= screen.columns + 7 }.prefix(3)
+        let head = [clipped(command.configuration.abstract[...]), "", usage(of: command, name, help), ""]
+        var foot = examples.map { "  " + $0.dropFirst("Example: ".count) }
+        foot = (foot.isEmpty ? [] : [""] + foot) + ["", "For everything else, run \(name) --help."]
+        let body =
+            command.configuration.subcommands.isEmpty ? options(of: command, help) : subcommands(of: command)
+        return (head + body.prefix(screen.lines - head.count - foot.count) + foot).joined(separator: "\n")
+    }
+
+    private static func usage(of command: any ParsableCommand.Type, _ name: String, _ help: [Substring])
+        -> String
+    {
+        guard command.configuration.subcommands.isEmpty else { return "USAGE: \(name) <subcommand>" }
+        let arguments = help.filter { $0.hasPrefix("  <") }.map { " " + $0.dropFirst(2).prefix { $0 != " " } }
+        return "USAGE: \(name) [<options>]" + arguments.joined()
+    }
+
+    /// Each option with the start of its description.
+    private static func options(of command: any ParsableCommand.Type, _ help: [Substring]) -> [String] {
+        var rows: [(label: Substring, text: Substring)] = []
+        for (index, line) in help.enumerated() where line.hasPrefix("  -") {
+            let end = line.dropFirst(2).firstRange(of: "  ")?.lowerBound ?? line.endIndex
+            // The description of a long label is on the next line.
+            let text = end < line.endIndex ? line[end...] : help.dropFirst(index + 1).first ?? ""
+            rows.append((line[..<end], text.drop { $0 == " " }))
+        }
+        rows.removeAll { $0.label.hasSuffix("--help") || $0.label.hasSuffix("--version") }
+        if let common = (command as? any BrieflyExplained.Type)?.commonOptions {
+            rows = common.compactMap { name in
+                rows.first { $0.label.split(separator: " ").contains(name[...]) }
+            }
+        }
+        return rows.map { label, text in
+            let ends = [". ", ": ", " (", "; "].compactMap { text.firstRange(of: $0)?.lowerBound }
+            let start = text[..<(ends.min() ?? text.endIndex)]
+            let gap = String(repeating: " ", count: max(2, nameColumns - label.count))
+            return clipped(label + gap + (start.last == "." ? start.dropLast() : start))
+        }
+    }
+
+    private static func subcommands(of command: any ParsableCommand.Type) -> [String] {
+        let configuration = command.configuration
+        guard !configuration.groupedSubcommands.isEmpty else {
+            return configuration.subcommands.map { subcommand in
+                let gap = String(repeating: " ", count: max(2, 16 - subcommand._commandName.count))
+                return clipped("  \(subcommand._commandName)\(gap)\(subcommand.configuration.abstract)")
+            }
+        }
+        return configuration.groupedSubcommands.flatMap { group in
+            var lines = [group.name + ":"]
+            for name in group.subcommands.map({ $0._commandName }) {
+                if lines[lines.count - 1].count + name.count >= screen.columns { lines.append(" ") }
+                lines[lines.count - 1] += " " + name
+            }
+            return lines
+        }
+    }
+
+    /// Cuts a line after a word.
+    private static func clipped(_ line: Substring) -> String {
+        guard line.count > screen.columns else { return String(line) }
+        let start = line.prefix(screen.columns - 1)
+        return start[..<(start.lastIndex(of: " ") ?? start.endIndex)] + " …"
+    }
+}

@@ -1,0 +1,116 @@
+// The options for requests, which every command that fetches takes.
+package import ArgumentParser
+internal import MocraEngine
+
+/// How a command connects to sites, and who it says that it is.
+package struct ConnectionOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "The User-Agent header. Its first word selects the rules in robots.txt.", valueName: "text"))
+    var userAgent: String?
+    @Option(
+        help: ArgumentHelp("Sign every request with this file from mocra identity new.", valueName: "file"))
+    var identity: String?
+    @Option(
+        help: ArgumentHelp(
+            """
+            Use this proxy: [http|socks5|socks5h://][user:password@]host[:port]. Repeat it to spread \
+            requests over the working proxies. By default, http_proxy and related variables apply.
+            """, valueName: "proxy"))
+    package var proxy: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "PEM file with the certificate authorities to trust instead of the system's.", valueName: "file"))
+    package var caFile: String?
+    @Flag(help: "Allow connections to loopback, private and other non-public addresses.")
+    var allowPrivate = false
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "Use this DNS server, as address or address:port, instead of the system's. Repeatable.",
+            valueName: "server"))
+    var dnsServer: [String] = []
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "Use this address for a host and port instead of DNS; port * matches any. Repeatable.",
+            valueName: "host:port:address"))
+    var resolve: [String] = []
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Download no faster than this, such as 50Mbit or 5MB per second (default: no limit).",
+            valueName: "rate"))
+    var maxBandwidth: String?
+    @Option(
+        help: ArgumentHelp(
+            "Read settings from this TOML or YAML file (see mocra config show)."
+                + " Command-line flags override it.",
+            valueName: "file"))
+    package var config: String?
+    @Option(
+        parsing: .unconditionalSingleValue,
+        help: ArgumentHelp(
+            "Set any configuration key, such as download_config.timeout=60. Repeatable.",
+            valueName: "key=value"))
+    package var set: [String] = []
+
+    package init() {}
+
+    package func apply(to plan: inout CrawlPlan) {
+        plan.userAgent = userAgent
+        plan.identity = identity
+        plan.proxies = proxy.isEmpty ? nil : proxy
+        plan.caFile = caFile
+        plan.allowPrivate = allowPrivate
+        plan.dnsServers = CrawlPlan.joined(dnsServer)
+        plan.resolve = CrawlPlan.joined(resolve)
+        plan.maxBandwidth = maxBandwidth
+        plan.config = config
+        plan.set = set
+    }
+}
+
+/// What becomes of a response. `mocra fetch` prints it as it is, and so takes none of these.
+package struct PageOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Render HTML pages in Chromium: never (default), auto or always.", valueName: "mode"))
+    package var render: String?
+    @Option(
+        help: ArgumentHelp(
+            """
+            Withhold content that its publisher reserves against this use: ai-train, ai-input or search. \
+            Repeatable.
+            """, valueName: "purpose"))
+    var purpose: [String] = []
+
+    package init() {}
+
+    package func apply(to plan: inout CrawlPlan) {
+        plan.render = render
+        plan.purposes = CrawlPlan.joined(purpose)
+    }
+}
+
+/// What a command sends to the sites of its own URLs. A server takes none of these, because its callers
+/// choose the URLs.
+package struct SessionOptions: ParsableArguments {
+    @Option(
+        name: [.customShort("H"), .long], parsing: .unconditionalSingleValue,
+        help: ArgumentHelp("Send this header, as 'Name: value'. Repeatable.", valueName: "field"))
+    var header: [String] = []
+    @OptionGroup var cookies: CookieOptions
+
+    package init() {}
+
+    package func apply(to plan: inout CrawlPlan, isQuiet: Bool = false) throws {
+        plan.header = header
+        plan.cookies = try cookies.plan(isQuiet: isQuiet)
+    }
+}
+
+extension CrawlPlan {
+    /// Joins values with spaces, as their configuration key expects; nil without any.
+    static func joined(_ values: [String]) -> String? { values.isEmpty ? nil : values.joined(separator: " ") }
+}

@@ -1,0 +1,76 @@
+import MocraFastPath
+
+/// Takes each input of a list from its first request to its row.
+final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
+    private let modules: [CompiledModule]
+
+    init?(_ context: RunContext) {
+        guard context.modules.contains(where: \.isList) else { return nil }
+        modules = context.modules
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.headers.append(self)
+        pipeline.giveUp.append(self)
+        pipeline.verdict.append(self)
+    }
+
+    /// Every input's origin is a seed's, so the module's credentials must stay with the input's own.
+    func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
+        let module = modules[page.moduleIndex]
+        guard page.isRedirect, module.isList,
+            page.request.has(.fallback) || page.redirectChain[0].origin != page.request.url.origin
+        else { return }
+        headers.removeAll { module.headers.contains($0) && Redirects.isBoundToOrigin($0.name) }
+    }
+
+    /// Ends an invalid input with its row, or starts a failed one again from its own URL.
+    func giveUp(_ attempt: Attempt, after failure: FetchFailure) -> GiveUpResult? {
+        let page = attempt.entry.payload
+        guard page.request.has(.unfetched), let input = ListInput(page.request) else { return nil }
+        guard input.isValid else {
+            attempt.gaps.add(.invalidInput(input))
+            return .refuse(FetchFailure(kind: .scope, message: input.problem, isRetryable: false))
+        }
+        guard let next = restart(input, of: page) else {
+            return .refuse(
+                FetchFailure(kind: .config, message: "the module no longer takes the URL", isRetryable: false)
+            )
+        }
+        attempt.record = FetchRecord(at: .now())
+        return .replace(next)
+    }
+
+    /// Each input has its own row, so its next request is nobody's duplicate. It is its host's next fetch.
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        guard case .commit = verdict, modules[attempt.module].isList, var next = attempt.next, next.isRedirect
+        else { return verdict }
+        var work = next.request.work ?? RequestWork()
+        work.traits.insert(.urgent)
+        next.request.work = work
+        next.request.dontFilter = true
+        attempt.next = next
+        return verdict
+    }
+
+    /// The input's first request again, for its next attempt.
+    private func restart(_ input: ListInput, of page: PendingRequest) -> PendingRequest? {
+        var input = input
+        input.attempt += 1
+        // The step took this URL before, so only a changed module can refuse it.
+        guard var request = (try? modules[page.moduleIndex].requests(for: [input]))?.first else { return nil }
+        let first = page.redirectChain.first ?? page.request.url
+        request.url = request.url.canonicalized().withRoute(first.route)
+        request.node = nil
+        return PendingRequest(request: request, moduleIndex: page.moduleIndex, nodeIndex: page.nodeIndex)
+    }
+}
+
+extension CrawlWarning {
+    fileprivate static func invalidInput(_ input: ListInput) -> CrawlWarning {
+        CrawlWarning(
+            code: "invalid_inputs", example: "line \(input.line): \(input.problem)",
+            cause: "inputs are not valid HTTP or HTTPS URLs",
+            remedy: "see the rows whose error is invalid_url")
+    }
+}

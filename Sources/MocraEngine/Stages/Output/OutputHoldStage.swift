@@ -1,0 +1,57 @@
+import MocraFastPath
+
+/// Releases a run's `OutputHold` at its first success, and bounds what waits until then.
+final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
+    private static let heldBytesMax: Int = 64 << 20
+
+    private let hold: OutputHold
+    private let modules: [CompiledModule]
+    private let outbox: Outbox?
+
+    init?(_ context: RunContext) {
+        guard let hold = context.outputHold else { return nil }
+        self.hold = hold
+        modules = context.modules
+        outbox = context.durable?.outbox
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.response.append(self)
+        pipeline.verdict.append(self)
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        // In a recrawl, 304 and 404 are results too, and the next pass does not repeat them.
+        if hold.isHolding,
+            response.isSuccess || modules[attempt.module].changes != nil && response.status < 500
+        {
+            hold.release()
+        }
+        return .next
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        guard hold.isHolding, case .commit = verdict else { return verdict }
+        // A module that makes an item of a failure means it as data.
+        if !attempt.output.items.isEmpty, !modules[attempt.module].listsPages {
+            hold.release()
+            return verdict
+        }
+        let stored = outbox?.progress.map(\.waitingBytes).max() ?? 0
+        guard stored + hold.postponedBytes > Self.heldBytesMax else { return verdict }
+        let reason =
+            "it has earlier output, and the first \(HumanText.bytes(Self.heldBytesMax)) of this crawl are all"
+            + " failures; move the file away, or choose another output"
+        return .failRun(.sink(.cannotWrite(path: hold.files[0], reason: reason)))
+    }
+
+    func report(to progress: inout RunProgress) {
+        guard hold.keepsFiles else { return }
+        let remedy = outbox == nil ? "crawl again" : "resume it"
+        progress.counters.warnings.add(
+            CrawlWarning(
+                code: "output_kept", count: hold.files.count, example: hold.files[0],
+                cause: "no page succeeded, so nothing was written and the earlier output was kept",
+                remedy: "for this crawl's failures, \(remedy) with another -o"))
+    }
+}

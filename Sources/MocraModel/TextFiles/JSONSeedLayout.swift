@@ -1,0 +1,89 @@
+/// Which member of a JSON list's entries has their URL.
+struct JSONSeedLayout {
+    /// A member's name, or that of an object and its member. An array's elements go by their position.
+    typealias Path = [String]
+
+    /// Nil if the sampled entries are strings, or have no URL.
+    private(set) var path: Path?
+    /// The names of the sampled entries' members, in the order of their first appearance.
+    private(set) var names: [String] = []
+    /// Describes a guess that the user should check.
+    private(set) var warning: String?
+    let hasURLs: Bool
+
+    private static let namesMax: Int = 200
+
+    init(_ sample: [JSONNode]) {
+        var (paths, counts, known): ([Path], [Path: Int], Set<String>) = ([], [:], [])
+        for entry in sample {
+            for (name, _) in Self.members(of: entry) where names.count < Self.namesMax {
+                if known.insert(name).inserted { names.append(name) }
+            }
+            for path in Self.urlPaths(in: entry) {
+                if counts[path] == nil { paths.append(path) }
+                counts[path, default: 0] += 1
+            }
+        }
+        hasURLs = !paths.isEmpty || sample.contains(where: Self.isURL)
+        func rank(_ path: Path) -> (SeedLayout.NameMatch, Int, Int, Int) {
+            let name = path[path.count - 1]
+            let isPlain = name.lowercased() == "url"
+            return (
+                SeedLayout.preference(forName: name), path.count, isPlain ? 0 : 1, -counts[path, default: 0]
+            )
+        }
+        path = paths.min { rank($0) < rank($1) }
+        if let path, paths.count > 1, path.last?.lowercased() != "url" {
+            let name = HumanText.printable(path.joined(separator: "."))
+            warning = "several members contain URLs; using \(name) (name another url to use it)"
+        }
+    }
+
+    /// An entry's URL, and the top-level member that has it. Nil if it has none.
+    func url(in entry: JSONNode) -> (text: String, member: String?)? {
+        if entry.kind == .string { return (entry.text, nil) }
+        // Entries may differ, or the sample may have had none with a URL.
+        let own = path.flatMap { Self.value(at: $0, in: entry) == nil ? nil : $0 }
+        guard let path = own ?? JSONSeedLayout([entry]).path, let value = Self.value(at: path, in: entry),
+            !value.isNull
+        else { return nil }
+        return (value.text, path.count == 1 ? path[0] : nil)
+    }
+
+    /// The list inside an object such as `{"urls": […]}`. Nil for an object that has a URL of its own.
+    static func list(in object: JSONNode) -> [JSONNode]? {
+        guard object.kind == .object else { return nil }
+        let members = members(of: object)
+        let lists = members.filter { _, value in
+            value.kind == .array && value.elements.contains { isURL($0) || !urlPaths(in: $0).isEmpty }
+        }
+        guard !lists.isEmpty,
+            !members.contains(where: { isURL($1) && SeedLayout.preference(forName: $0) != .unrelated })
+        else { return nil }
+        return lists.flatMap(\.value.elements)
+    }
+
+    static func members(of entry: JSONNode) -> [(name: String, value: JSONNode)] {
+        let values = entry.elements
+        let names = entry.kind == .object ? entry.names : values.indices.map { "\($0 + 1)" }
+        return zip(names, values).map { ($0, $1) }
+    }
+
+    private static func value(at path: Path, in entry: JSONNode) -> JSONNode? {
+        path.reduce(entry) { (node: JSONNode?, name) in
+            guard let node, node.kind == .array else { return node?[name] }
+            return members(of: node).first { $0.name == name }?.value
+        }
+    }
+
+    private static func urlPaths(in entry: JSONNode) -> [Path] {
+        members(of: entry).flatMap { name, value -> [Path] in
+            guard value.kind == .object else { return isURL(value) ? [[name]] : [] }
+            return members(of: value).filter { isURL($0.value) }.map { [name, $0.name] }
+        }
+    }
+
+    private static func isURL(_ value: JSONNode) -> Bool {
+        value.kind == .string && SeedList.looksLikeURL(String(value.text.prefix(2_048)[...].trimmed))
+    }
+}

@@ -1,0 +1,129 @@
+import MocraFastPath
+
+/// Reads a seed list in JSON or JSON Lines, whose entries are URLs, objects or rows.
+struct JSONSeedParser: SeedRows {
+    private struct Row {
+        /// Its line, or its position in an array. It always exceeds that of the row before.
+        let number: Int
+        let isInArray: Bool
+        let value: Result<JSONNode, SeedList.InvalidURL>
+    }
+
+    private static let sampleRows: Int = 200
+    /// Longer members are left out of an input, whose row has a limit.
+    private static let cellBytesMax: Int = 2 << 10
+
+    private var entries: JSONEntries
+    private var layout: JSONSeedLayout = JSONSeedLayout([])
+    /// The rest of a list that an object contains.
+    private var listed: ArraySlice<JSONNode> = []
+    private var number: Int = 0
+    private var invalidRows: RowProblems = RowProblems()
+    private var guessedLine: Int?
+    private var longMember: String?
+
+    /// - Parameter text: The start of the list, which decides its layout.
+    init(_ text: [UInt8], isLast: Bool) {
+        entries = JSONEntries(text, isLast: isLast)
+        var (trial, sample) = (self, [JSONNode]())
+        for _ in 0..<Self.sampleRows {
+            guard let row = trial.nextRow() else { break }
+            if case .success(let value) = row.value { sample.append(value) }
+        }
+        layout = JSONSeedLayout(sample)
+    }
+
+    var remainingCount: Int { entries.remainingCount + listed.count }
+    var sampleHasURLs: Bool { layout.hasURLs }
+    var endedInQuotes: Bool { false }
+    var problems: [String] { invalidRows.messages }
+
+    var warnings: [String] {
+        let long = longMember.map {
+            "input_columns leaves out values longer than \(HumanText.bytes(Self.cellBytesMax)), such as"
+                + " that of \(HumanText.printable($0))"
+        }
+        return [layout.warning, guessedLine.map(RowProblems.guessedEncoding), long].compactMap(\.self)
+    }
+
+    mutating func append(_ text: [UInt8], isLast: Bool) { entries.append(text, isLast: isLast) }
+
+    mutating func parseRow() -> Seed? {
+        guard let row = nextRow() else { return nil }
+        do throws(SeedList.InvalidURL) {
+            let text = try url(in: try row.value.get()).text
+            return Seed(try SeedList.url(inCell: text), writtenAs: text)
+        } catch {
+            invalidRows.add("\(row.isInArray ? "entry" : "line") \(row.number): \(error.message)")
+            return nil
+        }
+    }
+
+    mutating func parseInput() -> ListInput? {
+        guard let row = nextRow() else { return nil }
+        do throws(SeedList.InvalidURL) {
+            let entry = try row.value.get()
+            let (text, member) = try url(in: entry)
+            return ListInput(text, line: row.number, columns: columns(of: entry, except: member))
+        } catch {
+            let columns = (try? row.value.get()).flatMap { self.columns(of: $0, except: nil) }
+            return ListInput("", line: row.number, columns: columns, problem: error.message)
+        }
+    }
+
+    private func url(in entry: JSONNode) throws(SeedList.InvalidURL) -> (text: String, member: String?) {
+        guard let (text, member) = layout.url(in: entry) else {
+            throw SeedList.InvalidURL(message: "the JSON value has no URL")
+        }
+        return (String(text[...].trimmed), member)
+    }
+
+    /// The other members as a table would have them: as text, and empty if they are null or missing.
+    private mutating func columns(of entry: JSONNode, except url: String?) -> [(name: String, cell: String)]?
+    {
+        let members = JSONSeedLayout.members(of: entry)
+        guard !members.isEmpty else { return nil }
+        var cells: [String: String] = [:]
+        for (name, value) in members where !value.isNull && name != url {
+            let text = value.text
+            if text.utf8.count <= Self.cellBytesMax {
+                cells[name] = text
+            } else {
+                longMember = longMember ?? name
+            }
+        }
+        let usual = layout.path.flatMap { $0.count == 1 && cells[$0[0]] == nil ? $0[0] : nil }
+        var known = Set([url, usual].compactMap(\.self))
+        let names = (layout.names + members.map(\.name)).filter { known.insert($0).inserted }
+        return names.isEmpty ? nil : names.map { ($0, cells[$0] ?? "") }
+    }
+
+    private mutating func nextRow() -> Row? {
+        if let value = listed.popFirst() {
+            number += 1
+            return Row(number: number, isInArray: true, value: .success(value))
+        }
+        guard let entry = entries.next() else { return nil }
+        let value = Result { () throws(SeedList.InvalidURL) in try parse(entry) }
+        if entry.line != nil, let list = (try? value.get()).flatMap(JSONSeedLayout.list) {
+            listed = list[...]
+            return nextRow()
+        }
+        number = max(number + 1, entry.line ?? 0)
+        return Row(number: number, isInArray: entry.line == nil, value: value)
+    }
+
+    private mutating func parse(_ entry: JSONEntries.Entry) throws(SeedList.InvalidURL) -> JSONNode {
+        if let problem = entry.problem { throw SeedList.InvalidURL(message: problem) }
+        var text = String(validating: entry.bytes, as: UTF8.self)
+        if text == nil {
+            let legacy = Array(entry.bytes)
+            text = String(decoding: TextDecoder.decode(legacy.span, from: .windows1252), as: UTF8.self)
+            guessedLine = guessedLine ?? entry.line ?? number + 1
+        }
+        guard let document = try? JSONDocument(text ?? "") else {
+            throw SeedList.InvalidURL(message: "the text is not valid JSON")
+        }
+        return document.root
+    }
+}

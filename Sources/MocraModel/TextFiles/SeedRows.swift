@@ -1,0 +1,50 @@
+/// Finds the URL in each row of a seed list, and keeps an account of the rows that gave none.
+protocol SeedRows {
+    /// Positive while there is text to parse.
+    var remainingCount: Int { get }
+    /// Whether the text that decided the layout has a URL.
+    var sampleHasURLs: Bool { get }
+    /// Whether the text ended within a quoted cell of the last row, whose quote was then read as text.
+    var endedInQuotes: Bool { get }
+    /// Invalid rows, as `line 3: …`.
+    var problems: [String] { get }
+    /// Guesses about the encoding or layout.
+    var warnings: [String] { get }
+
+    /// Adds the next text of the list, as `LineDecoder` returns it.
+    mutating func append(_ text: [UInt8], isLast: Bool)
+    /// Consumes one row. Nil if it has no valid URL.
+    mutating func parseRow() -> Seed?
+    /// Consumes one row. Nil if it is empty, a comment or a header: an invalid URL is an input too.
+    mutating func parseInput() -> ListInput?
+}
+
+enum SeedFormat {
+    /// - Parameter text: The start of the list, which decides its format and layout.
+    static func parser(for text: [UInt8], name: String, isLast: Bool) -> any SeedRows {
+        guard JSONEntries.isJSON(text, name: name) else { return SeedParser(text, name: name) }
+        return JSONSeedParser(text, isLast: isLast)
+    }
+}
+
+/// The messages about a list's first invalid rows, and the number of the others.
+struct RowProblems {
+    static let messagesMax: Int = 20
+
+    private var first: [String] = []
+    private var count: Int = 0
+
+    var messages: [String] {
+        let more = count - Self.messagesMax
+        return first + (more > 0 ? [HumanText.count(more, "more invalid row")] : [])
+    }
+
+    mutating func add(_ message: @autoclosure () -> String) {
+        count += 1
+        if count <= Self.messagesMax { first.append(message()) }
+    }
+
+    static func guessedEncoding(line: Int) -> String {
+        "line \(line) is not UTF-8 and was read as Windows-1252; if that is wrong, save the file as UTF-8"
+    }
+}
