@@ -47,7 +47,7 @@ static void give_slot(mocra_loop *loop, connection *item) {
 // Binds the socket to the configured local address, if there is one.
 static int bind_socket(const mocra_loop *loop, int fd, const mocra_address *address) {
     const mocra_address *from = &loop->bind_address;
-    if (from->length == 0) return MOCRA_OK;
+    if (from->length == 0 || address->any.sa_family == AF_UNIX) return MOCRA_OK;
     if (from->any.sa_family != address->any.sa_family) return MOCRA_ERR_CONNECT_UNREACHABLE;
     int on = 1;
     // Defer choosing the port until connect, so that different destinations can share it.
@@ -64,7 +64,7 @@ static void limit_buffer(int fd, uint64_t bytes_per_s) {
 }
 
 int connection_open_socket(const mocra_loop *loop, const mocra_address *address, int *out) {
-    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_TCP);
+    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS) return MOCRA_ERR_DESCRIPTORS;
         return errno == ENOMEM ? MOCRA_ERR_MEMORY : MOCRA_ERR_CONNECT_FAILED;
@@ -98,6 +98,10 @@ int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address
     loop->connections_used++;
     item->fd = fd;
     item->address = *address;
+    if (owner->unix_length > 0) {
+        item->unix_address = (struct sockaddr_un){.sun_family = AF_UNIX};
+        memcpy(item->unix_address.sun_path, owner->unix_path, owner->unix_length);
+    }
     item->pooled = false;
     item->fetch = owner->index;
     item->place = (uint8_t)place;
@@ -180,7 +184,10 @@ static fetch *detach(mocra_loop *loop, connection *item, bool request_needed) {
 static void start_connect(mocra_loop *loop, connection *item) {
     item->connecting = true;
     item->operations++;
-    mocra_driver_connect(loop->driver, owner_of(item), item->fd, &item->address.any, item->address.length);
+    bool is_unix = item->address.any.sa_family == AF_UNIX;
+    mocra_driver_connect(loop->driver, owner_of(item), item->fd,
+                         is_unix ? (const struct sockaddr *)&item->unix_address : &item->address.any,
+                         is_unix ? (socklen_t)sizeof(item->unix_address) : item->address.length);
 }
 
 static void start_receive(mocra_loop *loop, connection *item) {
@@ -412,6 +419,7 @@ void connection_settle(mocra_loop *loop, connection *item) {
 static int connect_error(int error) {
     switch (-error) {
     case ECONNREFUSED:
+    case ENOENT:  // of a Unix socket
         return MOCRA_ERR_CONNECT_REFUSED;
     case EHOSTUNREACH:
     case ENETUNREACH:

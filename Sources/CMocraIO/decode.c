@@ -373,6 +373,11 @@ int mocra_decoder_finish(mocra_decoder *decoder, bool whole, mocra_bytes *out) {
     return decoder->failure;
 }
 
+void mocra_decoder_raise_limit(mocra_decoder *decoder, size_t decoded_max) {
+    MOCRA_ASSERT(!decoder->options.gather && decoded_max >= decoder->options.decoded_max);
+    decoder->options.decoded_max = decoded_max;
+}
+
 mocra_ending mocra_decoder_ending(const mocra_decoder *decoder) {
     return decoder->ending;
 }

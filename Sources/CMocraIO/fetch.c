@@ -90,13 +90,7 @@ void fetch_set_phase(mocra_loop *loop, fetch *item, fetch_phase phase) {
     fetch_set_timer(loop, item);
 }
 
-void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length,
-                       const mocra_fetch_options *options) {
-    fetch *item = fetch_of(loop, token);
-    MOCRA_ASSERT(item->state == FETCH_BEGUN && request_length <= item->request.capacity);
-    // The caller may have been busy since the turn began.
-    loop_read_clock(loop);
-    item->request.length = request_length;
+static void take_options(const mocra_loop *loop, fetch *item, const mocra_fetch_options *options) {
     item->tag = options->tag;
     item->secure = options->secure;
     item->head = options->head;
@@ -130,6 +124,29 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->first_byte_ns = options->first_byte_ns;
     item->idle_ns = options->idle_ns;
     item->total_ns = options->total_ns;
+    item->decoding = (uint8_t)options->decoding;
+    item->keeps_trailers = options->keeps_trailers;
+    item->total_to_head = options->total_to_head;
+    item->tells_refusal = options->tells_refusal;
+    item->unix_length = 0;
+}
+
+static int take_unix_path(fetch *item, const char *path) {
+    size_t length = strlen(path);
+    if (length == 0 || length > MOCRA_UNIX_PATH_BYTES_MAX || item->proxy != NULL) return MOCRA_ERR_ARGUMENT;
+    memcpy(item->unix_path, path, length);
+    item->unix_length = (uint8_t)length;
+    return MOCRA_OK;
+}
+
+void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length,
+                       const mocra_fetch_options *options) {
+    fetch *item = fetch_of(loop, token);
+    MOCRA_ASSERT(item->state == FETCH_BEGUN && request_length <= item->request.capacity);
+    // The caller may have been busy since the turn began.
+    loop_read_clock(loop);
+    item->request.length = request_length;
+    take_options(loop, item, options);
     item->addresses.count = 0;
     memset(&item->response, 0, offsetof(mocra_response, reason) + 1);
     item->response.started_ns = loop->now;
@@ -148,6 +165,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->host[options->host_length] = '\0';
     if (item->http2) http2_fallback_apply(loop, item);
     int result = options->proxy != NULL ? proxy_take(loop, item, options->proxy) : MOCRA_OK;
+    if (result == MOCRA_OK && options->unix_path != NULL) result = take_unix_path(item, options->unix_path);
     if (result != MOCRA_OK) {
         fetch_finish(loop, item, result);
         return;
@@ -201,6 +219,12 @@ void fetch_resolve(mocra_loop *loop, fetch *item) {
     item->search_next = 0;
     item->search_failed = false;
     fetch_set_phase(loop, item, PHASE_CONNECT);
+    if (item->unix_length > 0) {
+        item->addresses.count = 1;
+        item->addresses.list[0] = (mocra_address){.any.sa_family = AF_UNIX};
+        fetch_resolved(loop, item->index, MOCRA_OK, &item->addresses);
+        return;
+    }
     bool has_candidate = resolve_next(loop, item);
     MOCRA_ASSERT(has_candidate);
 }
@@ -317,7 +341,8 @@ void fetch_reset_response(mocra_loop *loop, fetch *item) {
     keep_small(&item->head_copy);
     keep_small(&item->body);
     keep_small(&item->encoded);
-    item->response.encoded_body = (mocra_slice){0};
+    item->trailers.length = 0;
+    item->response.encoded_body = item->response.trailers = (mocra_slice){0};
     mocra_decoder_destroy(item->decoder);
     item->decoder = NULL;
     item->response.head = NULL;

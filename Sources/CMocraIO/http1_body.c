@@ -207,6 +207,10 @@ int mocra_http1_body_step(mocra_http1_body *body, const uint8_t *data, size_t le
     }
 }
 
+uint32_t mocra_http1_body_trailer_bytes(const mocra_http1_body *body) {
+    return body->state >= BODY_TRAILER_START && body->state <= BODY_DONE ? body->line_bytes : 0;
+}
+
 int mocra_http1_body_eof(const mocra_http1_body *body) {
     bool whole = body->framing == MOCRA_FRAMING_CLOSE || body->state == BODY_DONE;
     return whole ? MOCRA_OK : MOCRA_ERR_BODY_SHORT;

@@ -355,6 +355,12 @@ static void fail_or_retry(http2_session *session, fetch *owner, int error) {
         fetch_try_again(loop, owner);
         return;
     }
+    // Pushed content is gone, so only the caller can send such a request again.
+    if (owner->tells_refusal && owner->streams_content && owner->response.first_byte_ns == 0 &&
+        (owner->refused || owner->response.requested_ns == 0)) {
+        fetch_finish(loop, owner, MOCRA_ERR_UNPROCESSED);
+        return;
+    }
     if (is_broken && !owner->refused) {
         fall_back(loop, owner);
         return;

@@ -24,13 +24,8 @@ static int on_begin_headers(nghttp2_session *nghttp2, const nghttp2_frame *frame
 }
 
 // Appends a field to an HTTP/1.1-style head, so that both protocols share one parser and its limits.
-static int append_field(fetch *owner, const uint8_t *name, size_t name_length, const uint8_t *value,
+static int append_field(mocra_bytes *head, const uint8_t *name, size_t name_length, const uint8_t *value,
                         size_t value_length) {
-    mocra_bytes *head = &owner->head_copy;
-    if (name_length > 0 && name[0] == ':') {
-        if (value_length == 3) memcpy(head->data + STATUS_OFFSET, value, 3);
-        return MOCRA_OK;
-    }
     int result = mocra_bytes_reserve(head, name_length + value_length + 4);
     if (result != MOCRA_OK) return result;
     uint8_t *end = head->data + head->length;
@@ -48,13 +43,18 @@ static int on_header(nghttp2_session *nghttp2, const nghttp2_frame *frame, const
     (void)flags;
     http2_session *session = context;
     fetch *owner = owner_of(nghttp2, frame->hd.stream_id);
-    // Trailers are ignored. HTTP2_IDLE_FRAMES_BYTES_MAX bounds them.
-    if (owner == NULL || owner->response.head != NULL) return 0;
-    size_t limit = session->loop->options.header_bytes_max;
-    if (owner->head_copy.length + name_length + value_length + 4 > limit)
-        owner->stream_error = MOCRA_ERR_HEADER_TOO_LARGE;
-    else
-        owner->stream_error = append_field(owner, name, name_length, value, value_length);
+    if (owner == NULL) return 0;
+    bool is_trailer = owner->response.head != NULL;
+    // HTTP2_IDLE_FRAMES_BYTES_MAX bounds trailers that are ignored.
+    if (is_trailer && !owner->keeps_trailers) return 0;
+    mocra_bytes *fields = is_trailer ? &owner->trailers : &owner->head_copy;
+    size_t limit = is_trailer ? MOCRA_HTTP1_TRAILER_BYTES_MAX : session->loop->options.header_bytes_max;
+    if (fields->length + name_length + value_length + 4 > limit)
+        owner->stream_error = is_trailer ? MOCRA_ERR_TRAILER_TOO_LARGE : MOCRA_ERR_HEADER_TOO_LARGE;
+    else if (name_length == 0 || name[0] != ':')
+        owner->stream_error = append_field(fields, name, name_length, value, value_length);
+    else if (value_length == 3 && !is_trailer)
+        memcpy(fields->data + STATUS_OFFSET, value, 3);
     return owner->stream_error == MOCRA_OK ? 0 : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
@@ -76,7 +76,10 @@ static void complete(http2_session *session, fetch *owner, bool cut) {
         return;
     }
     // The server may answer before it has read all of the request (RFC 9113 §8.1).
-    if (cut || owner->content_sent < owner->request.length || owner->content_open) {
+    bool is_early =
+        owner->content_sent < owner->request.length || owner->content_open || owner->content.length > 0;
+    if (is_early) owner->response.flags |= MOCRA_RESPONSE_EARLY;
+    if (cut || is_early) {
         http2_expect_late(session);
         if (nghttp2_submit_rst_stream(session->nghttp2, NGHTTP2_FLAG_NONE, owner->stream, NGHTTP2_CANCEL) !=
             0)

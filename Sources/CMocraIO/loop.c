@@ -18,6 +18,12 @@
 
 static _Thread_local const void *thread_current;
 
+int64_t mocra_wall_clock_ms(void) {
+    struct timespec time;
+    clock_gettime(CLOCK_REALTIME, &time);
+    return (int64_t)time.tv_sec * 1000 + time.tv_nsec / 1000000;
+}
+
 void mocra_thread_set_current(const void *current) {
     thread_current = current;
 }
@@ -162,6 +168,7 @@ void mocra_loop_destroy(mocra_loop *loop) {
             mocra_bytes_free(&loop->fetch_chunks[i][k].request);
             mocra_bytes_free(&loop->fetch_chunks[i][k].content);
             mocra_bytes_free(&loop->fetch_chunks[i][k].head_copy);
+            mocra_bytes_free(&loop->fetch_chunks[i][k].trailers);
             mocra_bytes_free(&loop->fetch_chunks[i][k].body);
             mocra_bytes_free(&loop->fetch_chunks[i][k].encoded);
         }

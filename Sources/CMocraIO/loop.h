@@ -14,6 +14,8 @@
 #ifndef MOCRA_LOOP_H
 #define MOCRA_LOOP_H
 
+#include <sys/un.h>
+
 #include "dns.h"
 #include "mocra_assert.h"
 #include "mocra_connection_machine.h"
@@ -182,7 +184,13 @@ typedef struct fetch {
     mocra_bytes head_copy;  // the head, if it was not kept in one receive buffer
     mocra_bytes body;       // the body when it is decoded or was copied
     mocra_bytes encoded;    // the decoder's input, while keeps_encoded is set
+    mocra_bytes trailers;   // while keeps_trailers is set
     bool keeps_encoded;
+    bool keeps_trailers;
+    bool total_to_head;
+    bool tells_refusal;
+    uint8_t decoding;     // a mocra_decoding
+    uint8_t unix_length;  // 0 unless it goes to a Unix socket
     mocra_decoder *decoder;
     mocra_http1_body framing;
     uint32_t head_buffer;  // MOCRA_NONE when head_copy holds it
@@ -192,6 +200,7 @@ typedef struct fetch {
     mocra_response response;
     mocra_addresses addresses;
     char host[HOST_BYTES_MAX + 1];
+    char unix_path[MOCRA_UNIX_PATH_BYTES_MAX];
     mocra_http1_head parsed;
 } fetch;
 
@@ -245,7 +254,8 @@ struct connection {
     mocra_bytes head_partial;  // a head that is not whole yet
     size_t head_scanned;
     mocra_address address;
-    handshake_list *handshakes;  // where it is listed, or NULL
+    struct sockaddr_un unix_address;  // used instead, if the family of `address` is AF_UNIX
+    handshake_list *handshakes;       // where it is listed, or NULL
     connection *next_handshake;
     connection *previous_handshake;
     uint64_t handshake_ns;  // when its handshake began

@@ -82,6 +82,10 @@ size_t proxy_pool_key(const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]) {
         key[2] = (uint8_t)item->port;
         length = put(key, 3, item->host, item->host_length);
     }
+    if (item->unix_length > 0) {
+        key[0] |= 0x40;
+        length = put(key, length, item->unix_path, item->unix_length);
+    }
     if (proxy == NULL) return length;
     key[length++] = (uint8_t)(proxy->port >> 8);
     key[length++] = (uint8_t)proxy->port;

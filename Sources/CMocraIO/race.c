@@ -22,6 +22,7 @@ static void note(fetch *item, int error) {
 
 static int attempt(mocra_loop *loop, fetch *item, const mocra_race_decision *decision) {
     mocra_address address = item->addresses.list[decision->address];
+    if (item->unix_length > 0) return connection_open(loop, item, &address, decision->place);
     // A configured proxy's address is exempt, and the target's was checked earlier.
     if (item->proxy == NULL && loop->options.public_addresses_only && !mocra_address_is_public(&address)) {
         if (item->race_error == MOCRA_ERR_DNS_FAILED)

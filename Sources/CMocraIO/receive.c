@@ -101,6 +101,7 @@ int receive_finish_body(fetch *owner, bool cut) {
             owner->response.encoded_body =
                 (mocra_slice){.data = owner->encoded.data, .length = owner->encoded.length};
     }
+    owner->response.trailers = (mocra_slice){.data = owner->trailers.data, .length = owner->trailers.length};
     if (cut) owner->response.flags |= MOCRA_RESPONSE_TRUNCATED;
     if (cut && owner->body_limit < owner->body_bytes_max && owner->response.body_bytes == owner->body_limit)
         owner->response.flags |= MOCRA_RESPONSE_SKIPPED;
@@ -122,14 +123,24 @@ static void complete(mocra_loop *loop, connection *item, fetch *owner, bool keep
         fail(loop, item, result);
         return;
     }
+    // A response may arrive before the request is fully sent. The connection cannot be reused then.
+    if (!content_is_out(item, owner)) {
+        owner->response.flags |= MOCRA_RESPONSE_EARLY;
+        keep_alive = false;
+    }
     connection_event(loop, item,
                      (mocra_connection_event){.type = MOCRA_EVENT_COMPLETE, .keep_alive = keep_alive});
+}
+
+// Copies the new bytes of the trailer section, which end at `end`.
+static int take_trailers(fetch *owner, const uint8_t *end) {
+    size_t count = mocra_http1_body_trailer_bytes(&owner->framing) - owner->trailers.length;
+    return count == 0 ? MOCRA_OK : mocra_bytes_append(&owner->trailers, end - count, count);
 }
 
 // Takes body bytes until the piece is used up or the response ends.
 static void take_body(mocra_loop *loop, connection *item, fetch *owner, const uint8_t *data, size_t length,
                       uint32_t buffer) {
-    // A response may arrive before the request is fully sent. The connection cannot be reused then.
     for (;;) {
         mocra_http1_piece piece = {0};
         bool cut = false;
@@ -137,6 +148,8 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
         owner->response.wire_bytes += piece.consumed;
         if (result >= 0) {
             int taken = receive_payload(loop, owner, data + piece.offset, piece.length, buffer, &cut);
+            if (taken == MOCRA_OK && owner->keeps_trailers)
+                taken = take_trailers(owner, data + piece.consumed);
             if (taken < 0) result = taken;
         }
         if (result < 0) {
@@ -148,8 +161,7 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
         if (result == MOCRA_OK || cut) {
             // Bytes after the response are unsolicited, so they prevent reuse.
             bool is_clean = length == 0 && !cut && !owner->framing.bare_lf;
-            complete(loop, item, owner, owner->parsed.keep_alive && is_clean && content_is_out(item, owner),
-                     cut);
+            complete(loop, item, owner, owner->parsed.keep_alive && is_clean, cut);
             return;
         }
         if (length == 0) return;
@@ -170,6 +182,14 @@ static void limit_media(fetch *owner) {
         owner->body_limit = has_length ? 0 : owner->media_bytes_max;
 }
 
+// Whether the body's content coding is to be removed. A range of an encoded body cannot be decoded.
+static bool decodes(const fetch *owner) {
+    const mocra_http1_head *head = &owner->parsed;
+    if (head->coding == MOCRA_CODING_IDENTITY || owner->decoding == MOCRA_DECODING_NEVER) return false;
+    return owner->decoding == MOCRA_DECODING_ALWAYS ||
+           (head->coding != MOCRA_CODING_UNKNOWN && head->status != 206);
+}
+
 static int begin_body(mocra_loop *loop, fetch *owner) {
     if (owner->parsed.status == 101) {
         owner->parsed.framing = MOCRA_FRAMING_CLOSE;
@@ -186,8 +206,9 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
     if (!has_body) return MOCRA_OK;
     if (owner->media_bytes_max > 0) limit_media(owner);
     if (receive_skips_body(owner)) return MOCRA_OK;
-    if (head->coding == MOCRA_CODING_UNKNOWN) return MOCRA_ERR_DECODE_UNKNOWN;
-    if (head->coding != MOCRA_CODING_IDENTITY) {
+    if (decodes(owner)) {
+        if (head->coding == MOCRA_CODING_UNKNOWN) return MOCRA_ERR_DECODE_UNKNOWN;
+        owner->response.flags |= MOCRA_RESPONSE_DECODED;
         mocra_decoder_options options = {
             .coding = head->coding,
             .ratio_max = loop->options.ratio_max,
@@ -209,6 +230,10 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
 }
 
 int receive_begin_body(mocra_loop *loop, fetch *owner) {
+    if (owner->total_to_head) {
+        owner->total_deadline = loop->now + MOCRA_TIMEOUT_NS_MAX;
+        fetch_set_timer(loop, owner);
+    }
     int result = begin_body(loop, owner);
     // A head that caused an error is not reported. The fetch's failure follows instead.
     if (result == MOCRA_OK && owner->streams_body) stream_notify(loop, owner, NOTICE_HEAD);

@@ -17,6 +17,7 @@ static void note_witness(window_share *own, const mocra_address *address) {
 }
 
 void window_connected(mocra_loop *loop, const connection *item) {
+    if (item->address.any.sa_family == AF_UNIX) return;
     window_share *own = &loop->window;
     window_received(loop, CONNECTION_BYTES);
     note_witness(own, &item->address);

@@ -50,6 +50,8 @@ int mocra_decoder_create(mocra_decoders *decoders, const mocra_decoder_options *
 // Decodes `data` and appends to `out`. Returns MOCRA_OK, or DECODE, BOMB, TOO_LARGE or MEMORY, which are
 // final. Consecutive gzip members or zstd frames form one body. Trailing bytes are ignored, as in browsers.
 int mocra_decoder_feed(mocra_decoder *decoder, const uint8_t *data, size_t length, mocra_bytes *out);
+// Raises decoded_max, so that a caller can bound the output of each feed. Not for use with `gather`.
+void mocra_decoder_raise_limit(mocra_decoder *decoder, size_t decoded_max);
 // Ends the input. If `whole`, the body was fully received, so an incomplete stream is a DECODE error unless
 // the body is empty. Otherwise it is decoded as far as possible. Errors are as for mocra_decoder_feed.
 int mocra_decoder_finish(mocra_decoder *decoder, bool whole, mocra_bytes *out);

@@ -46,6 +46,7 @@
     X(42, BODY_SHORT, "reset", true, "the connection ended before the body was complete")                 \
     X(43, SEND_FAILED, "reset", true, "the request could not be sent")                                    \
     X(44, CONNECTION_LOST, "reset", true, "a pooled connection had stopped responding")                   \
+    X(45, UNPROCESSED, "reset", true, "the server refused the request without processing it")             \
     X(50, FIRST_BYTE_TIMEOUT, "timeout_first_byte", true, "no response within the first-byte timeout")    \
     X(51, IDLE_TIMEOUT, "timeout_idle", true, "the response stalled for longer than the idle timeout")    \
     X(52, TOTAL_TIMEOUT, "timeout_total", true, "the fetch took longer than the total timeout")           \

@@ -115,6 +115,9 @@ void mocra_http1_body_init(mocra_http1_body *body, const mocra_http1_head *head)
 int mocra_http1_body_step(mocra_http1_body *body, const uint8_t *data, size_t length,
                           mocra_http1_piece *piece);
 
+// How many of the last bytes consumed belong to the trailer section, its closing empty line included.
+uint32_t mocra_http1_body_trailer_bytes(const mocra_http1_body *body);
+
 // The connection ended. MOCRA_OK when that completes the body (close-delimited), else BODY_SHORT.
 int mocra_http1_body_eof(const mocra_http1_body *body);
 

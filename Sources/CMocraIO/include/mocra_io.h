@@ -17,6 +17,8 @@
 #include "mocra_window_machine.h"
 
 #define MOCRA_REASON_BYTES 256
+// Ten years: a timeout that never expires, and that no sum of times overflows with.
+#define MOCRA_TIMEOUT_NS_MAX 315360000000000000ull
 
 typedef struct mocra_loop mocra_loop;
 
@@ -76,6 +78,16 @@ typedef enum mocra_check {
     MOCRA_CHECK_CONNECTION,  // open a new connection, although the pool may have one
 } mocra_check;
 
+// Which content codings are removed from a body.
+typedef enum mocra_decoding {
+    MOCRA_DECODING_ALWAYS = 0,  // an unknown coding fails the fetch
+    MOCRA_DECODING_POSSIBLE,    // all but an unknown coding, and that of a range (status 206)
+    MOCRA_DECODING_NEVER,
+} mocra_decoding;
+
+// The longest path of a Unix socket, without its NUL.
+#define MOCRA_UNIX_PATH_BYTES_MAX 107
+
 // The options of one fetch. Durations are in ns.
 typedef struct mocra_fetch_options {
     const uint8_t *host;  // name, or address (IPv6 in brackets); copied
@@ -115,6 +127,13 @@ typedef struct mocra_fetch_options {
     bool (*may_send)(void *context);
     void *may_send_context;
     mocra_check check;
+    mocra_decoding decoding;
+    bool keeps_trailers;  // fill the response's trailers
+    bool total_to_head;   // total_ns ends with the head: only idle_ns limits the body
+    bool tells_refusal;   // with stream_content: fail with UNPROCESSED if the server has not processed it
+    // Connect to this Unix socket instead of the host; copied. The address policy does not apply, and `proxy`
+    // must be NULL. NULL: none.
+    const char *unix_path;
 } mocra_fetch_options;
 
 typedef struct mocra_slice {
@@ -133,6 +152,8 @@ typedef struct mocra_response {
     // With keeps_encoded, the body before its content coding was removed. Empty if it has none, or if it is
     // larger than body_bytes_max.
     mocra_slice encoded_body;
+    // With keeps_trailers, the lines of the trailer section. Valid once the fetch has completed.
+    mocra_slice trailers;
     uint64_t wire_bytes;  // head and body as they came over HTTP, chunk framing included
     uint64_t started_ns;
     uint64_t resolved_ns;
@@ -155,6 +176,8 @@ typedef struct mocra_response {
 #define MOCRA_RESPONSE_REUSED 2u        // came over a pooled connection
 #define MOCRA_RESPONSE_HTTP2 4u         // came over HTTP/2; the head is written as HTTP/1.1 would have it
 #define MOCRA_RESPONSE_SKIPPED 8u       // truncated because of media_bytes_max
+#define MOCRA_RESPONSE_DECODED 16u      // a content coding was removed from the body
+#define MOCRA_RESPONSE_EARLY 32u        // it was complete before the whole request was sent
 #define MOCRA_RESPONSE_TLS_RESUMED 64u  // its connection resumed the TLS session of an earlier one
 
 // Notifications for stream_body, which precede the fetch's completion: mocra_fetch_response has the head, or
@@ -269,6 +292,9 @@ const mocra_response *mocra_fetch_response(mocra_loop *loop, uint64_t token);
 // Releases the slot and its buffers. Call it once per fetch, after polling its completion or before starting
 // it. A stale token aborts the process.
 void mocra_fetch_release(mocra_loop *loop, uint64_t token);
+
+// Milliseconds since 1970 on the wall clock.
+int64_t mocra_wall_clock_ms(void);
 
 // A thread-local pointer, initially NULL, by which code detects that it runs on a loop's thread.
 void mocra_thread_set_current(const void *current);

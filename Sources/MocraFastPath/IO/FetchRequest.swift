@@ -86,6 +86,9 @@ public struct FetchRequest: Sendable {
     /// fetch. It must not use the loop. Streamed and batched fetches ignore it.
     package var maySend: (@Sendable () -> Bool)?
 
+    /// Set for the requests of a `FetchClient`.
+    package var transfer: TransferOptions?
+
     /// Resolves the host without connecting.
     var isLookup = false
     /// Set for a test of our own side of the network.
@@ -99,5 +102,15 @@ public struct FetchRequest: Sendable {
         self.method = method
         self.headers = headers
         self.body = body
+    }
+}
+
+extension FetchRequest {
+    /// RFC 9110 §9.2.2.
+    package var isIdempotent: Bool {
+        switch method {
+        case "GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE": true
+        default: false
+        }
     }
 }

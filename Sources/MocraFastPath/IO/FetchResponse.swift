@@ -102,6 +102,8 @@ public struct FetchResponse: ~Copyable, Sendable {
         unsafe lease.response.pointee.flags & UInt32(MOCRA_RESPONSE_SKIPPED) != 0
     }
 
+    var ending: TransferEnding { unsafe TransferEnding(lease.response) }
+
     /// How long its phases took.
     public var timing: FetchTiming { unsafe FetchTiming(lease.response) }
 

@@ -112,6 +112,9 @@ final class StreamMailbox: Sendable {
         var isOver = false
         var error: FetchError?
         var isTruncated = false
+        /// What `detach` left: the bytes that follow the last chunk, and how the response ended.
+        var rest: [UInt8] = []
+        var ending = TransferEnding()
         var isAbandoned = false
         /// Keeps a fetch that has not started yet from starting.
         var isCancelled = false
@@ -127,6 +130,11 @@ final class StreamMailbox: Sendable {
     var isTruncated: Bool { state.withLock { $0.isTruncated } }
 
     // MARK: The reader's side
+
+    var ending: TransferEnding { state.withLock { $0.ending } }
+
+    /// Takes the bytes that were unread when a detached stream ended. Call it once `nextPiece` has no more.
+    func takeRest() -> [UInt8] { state.withLock { exchange(&$0.rest, with: []) } }
 
     func head() async throws(FetchError) -> Head {
         while true {
@@ -173,7 +181,7 @@ final class StreamMailbox: Sendable {
     }
 
     /// Uses the loop's mailbox even on its own thread, so that it runs after a start that is still queued.
-    private func cancel() {
+    func cancel() {
         state.withLock { $0.isCancelled = true }
         loop.queue.mail(.closure { [self] in loop.cancelStream(self) })
     }
@@ -207,6 +215,18 @@ final class StreamMailbox: Sendable {
         }
         if isAbandoned { for piece in pieces { piece.giveBack() } }
         if let waiter { unsafe waiter.continuation.resume() }
+    }
+
+    /// Copies the unread chunks and releases them, before `ended`. A stream that nobody reads then neither
+    /// holds buffers nor delays a shutdown.
+    func detach(_ ending: TransferEnding) {
+        let pieces = state.withLock { exchange(&$0.pieces, with: []) }
+        var rest: [UInt8] = []
+        rest.reserveCapacity(pieces.reduce(0) { $0 + $1.count })
+        for piece in pieces {
+            piece.leased().withBytes { span in unsafe span.withUnsafeBytes { unsafe rest += $0 } }
+        }
+        state.withLock { [rest] in ($0.rest, $0.ending) = (rest, ending) }
     }
 
     /// - Parameter keepsPieces: Keeps unread chunks after an error, for upgraded protocols whose messages are

@@ -146,9 +146,17 @@ extension RingLoop {
         host.withUTF8 { bytes in
             unsafe options.host = bytes.baseAddress
             unsafe options.host_length = UInt32(bytes.count)
-            unsafe begin(token, length.count, &options, route)
+            guard let path = request.transfer?.unixSocket else {
+                return unsafe begin(token, length.count, &options, route)
+            }
+            unsafe path.withCString { path in
+                unsafe options.unix_path = path
+                unsafe begin(token, length.count, &options, route)
+            }
         }
-        if let content = request.content { startUpload(content, token: token) }
+        if let content = request.content {
+            startUpload(content, token: token, endsWithLastByte: request.transfer != nil)
+        }
         return token
     }
 
@@ -180,8 +188,8 @@ extension RingLoop {
     func fetchOptions(_ request: FetchRequest, tag: UInt64) -> mocra_fetch_options {
         // Clamped to the range from zero to one day, which is the configuration's maximum.
         let totalMs = min(max(request.timeoutMs ?? configuration.timeoutMs, 0), 86_400_000)
-        let isIdempotent = Self.isIdempotent(request.method)
-        return unsafe mocra_fetch_options(
+        let isIdempotent = request.isIdempotent
+        var options = unsafe mocra_fetch_options(
             host: nil, host_length: 0, port: request.url.effectivePort, secure: request.url.isSecure,
             head: request.method == "HEAD",
             repeatable: request.resendsOverFreshConnection && isIdempotent, tag: tag,
@@ -197,15 +205,10 @@ extension RingLoop {
             media_bytes_max: UInt64(max(request.mediaBytesMax ?? 0, 0)), idempotent: isIdempotent,
             uses_search: request.usesSearchDomains || configuration.usesSearchDomains,
             keeps_encoded: request.keepsEncodedBody, may_send: nil,
-            may_send_context: nil, check: mocra_check(request.check))
-    }
-
-    /// RFC 9110 §9.2.2.
-    private static func isIdempotent(_ method: String) -> Bool {
-        switch method {
-        case "GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE": true
-        default: false
-        }
+            may_send_context: nil, check: mocra_check(request.check), decoding: MOCRA_DECODING_ALWAYS,
+            keeps_trailers: false, total_to_head: false, tells_refusal: false, unix_path: nil)
+        unsafe request.transfer?.apply(to: &options, timeoutMs: request.timeoutMs ?? totalMs)
+        return unsafe options
     }
 
     /// Dispatches a completion to its awaited fetch, upload, stream or batch.

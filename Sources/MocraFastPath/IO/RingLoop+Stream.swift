@@ -34,7 +34,8 @@ extension RingLoop {
         let tag = Self.streamBit | UInt64(state.lastStream)
         do throws(FetchError) {
             let token = try submit(request, tag: tag, ticket: nil, streams: true)
-            state.streams[tag] = LoopStream(token: token, mailbox: mailbox, upgrades: request.upgrades)
+            state.streams[tag] = LoopStream(
+                token: token, mailbox: mailbox, upgrades: request.upgrades, detaches: request.transfer != nil)
             state.fetchesInFlight += 1
             mailbox.tag = tag
         } catch {
@@ -68,6 +69,9 @@ extension RingLoop {
             let error =
                 completion.error == 0
                 ? nil : unsafe failed ?? FetchError(code: completion.error, detail: reasonText(response))
+            if stream.detaches, let response = unsafe response {
+                stream.mailbox.detach(unsafe TransferEnding(response))
+            }
             unsafe mocra_fetch_release(state.loop, completion.token)
             stream.mailbox.ended(error, isTruncated: isTruncated, keepsPieces: stream.upgrades)
         }
@@ -112,4 +116,6 @@ struct LoopStream {
     let token: UInt64
     let mailbox: StreamMailbox
     let upgrades: Bool
+    /// Whether its unread chunks are copied out of the loop's buffers when it ends.
+    let detaches: Bool
 }

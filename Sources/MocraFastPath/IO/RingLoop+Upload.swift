@@ -3,7 +3,9 @@ internal import CMocraIO
 
 extension RingLoop {
     /// Pushes the content of a fetch that was just started.
-    func startUpload(_ content: FetchContent, token: UInt64) {
+    /// - Parameter endsWithLastByte: Holds the last chunk of a known length back until the content has ended.
+    ///   Otherwise a server's response could precede the end, and look like that to an unfinished upload.
+    func startUpload(_ content: FetchContent, token: UInt64, endsWithLastByte: Bool) {
         let upload = Upload()
         state.uploads[token] = upload
         upload.task = Task(executorPreference: taskExecutor) { [self] in
@@ -17,6 +19,11 @@ extension RingLoop {
                     if let expected = left {
                         left = expected - bytes.count
                         if expected < bytes.count || isLast && expected > 0 { throw WrongLength() }
+                    }
+                    while endsWithLastByte, left == 0, !isLast {
+                        let more = try await content.next()
+                        if more?.isEmpty == false { throw WrongLength() }
+                        isLast = more == nil
                     }
                     if await !push(bytes, isLast: isLast, upload, token: token) { return }
                 }

@@ -57,3 +57,6 @@ extension URLError: CustomStringConvertible {
         return result + "\""
     }
 }
+
+/// A name for ``URLError`` that is not ambiguous beside Foundation's.
+public typealias WebURLError = URLError
