@@ -48,6 +48,10 @@ let package = Package(
         .library(name: "MocraFastPath", targets: ["MocraFastPath"]),
         .library(name: "MocraFastPathObservability", targets: ["MocraFastPathObservability"]),
         .library(name: "MocraFastPathTesting", targets: ["MocraFastPathTesting"]),
+        .library(name: "MocraClient", targets: ["MocraClient"]),
+        .library(name: "MocraClientFoundation", targets: ["MocraClientFoundation"]),
+        .library(name: "MocraClientLifecycle", targets: ["MocraClientLifecycle"]),
+        .library(name: "MocraClientNIO", targets: ["MocraClientNIO"]),
         .library(name: "MocraEngine", targets: ["MocraEngine"]),
         .library(name: "MocraBrowser", targets: ["MocraBrowser"]),
         .library(name: "MocraConnectors", targets: ["MocraConnectors"]),
@@ -104,11 +108,34 @@ let package = Package(
             ],
             swiftSettings: swiftSettings),
 
+        // Cookies, redirects, dates and forms, for both the client and the engine, which re-exports it.
+        .target(name: "MocraHTTPRules", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
+
+        // The HTTP client for services, and its adapters, each of which links one more library.
+        .target(
+            name: "MocraClient",
+            dependencies: [
+                "MocraFastPath", "MocraHTTPRules", .product(name: "HTTPTypes", package: "swift-http-types"),
+            ],
+            swiftSettings: swiftSettings),
+        .target(name: "MocraClientFoundation", dependencies: ["MocraClient"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraClientLifecycle",
+            dependencies: [
+                "MocraClient", .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+            ],
+            swiftSettings: swiftSettings),
+        .target(
+            name: "MocraClientNIO",
+            dependencies: ["MocraClient", .product(name: "NIOCore", package: "swift-nio")],
+            swiftSettings: swiftSettings),
+
         // Logs, metrics and traces of fetches, for services that have the three already.
         .target(
             name: "MocraFastPathObservability",
             dependencies: [
                 "MocraFastPath",
+                "MocraClient",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "Tracing", package: "swift-distributed-tracing"),
@@ -116,7 +143,9 @@ let package = Package(
             swiftSettings: swiftSettings),
 
         // What the tests of a service put in the place of a fetcher.
-        .target(name: "MocraFastPathTesting", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraFastPathTesting", dependencies: ["MocraFastPath", "MocraClient"],
+            swiftSettings: swiftSettings),
 
         // The HTML tokenizer: bytes in, ranges out.
         .target(name: "CMocraHTML", cSettings: hotCSettings),
@@ -140,7 +169,7 @@ let package = Package(
 
         // The engine's lower layers. Each re-exports those below it, and MocraEngine re-exports them all.
         .target(
-            name: "MocraSupport", dependencies: ["MocraFastPath", "CMocraCipher"],
+            name: "MocraSupport", dependencies: ["MocraFastPath", "MocraHTTPRules", "CMocraCipher"],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB", "CMocraStoreCipher"],
@@ -308,6 +337,27 @@ let package = Package(
                 .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
             ],
             swiftSettings: swiftSettings),
+        // Apart from the adapters' tests, so that a sanitizer's build does not need SwiftNIO.
+        .testTarget(
+            name: "ClientTests",
+            dependencies: ["MocraClient", "MocraClientFoundation", "MocraFastPathTesting", "TestSupport"],
+            exclude: ["support"], swiftSettings: swiftSettings),
+        .testTarget(
+            name: "ClientAdapterTests",
+            dependencies: [
+                "MocraClientFoundation", "MocraClientLifecycle", "MocraClientNIO", "MocraFastPathTesting",
+                "MocraFastPathObservability", "TestSupport", "LinkServiceExample",
+                .product(name: "InMemoryLogging", package: "swift-log"),
+                .product(name: "MetricsTestKit", package: "swift-metrics"),
+                .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
+            ],
+            swiftSettings: swiftSettings),
+        .executableTarget(
+            name: "LinkServiceExample",
+            dependencies: [
+                "MocraClient", "MocraClientLifecycle", "MocraClientNIO",
+                .product(name: "Hummingbird", package: "hummingbird"),
+            ], path: "examples/link-service/Sources/link-service", packageAccess: false),
         // A process with a store, for the tests that kill it.
         .executableTarget(
             name: "StoreChild", dependencies: ["MocraEngine", "MocraFastPath"], path: "Tests/StoreChild",

@@ -33,101 +33,29 @@ public enum FetchTracing: Sendable {
 public struct ObservedFetcher<Base: HTTPFetching>: HTTPFetching {
     /// The wrapped fetcher. Calls made on it directly are not observed.
     public let base: Base
-    private let logger: Logger?
-    private let metrics: FetchMetrics?
-    private let tracing: FetchTracing
+    private let observer: FetchObserver
 
     /// Wraps `base`. A nil logger or metrics value turns that output off.
     public init(
         _ base: Base, logger: Logger? = nil, metrics: FetchMetrics? = nil, tracing: FetchTracing = .system
     ) {
         self.base = base
-        self.logger = logger
-        self.metrics = metrics
-        self.tracing = tracing
+        observer = FetchObserver(logger: logger, metrics: metrics, tracing: tracing)
     }
 
     /// Fetches one response and copies it.
     /// - Errors: those of `base`.
     public func response(for request: FetchRequest) async throws(FetchError) -> FetchedResponse {
         var request = request
-        let span = begin(&request)
+        let span = observer.begin(&request)
         do throws(FetchError) {
             let response = try await base.response(for: request)
-            metrics?.record(response)
-            end(
-                span, request, status: response.status, isHTTP2: response.isHTTP2,
-                wireBytes: response.wireBytes, totalUs: response.timing.totalUs)
+            observer.end(span, request, response)
             return response
         } catch {
-            fail(span, request, error)
+            observer.fail(span, request, error)
             throw error
         }
-    }
-
-    private func begin(_ request: inout FetchRequest) -> (any Span)? {
-        let (tracer, instrument): (any Tracer, any Instrument)
-        switch tracing {
-        case .off: return nil
-        case .tracer(let given): (tracer, instrument) = (given, given)
-        case .system:
-            instrument = InstrumentationSystem.instrument
-            // No instrumentation is bootstrapped, so skip building a span.
-            if instrument is NoOpInstrument { return nil }
-            tracer = InstrumentationSystem.tracer
-        }
-        let span: any Span = tracer.startSpan(request.method, ofKind: .client)
-        if span.isRecording {
-            let url = request.url
-            let (method, port) = (request.method, Int(url.effectivePort))
-            span.updateAttributes { attributes in
-                attributes["http.request.method"] = method
-                attributes["url.full"] = Self.shown(url)
-                attributes["server.address"] = String(url.host)
-                attributes["server.port"] = port
-            }
-        }
-        instrument.inject(span.context, into: &request.headers, using: FieldInjector())
-        return span
-    }
-
-    private func end(
-        _ span: (any Span)?, _ request: FetchRequest, status: Int, isHTTP2: Bool, wireBytes: Int, totalUs: Int
-    ) {
-        logger?.debug(
-            "fetched",
-            metadata: [
-                "method": "\(request.method)", "url": "\(Self.shown(request.url))", "status": "\(status)",
-                "wire_bytes": "\(wireBytes)", "us": "\(totalUs)",
-            ])
-        guard let span else { return }
-        span.updateAttributes { attributes in
-            attributes["http.response.status_code"] = status
-            attributes["network.protocol.version"] = isHTTP2 ? "2" : "1.1"
-            if status >= 400 { attributes["error.type"] = "\(status)" }
-        }
-        if status >= 400 { span.setStatus(SpanStatus(code: .error)) }
-        span.end()
-    }
-
-    private func fail(_ span: (any Span)?, _ request: FetchRequest, _ error: FetchError) {
-        metrics?.record(error)
-        logger?.debug(
-            "fetch failed",
-            metadata: [
-                "method": "\(request.method)", "url": "\(Self.shown(request.url))",
-                "kind": "\(error.kind.rawValue)", "code": "\(error.code)", "message": "\(error.message)",
-            ])
-        guard let span else { return }
-        span.updateAttributes { $0["error.type"] = error.kind.rawValue }
-        span.recordError(error)
-        span.setStatus(SpanStatus(code: .error, message: error.message))
-        span.end()
-    }
-
-    /// Without credentials, and with the word REDACTED in the place of a query.
-    private static func shown(_ url: WebURL) -> String {
-        "\(url.origin)\(url.path)\(url.query == nil ? "" : "?REDACTED")"
     }
 }
 
@@ -136,16 +64,16 @@ extension ObservedFetcher where Base == Fetcher {
     /// - Errors: those of `Fetcher.fetch`.
     public func fetch(_ request: FetchRequest) async throws(FetchError) -> FetchResponse {
         var request = request
-        let span = begin(&request)
+        let span = observer.begin(&request)
         do throws(FetchError) {
             let response = try await base.fetch(request)
-            metrics?.record(response)
-            end(
+            observer.metrics?.record(response)
+            observer.end(
                 span, request, status: response.status, isHTTP2: response.isHTTP2,
                 wireBytes: response.wireBytes, totalUs: response.timing.totalUs)
             return response
         } catch {
-            fail(span, request, error)
+            observer.fail(span, request, error)
             throw error
         }
     }
@@ -157,26 +85,17 @@ extension ObservedFetcher where Base == Fetcher {
     /// - Errors: those of `Fetcher.stream`.
     public func stream(_ request: FetchRequest) async throws(FetchError) -> FetchStream {
         var request = request
-        let span = begin(&request)
+        let span = observer.begin(&request)
         do throws(FetchError) {
             let stream = try await base.stream(request)
-            metrics?.record(stream)
-            end(
+            observer.metrics?.record(stream)
+            observer.end(
                 span, request, status: stream.status, isHTTP2: stream.isHTTP2, wireBytes: 0,
                 totalUs: stream.timing.firstByteUs)
             return stream
         } catch {
-            fail(span, request, error)
+            observer.fail(span, request, error)
             throw error
         }
-    }
-}
-
-/// Writes a tracer's fields into a request; one that is there already is replaced.
-private struct FieldInjector: Injector {
-    func inject(_ value: String, forKey key: String, into fields: inout [HeaderField]) {
-        let name = key.lowercased()
-        fields.removeAll { $0.name.lowercased() == name }
-        fields.append(HeaderField(key, value))
     }
 }

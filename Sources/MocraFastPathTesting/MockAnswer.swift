@@ -1,4 +1,4 @@
-public import MocraFastPath
+public import MocraClient
 
 /// One scripted result of a `MockFetcher`.
 public struct MockAnswer: Sendable {
@@ -6,6 +6,12 @@ public struct MockAnswer: Sendable {
         case response(status: Int, headers: [HeaderField], body: [UInt8])
         case failure(FetchError)
         case made(@Sendable (FetchRequest) async throws(FetchError) -> FetchedResponse)
+        case stream(status: Int, headers: [HeaderField], trailers: [HeaderField], Source)
+    }
+
+    enum Source: Sendable {
+        case scripted(MockChunks)
+        case live(AsyncThrowingStream<[UInt8], any Error>)
     }
 
     let kind: Kind
@@ -27,6 +33,43 @@ public struct MockAnswer: Sendable {
     ) -> MockAnswer {
         .response(
             status, headers: [HeaderField("Content-Type", contentType)] + headers, body: Array(text.utf8))
+    }
+
+    /// A redirect.
+    public static func redirect(to location: String, status: Int = 302) -> MockAnswer {
+        .response(status, headers: [HeaderField("Location", location)])
+    }
+
+    /// A response whose chunks each arrive after `interval` on the mock's clock. It then ends with its
+    /// trailers, or with `failure`.
+    public static func stream(
+        _ chunks: [[UInt8]], status: Int = 200, headers: [HeaderField] = [], trailers: [HeaderField] = [],
+        interval: Duration = .zero, failure: FetchErrorKind? = nil
+    ) -> MockAnswer {
+        let script = MockChunks(chunks, interval: interval, failure: failure.map(FetchError.init(scripted:)))
+        return MockAnswer(.stream(status: status, headers: headers, trailers: trailers, .scripted(script)))
+    }
+
+    /// A response whose chunks the test yields while the code under test reads them. It serves one request,
+    /// and has no timeouts after its head.
+    public static func stream(
+        from chunks: AsyncThrowingStream<[UInt8], any Error>, status: Int = 200, headers: [HeaderField] = []
+    ) -> MockAnswer {
+        MockAnswer(.stream(status: status, headers: headers, trailers: [], .live(chunks)))
+    }
+
+    /// A response with server-sent events. `interval` and `failure` are as for a stream.
+    public static func events(
+        _ events: [ServerEvent], interval: Duration = .zero, failure: FetchErrorKind? = nil
+    ) -> MockAnswer {
+        let chunks = events.map { event in
+            let lines = event.data.utf8.split(separator: 0x0A, omittingEmptySubsequences: false)
+            let data = lines.map { "data: \(Substring($0))\n" }.joined()
+            return Array("event: \(event.type)\nid: \(event.id)\n\(data)\n".utf8)
+        }
+        return .stream(
+            chunks, headers: [HeaderField("Content-Type", "text/event-stream")], interval: interval,
+            failure: failure)
     }
 
     /// An error, thrown as the fetcher throws it.

@@ -13,7 +13,7 @@ internal import Synchronization
 ///
 /// Like a `Fetcher`, it rejects invalid requests, truncates bodies at `bodyBytesMax`, omits the body for
 /// HEAD, enforces the request's `timeoutMs`, and throws `.cancelled` in a cancelled task. Testing pooling,
-/// DNS, streamed responses or configuration limits needs a real server.
+/// DNS or configuration limits needs a real server. `FetchClient(mock:)` puts a whole client on top of it.
 /// - Isolation: any task, any number of them at once.
 public final class MockFetcher: HTTPFetching {
     /// A request that the mock received.
@@ -54,7 +54,7 @@ public final class MockFetcher: HTTPFetching {
         var requests: [Recorded] = []
     }
 
-    private let clock: any Clock<Duration>
+    let clock: any Clock<Duration>
     private let onUnexpected: (@Sendable (FetchRequest) -> Void)?
     private let state = Guarded(State())
 
@@ -110,6 +110,22 @@ public final class MockFetcher: HTTPFetching {
     /// - Errors: the scripted error; `.config` with code `MOCK_UNEXPECTED` if nothing is scripted; or a
     ///   `Fetcher`'s error for an invalid request, a cancelled task or a timeout.
     public func response(for request: FetchRequest) async throws(FetchError) -> FetchedResponse {
+        try await whole(for: request).0
+    }
+
+    /// The response with all of its body, and the source that a streamed body was read from.
+    func whole(for request: FetchRequest) async throws(FetchError) -> (FetchedResponse, MockBody?) {
+        var (response, body) = try await head(for: request)
+        while !response.isTruncated, let chunk = try await body?.next() {
+            response.body += chunk
+            response.wireBytes += chunk.count
+            Self.truncate(&response, for: request)
+        }
+        return (response, body)
+    }
+
+    /// The response, and the source of its body if that is streamed.
+    func head(for request: FetchRequest) async throws(FetchError) -> (FetchedResponse, MockBody?) {
         if Task.isCancelled { throw FetchError(scripted: .cancelled) }
         try request.checkFields()
         let body = try await Self.body(of: request)
@@ -129,7 +145,7 @@ public final class MockFetcher: HTTPFetching {
                 message: "MockFetcher has no response left for \(key): \(left)", isRetryable: false)
         }
         try await wait(answer.delay, timeoutMs: request.timeoutMs)
-        return try await Self.respond(answer, to: request)
+        return try await respond(answer, to: request)
     }
 
     private static func take(_ scripts: inout [Key: Script], _ key: Key) -> MockAnswer? {
@@ -170,23 +186,55 @@ public final class MockFetcher: HTTPFetching {
         if isLate { throw FetchError(scripted: .timeoutTotal) }
     }
 
-    private static func respond(
+    private func respond(
         _ answer: MockAnswer, to request: FetchRequest
-    ) async throws(FetchError) -> FetchedResponse {
+    ) async throws(FetchError) -> (FetchedResponse, MockBody?) {
+        var response = FetchedResponse(url: request.url)
+        var streamed: MockBody?
         switch answer.kind {
         case .failure(let error): throw error
-        case .made(let make): return try await make(request)
+        case .made(let make): return (try await make(request), nil)
         case .response(let status, let headers, let body):
-            var response = FetchedResponse(
+            response = FetchedResponse(
                 url: request.url, status: status, headers: headers, body: request.method == "HEAD" ? [] : body
             )
-            response.timing.totalUs = Int(answer.delay / .microseconds(1))
-            if let most = request.bodyBytesMax, most > 0, response.body.count > most {
-                response.body.removeSubrange(most...)
-                response.isTruncated = true
-            }
-            return response
+            Self.truncate(&response, for: request)
+        case .stream(let status, let headers, let trailers, let source):
+            (response.status, response.headers) = (status, headers)
+            guard request.method != "HEAD" else { break }
+            streamed = MockBody(trailers: trailers, pull(source, for: request, after: answer.delay))
         }
+        response.timing.totalUs = Int(answer.delay / .microseconds(1))
+        return (response, streamed)
+    }
+
+    private func pull(
+        _ source: MockAnswer.Source, for request: FetchRequest, after delay: Duration
+    ) -> MockBody.Pull {
+        switch source {
+        case .scripted(let chunks):
+            let timeoutMs = request.transfer?.timesOnlyHead == true ? nil : request.timeoutMs
+            return chunks.pull(
+                clock: clock, idle: request.transfer?.idleMs.map { .milliseconds($0) },
+                left: timeoutMs.map { .milliseconds($0) - delay })
+        case .live(let chunks):
+            let content = FetchContent(chunks)
+            return { () throws(FetchError) in
+                do {
+                    let chunk = try await content.next()
+                    try Task.checkCancellation()
+                    return chunk
+                } catch {
+                    throw error as? FetchError ?? FetchError(scripted: Task.isCancelled ? .cancelled : .reset)
+                }
+            }
+        }
+    }
+
+    private static func truncate(_ response: inout FetchedResponse, for request: FetchRequest) {
+        guard let most = request.bodyBytesMax, most > 0, response.body.count > most else { return }
+        response.body.removeSubrange(most...)
+        response.isTruncated = true
     }
 }
 

@@ -1,10 +1,6 @@
 package import MocraFastPath
 
-/// The rules of a redirect. Source: RFC 9110 §15.4, RFC 9110 §10.2.2; Fetch Standard, "HTTP-redirect fetch".
-package enum Redirects {
-    /// The statuses that are followed as redirects.
-    package static let statuses: Set<Int> = [301, 302, 303, 307, 308]
-
+extension Redirects {
     /// Resolves a Location header against the response's URL. Nil if it is not an http or https URL.
     package static func target(of location: String, from url: WebURL) -> WebURL? {
         do {
@@ -38,24 +34,11 @@ package enum Redirects {
         if !keepsBody, pending.request.method != "HEAD" {
             next.request.method = "GET"
             next.request.body = []
-            next.request.headers.removeAll { field in
-                let name = field.name.lowercased()
-                return name.hasPrefix("content-") || name == "idempotency-key"
-            }
+            next.request.headers.removeAll { isBoundToBody($0.name) }
         }
         if leavesOrigin {
             next.request.headers.removeAll { isBoundToOrigin($0.name) }
         }
         return next
-    }
-
-    /// Whether a header must be dropped on a cross-origin redirect: credentials, recognized by common names,
-    /// and headers that identify the origin or referrer.
-    package static func isBoundToOrigin(_ name: String) -> Bool {
-        let name = name.lowercased()
-        return switch name {
-        case "cookie", "host", "origin", "referer": true
-        default: name.hasSuffix("key") || ["auth", "token", "secret"].contains { name.contains($0) }
-        }
     }
 }

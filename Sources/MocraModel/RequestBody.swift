@@ -63,38 +63,7 @@ public struct FormPart: Sendable, Hashable {
     }
 }
 
-/// Encodes form data.
-package enum FormEncoding {
-    package static var type: String { "application/x-www-form-urlencoded" }
-
-    /// `name=value&name=value`.
-    ///
-    /// Source: URL Standard, section 5.2.
-    package static func text(
-        _ fields: [(key: String, value: String)], in encoding: URLQueryEncoding = .utf8
-    ) -> String {
-        let digits = Array("0123456789ABCDEF".utf8)
-        var text: [UInt8] = []
-        func append(_ part: String) {
-            for byte in encoding.bytes(of: part) {
-                switch byte {
-                case 48...57, 65...90, 97...122, UInt8(ascii: "*"), UInt8(ascii: "-"), UInt8(ascii: "."),
-                    UInt8(ascii: "_"):
-                    text.append(byte)
-                case UInt8(ascii: " "): text.append(UInt8(ascii: "+"))
-                default: text += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-                }
-            }
-        }
-        for (name, value) in fields {
-            if !text.isEmpty { text.append(UInt8(ascii: "&")) }
-            append(name)
-            text.append(UInt8(ascii: "="))
-            append(value)
-        }
-        return String(decoding: text, as: UTF8.self)
-    }
-
+extension FormEncoding {
     /// Encodes `multipart/form-data`. The boundary is derived from the content, so that identical requests
     /// are deduplicated.
     ///
@@ -112,10 +81,8 @@ package enum FormEncoding {
         var body: [UInt8] = []
         for part in parts {
             body += "--".utf8 + boundary
-            body += encoding.bytes(of: "\r\nContent-Disposition: form-data; name=\"\(escaped(part.name))\"")
-            if let filename = part.filename { body += "; filename=\"\(escaped(filename))\"".utf8 }
-            if let type = part.contentType { body += "\r\nContent-Type: \(oneLine(type))".utf8 }
-            body += "\r\n\r\n".utf8 + part.content + "\r\n".utf8
+            body += partHead(name: part.name, filename: part.filename, type: part.contentType, in: encoding)
+            body += part.content + "\r\n".utf8
         }
         body += "--".utf8 + boundary + "--\r\n".utf8
         return (body, "multipart/form-data; boundary=\(String(decoding: boundary, as: UTF8.self))")
@@ -123,21 +90,6 @@ package enum FormEncoding {
 
     private static func boundary(_ seed: URLFingerprint) -> [UInt8] {
         Array("mocra-\(String(seed.high, radix: 36))-\(String(seed.low, radix: 36))".utf8)
-    }
-
-    private static func escaped(_ text: String) -> String {
-        text.unicodeScalars.reduce(into: "") { escaped, character in
-            switch character {
-            case "\"": escaped += "%22"
-            case "\r": escaped += "%0D"
-            case "\n": escaped += "%0A"
-            default: escaped.unicodeScalars.append(character)
-            }
-        }
-    }
-
-    private static func oneLine(_ text: String) -> String {
-        String(String.UnicodeScalarView(text.unicodeScalars.filter { $0.value >= 32 }))
     }
 }
 

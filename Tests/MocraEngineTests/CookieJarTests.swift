@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraHTTPRules
 @testable import MocraModel
 
 private let now = WallClockInstant(milliseconds: 1_767_225_600_000)  // 2026-01-01T00:00:00Z

@@ -17,6 +17,7 @@ enum ArrowChecks {
     static let rule = "arrow"
 
     private static let observing = ["Sources/MocraFastPathObservability"]
+    private static let client = ["", "Foundation", "Lifecycle", "NIO"].map { "Sources/MocraClient" + $0 }
     private static let aboveCluster = ["Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench"]
     private static let commands = ["Sources/mocra", "Sources/mocra-mini"]
     private static let aboveEngine =
@@ -95,7 +96,7 @@ enum ArrowChecks {
             module: "NIO*", within: ["Sources"],
             only: [
                 "Sources/MocraDemoSite", "Sources/MocraNode", "Sources/MocraCluster/Raft",
-                "Sources/MocraCluster/TLS",
+                "Sources/MocraCluster/TLS", "Sources/MocraClientNIO",
             ]),
         ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/MocraBrokers/Kafka"]),
         ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/MocraBrokers/NATS"]),
@@ -106,7 +107,7 @@ enum ArrowChecks {
             module: "NIO*", within: ["Tests"],
             only: [
                 "Tests/MocraDemoSiteTests", "Tests/IntegrationTests", "Tests/TestSupport",
-                "Tests/MocraClusterTests",
+                "Tests/MocraClusterTests", "Tests/ClientAdapterTests",
             ]),
         ImportRule(
             module: "ArgumentParser", within: ["Sources", "Tests"],
@@ -126,11 +127,19 @@ enum ArrowChecks {
         ImportRule(
             module: "MocraFastPath", within: ["Sources"],
             only: observing + ["Sources/MocraFastPathTesting"] + besideEngine + layers.map { "Sources/" + $0 }
-                + aboveEngine),
+                + aboveEngine + client + ["Sources/MocraHTTPRules"]),
+        ImportRule(
+            module: "MocraHTTPRules", within: ["Sources"],
+            only: ["Sources/MocraClient", "Sources/MocraSupport"]),
+        ImportRule(
+            module: "MocraClient", within: ["Sources"],
+            only: client + observing + ["Sources/MocraFastPathTesting"]),
+        ImportRule(
+            module: "Foundation*", within: ["Sources/MocraClient", "Sources/MocraHTTPRules"], only: []),
         // What a service may have of its own; the fast path itself brings the types of HTTP alone.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],
-            only: ["Sources/MocraFastPath/IO", "Sources/MocraNode"]),
+            only: ["Sources/MocraFastPath/IO", "Sources/MocraClient", "Sources/MocraNode"]),
         ImportRule(module: "Logging", within: ["Sources"], only: observing + aboveEngine),
         ImportRule(module: "CoreMetrics", within: ["Sources"], only: observing),
         ImportRule(

@@ -12,7 +12,9 @@ enum DocumentationChecks {
     ]
 
     static func check(_ source: SourceText) -> [Violation] {
-        let folders = ["", "Testing", "Observability"].map { "Sources/MocraFastPath" + $0 }
+        let folders =
+            ["", "Testing", "Observability"].map { "Sources/MocraFastPath" + $0 }
+            + ["", "Foundation", "Lifecycle", "NIO"].map { "Sources/MocraClient" + $0 }
         guard source.language == .swift, folders.contains(where: source.isIn) else { return [] }
         var scopes = Scopes()
         return source.code.indices.compactMap { index in

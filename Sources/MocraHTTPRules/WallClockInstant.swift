@@ -1,7 +1,6 @@
-// Wall-clock time, for timestamps. Use `LoopInstant` to measure durations. The clock comes from Foundation
-// because, with several C modules, `timespec` belongs to whichever included time.h first.
+// Wall-clock time, for timestamps. Use `LoopInstant` to measure durations.
 
-import FoundationEssentials
+import MocraFastPath
 
 /// A moment in milliseconds since 1970-01-01T00:00:00Z.
 public struct WallClockInstant: Sendable, Hashable, Comparable {
@@ -13,7 +12,7 @@ public struct WallClockInstant: Sendable, Hashable, Comparable {
 
     /// The current time. State machines must take it as an argument instead.
     public static func now() -> WallClockInstant {
-        WallClockInstant(milliseconds: Int64((Date.now.timeIntervalSince1970 * 1_000).rounded(.down)))
+        WallClockInstant(milliseconds: wallClockMs())
     }
 
     public static func < (left: WallClockInstant, right: WallClockInstant) -> Bool {

@@ -1,5 +1,3 @@
-import MocraFastPath
-
 /// A parsed Set-Cookie header. The jar decides whether its sender may set it. Source: RFC 6265bis §5.6.
 struct SetCookie: Sendable, Equatable {
     typealias SameSite = Cookie.SameSite
@@ -76,7 +74,7 @@ struct SetCookie: Sendable, Equatable {
     private static func seconds(_ text: String) -> Int64? {
         let isNegative = text.hasPrefix("-")
         let digits = isNegative ? text.dropFirst() : text[...]
-        guard digits.utf8.allSatisfy({ ASCII.isDigit($0) }), !text.isEmpty else { return nil }
+        guard digits.utf8.allSatisfy({ 48...57 ~= $0 }), !text.isEmpty else { return nil }
         // A number that overflows counts as the maximum.
         return isNegative ? 0 : Int64(digits) ?? .max
     }
@@ -141,12 +139,12 @@ enum CookieDate {
     }
 
     private static func whole(_ part: Substring.UTF8View) -> Int? {
-        part.allSatisfy { ASCII.isDigit($0) } ? number(part, digits: 1...2) : nil
+        part.allSatisfy { 48...57 ~= $0 } ? number(part, digits: 1...2) : nil
     }
 
     /// The leading number, if its digit count is within `digits`.
     private static func number(_ token: Substring.UTF8View, digits: ClosedRange<Int>) -> Int? {
-        let found = token.prefix { ASCII.isDigit($0) }
+        let found = token.prefix { 48...57 ~= $0 }
         return digits.contains(found.count) ? Int(Substring(found)) : nil
     }
 }

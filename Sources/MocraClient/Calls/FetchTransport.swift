@@ -1,0 +1,99 @@
+internal import Synchronization
+
+/// Sends single requests for a client. The mock and the observer replace or wrap it, so that redirects,
+/// retries and limits work the same with them.
+package protocol FetchTransport: Sendable {
+    func load(_ request: FetchRequest) async throws(FetchError) -> (FetchedResponse, TransferEnding)
+    func open(_ request: FetchRequest) async throws(FetchError) -> OpenedResponse
+    func shutdown() async
+
+    /// The clock of deadlines and retries.
+    var now: LoopInstant { get }
+    func wait(ms: Int) async throws
+}
+
+extension FetchTransport {
+    package var now: LoopInstant { .now() }
+
+    package func wait(ms: Int) async throws { try await Task.sleep(for: .milliseconds(ms)) }
+}
+
+/// A response whose body is still to come.
+package struct OpenedResponse: Sendable {
+    /// With the headers as received.
+    package var head: FetchedResponse
+    /// Whether `source` removes a content coding.
+    package var isDecoded: Bool
+    package var source: any BodySource
+
+    package init(head: FetchedResponse, isDecoded: Bool, source: any BodySource) {
+        (self.head, self.isDecoded, self.source) = (head, isDecoded, source)
+    }
+}
+
+/// A streamed body. Dropping it ends the fetch.
+package protocol BodySource: Sendable {
+    /// The next non-empty chunk, or nil at the end. Calls must not overlap.
+    func next() async throws(FetchError) -> [UInt8]?
+    /// Valid once `next` has returned nil.
+    var ending: TransferEnding { get }
+    func cancel()
+}
+
+/// Owns a fetcher, and stops it when the last client or stream has gone.
+final class NetworkTransport: FetchTransport {
+    private let fetcher: Fetcher
+
+    init(_ configuration: FetchClient.Configuration) throws(FetchError) {
+        fetcher = try Fetcher(configuration.network, loops: configuration.loops)
+    }
+
+    deinit { fetcher.requestStop() }
+
+    func load(_ request: FetchRequest) async throws(FetchError) -> (FetchedResponse, TransferEnding) {
+        defer { withExtendedLifetime(self) {} }
+        return try await fetcher.transfer(request)
+    }
+
+    func open(_ request: FetchRequest) async throws(FetchError) -> OpenedResponse {
+        let stream = try await TransferStream(request, on: fetcher)
+        return OpenedResponse(
+            head: stream.head, isDecoded: stream.isDecoded, source: Source(stream: stream, owner: self))
+    }
+
+    func shutdown() async { await fetcher.shutdown() }
+
+    private struct Source: BodySource {
+        let stream: TransferStream
+        /// Keeps the loops running.
+        let owner: NetworkTransport
+
+        func next() async throws(FetchError) -> [UInt8]? { try await stream.next() }
+        var ending: TransferEnding { stream.ending }
+        func cancel() { stream.cancel() }
+    }
+}
+
+/// Starts on first use. If that fails, for example for lack of descriptors, the next call tries again.
+final class SharedTransport: FetchTransport {
+    private let started = Mutex<NetworkTransport?>(nil)
+
+    func load(_ request: FetchRequest) async throws(FetchError) -> (FetchedResponse, TransferEnding) {
+        try await network().load(request)
+    }
+
+    func open(_ request: FetchRequest) async throws(FetchError) -> OpenedResponse {
+        try await network().open(request)
+    }
+
+    func shutdown() async {}
+
+    private func network() throws(FetchError) -> NetworkTransport {
+        try started.withLock { started throws(FetchError) in
+            if let started { return started }
+            let network = try NetworkTransport(.untrustedURLs)
+            started = network
+            return network
+        }
+    }
+}

@@ -1,0 +1,130 @@
+extension FetchClient {
+    /// Subscribes to server-sent events. Each iteration of the result sends the request.
+    ///
+    /// The sequence ends with the response, or with status 204. It throws ``FetchStatusError`` for a status
+    /// other than 2xx, and otherwise `FetchError`.
+    /// - Parameters:
+    ///   - request: Its `timeout`, if any, applies to each connection.
+    ///   - reconnectsMax: How often in a row to send the request again, with `Last-Event-ID`, when the
+    ///     response ends or breaks. An event resets the count. The wait is the stream's `retry` field, or 3
+    ///     seconds.
+    ///   - eventBytesMax: The size of the largest event.
+    public func events(_ request: Request, reconnectsMax: Int = 0, eventBytesMax: Int = 1 << 20) -> Events {
+        Events(client: self, request: request, reconnectsMax: reconnectsMax, eventBytesMax: eventBytesMax)
+    }
+
+    /// The server-sent events of a request. An event that a response ends in the middle of is discarded, as
+    /// the standard requires.
+    public struct Events: AsyncSequence, Sendable {
+        fileprivate let client: FetchClient
+        fileprivate let request: Request
+        fileprivate let reconnectsMax: Int
+        fileprivate let eventBytesMax: Int
+
+        /// Returns an iterator, which connects when it is first asked for an event.
+        public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
+
+        /// An iterator over events.
+        public struct AsyncIterator: AsyncIteratorProtocol {
+            /// A server must not make its clients spin, or park them for longer than an hour.
+            private static let waitsMs = 50...3_600_000
+
+            private let events: Events
+            private var parser: ServerEventParser
+            private var body: BodyReader?
+            private var waitMs = 3_000
+            private var reconnects = 0
+            private var isOver = false
+
+            fileprivate init(_ events: Events) {
+                self.events = events
+                let lastID = events.request.headers.first { $0.isNamed("last-event-id") }?.value
+                parser = ServerEventParser(eventBytesMax: events.eventBytesMax, lastID: lastID ?? "")
+            }
+
+            /// Returns the next event, or nil at the end.
+            public mutating func next(
+                isolation actor: isolated (any Actor)? = #isolation
+            ) async throws -> ServerEvent? {
+                while !isOver {
+                    do {
+                        if let event = try await read() {
+                            reconnects = 0
+                            return event
+                        }
+                        if reconnects >= events.reconnectsMax { isOver = true }
+                    } catch {
+                        guard Self.isTransient(error), reconnects < events.reconnectsMax else {
+                            (isOver, body) = (true, nil)
+                            throw error
+                        }
+                    }
+                    body = nil
+                    if !isOver { try await pause() }
+                }
+                return nil
+            }
+
+            /// Whether a later connection may succeed.
+            private static func isTransient(_ error: any Error) -> Bool {
+                if let error = error as? FetchStatusError { return [502, 503, 504].contains(error.status) }
+                return (error as? FetchError)?.isRetryable == true
+            }
+
+            /// The next event of the current response, or nil at its end.
+            private mutating func read() async throws -> ServerEvent? {
+                if body == nil { body = try await connect() }
+                guard let body else { return nil }
+                while true {
+                    do {
+                        if let event = try parser.next() { return event }
+                    } catch {
+                        throw body.fail(error)
+                    }
+                    guard let chunk = try await body.next() else { return nil }
+                    parser.add(chunk)
+                }
+            }
+
+            private mutating func connect() async throws -> BodyReader? {
+                var request = events.request
+                if !request.headers.has("accept") {
+                    request.headers.append(HeaderField("Accept", "text/event-stream"))
+                }
+                request.headers.removeAll { $0.isNamed("last-event-id") }
+                if !parser.lastID.isEmpty {
+                    request.headers.append(HeaderField("Last-Event-ID", parser.lastID))
+                }
+                let stream = try await events.client.stream(request)
+                guard stream.isSuccess else {
+                    let body = try? await stream.body.first(bytes: 64 << 10)
+                    throw FetchStatusError(
+                        url: stream.url, status: stream.status, headers: stream.headers, body: body ?? [])
+                }
+                if stream.status == 204 {
+                    isOver = true
+                    return nil
+                }
+                let type = stream.header("content-type")?.prefix { $0 != ";" && $0 != " " }.lowercased()
+                guard type == "text/event-stream" else {
+                    throw stream.body.reader.fail(
+                        .final(.protocol, "NOT_EVENTS", "the response's type is not text/event-stream"))
+                }
+                return stream.body.reader
+            }
+
+            private mutating func pause() async throws(FetchError) {
+                reconnects += 1
+                waitMs = Swift.min(
+                    Swift.max(parser.retryMs ?? waitMs, Self.waitsMs.lowerBound), Self.waitsMs.upperBound)
+                parser = ServerEventParser(eventBytesMax: events.eventBytesMax, lastID: parser.lastID)
+                do {
+                    try await events.client.transport.wait(ms: waitMs)
+                } catch {
+                    isOver = true
+                    throw .cancelled
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,137 @@
+import MocraClient
+import TestSupport
+import Testing
+
+@Suite("Client: lifetime and misuse", .timeLimit(.minutes(5)))
+struct ClientLifetimeTests {
+    private static let endless: Script = [
+        .send(Script.head(200, [])), .sendRepeatedly(bytes("0123456789"), bytesMax: 1 << 40),
+    ]
+
+    @Test("a dropped client frees its thread and descriptors, but not before its stream")
+    func dropping() async throws {
+        let origin = try ScriptedOrigin { _ in .chunked(["a", "b"], pauseMs: 100) }
+        // No other test has this many loops.
+        let isRunning = { @Sendable in try threadNames().contains("mocra-loop-8") }
+        var stream: FetchClient.Stream? = try await makeClient { $0.loops = 9 }.stream(origin.url())
+        #expect(try await stream?.body.collect(upTo: 2) == bytes("ab"))
+        #expect(try isRunning())
+        withExtendedLifetime(stream) {}
+        stream = nil
+        #expect(try await eventually { try !isRunning() && origin.counts.open == 0 })
+    }
+
+    @Test("shutdown ends calls, and does not wait for streams that nobody reads")
+    func shutdown() async throws {
+        let origin = try ScriptedOrigin([
+            "/small": .html("small"), "/endless": Self.endless, "/hang": [.hold],
+        ])
+        let client = try makeClient()
+        let finished = try await client.stream(origin.url("/small"))
+        let unread = try await client.stream(origin.url("/endless"))
+        let waiting = Task { try await client.get(origin.url("/hang")) }
+        #expect(try await eventually { origin.requests.count == 3 })
+        await client.shutdown()
+        await client.shutdown()
+        #expect(try await finished.body.collect(upTo: 5) == bytes("small"))
+        #expect(try await failure { for try await _ in unread.body {} }.kind == .cancelled)
+        #expect(try await failure { try await waiting.value }.kind == .cancelled)
+        #expect(try await failure { try await client.get(origin.url()) }.code == "CLOSED")
+        #expect(try await failure { try await client.stream(origin.url()) }.code == "CLOSED")
+    }
+
+    @Test("a request's body may use its own client, or shut it down")
+    func reentrancy() async throws {
+        let origin = try ScriptedOrigin { .response(body: $0.method == "GET" ? bytes("copy") : $0.body) }
+        let client = try makeClient()
+        let copy = FetchClient.Body.stream(length: 4) { try await client.stream(origin.url()).body }
+        #expect(try await client.put(origin.url(), body: copy).text == "copy")
+        let stopping = FetchClient.Body.stream(length: 1) {
+            await client.shutdown()
+            return sequence([[1]])
+        }
+        #expect(try await failure { try await client.put(origin.url(), body: stopping) }.kind == .cancelled)
+    }
+
+    @Test("unread streams do not starve other calls")
+    func unreadStreams() async throws {
+        let origin = try ScriptedOrigin { .html($0.target) }
+        let client = try makeClient { $0.network.receiveBuffers = 4 }
+        var streams: [FetchClient.Stream] = []
+        for number in 0..<30 { streams.append(try await client.stream(origin.url("/\(number)"))) }
+        for (number, stream) in streams.enumerated() {
+            #expect(try await stream.body.collect(upTo: 9) == bytes("/\(number)"))
+        }
+    }
+
+    @Test("dropping, cancelling or cutting a stream closes its connection")
+    func abandoning() async throws {
+        let origin = try ScriptedOrigin { _ in Self.endless }
+        let client = try makeClient()
+        _ = try await client.stream(origin.url())
+        let (cancelled, cut) = (try await client.stream(origin.url()), try await client.stream(origin.url()))
+        cancelled.cancel()
+        #expect(try await cut.body.first(bytes: 12) == bytes("012345678901"))
+        #expect(try await eventually { origin.counts.open == 0 })
+        #expect(try await failure { try await cancelled.body.collect(upTo: 9) }.kind == .cancelled)
+        withExtendedLifetime((client, cut)) {}
+    }
+
+    @Test("of two concurrent readers one gets an error, and the other the body")
+    func twoReaders() async throws {
+        let isReleased = Locked(false)
+        let origin = try ScriptedOrigin { _ in
+            [
+                .send(Script.head(200, [("Content-Length", "1")])), .awaitCondition { isReleased.value },
+                .text("a"),
+            ]
+        }
+        let stream = try await makeClient().stream(origin.url())
+        @Sendable func read() async -> String {
+            defer { isReleased.set(true) }
+            do {
+                return "\(try await stream.body.collect(upTo: 1))"
+            } catch {
+                return error.code
+            }
+        }
+        async let one = read()
+        async let other = read()
+        #expect(await [one, other].sorted() == ["ARGUMENT", "[97]"])
+        withExtendedLifetime(origin) {}
+    }
+
+    @Test("with a window, many calls at once all succeed")
+    func window() async throws {
+        let origin = try ScriptedOrigin { .html($0.target) }
+        let client = try makeClient { ($0.network.window, $0.network.poolPerHost) = (FetchWindow(), 8) }
+        try await withThrowingDiscardingTaskGroup { group in
+            for number in 0..<200 {
+                group.addTask {
+                    let response = try await client.get(origin.url("/\(number)"))
+                    #expect(response.text == "/\(number)")
+                }
+            }
+        }
+    }
+
+    @Test("bad input gets an error that says what is wrong")
+    func badInput() async throws {
+        let origin = try ScriptedOrigin { _ in .response() }
+        let client = try makeClient()
+        #expect(try await failure { try await client.get("ftp://a.test/") }.code == "URL")
+        #expect(
+            try await failure { try await client.get(origin.url(), timeout: .seconds(-1)) }.kind
+                == .timeoutTotal)
+        let injected = try await failure {
+            try await client.get(origin.url(), headers: [.bearer("secret\r\nA: b")])
+        }
+        #expect(injected.kind == .config && !injected.message.contains("secret"))
+        let method = try await failure { try await client.send(.init(origin.url(), method: "GET\r\n")) }
+        #expect(method.kind == .config && !method.message.utf8.contains(10))
+        #expect(try await failure { try makeClient { $0.timeout = .zero } }.message.contains("timeout"))
+        #expect(try await failure { try makeClient { $0.bodyBytesMax = 0 } }.message.contains("bodyBytesMax"))
+        #expect(origin.requests.isEmpty)
+        #expect(try await client.get(origin.url(), timeout: .seconds(Int.max)).status == 200)
+    }
+}

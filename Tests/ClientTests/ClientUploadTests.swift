@@ -1,0 +1,153 @@
+import MocraClient
+import TestSupport
+import Testing
+
+@Suite("Client: request bodies", .timeLimit(.minutes(5)))
+struct ClientUploadTests {
+    @Test(
+        "a 2xx before the end of the upload is an error, and a refusal is a response",
+        arguments: [false, true])
+    func unfinished(http2: Bool) async throws {
+        let origin = try ScriptedOrigin(
+            onConnect: { [.awaitBytes] + .response($0 < 2 ? 200 : 413) + [.hold] }, answer: { _ in [.close] })
+        let nginx =
+            http2
+            ? try await http2Front(
+                of: origin, directives: "location /2 { return 200; } location /4 { return 413; }")
+            : nil
+        let (client, base) = (try await makeTLSClient(), nginx?.url() ?? origin.url(""))
+        let stalled = FetchClient.Body.stream(length: 10_000) { AsyncStream<[UInt8]> { _ in } }
+        #expect(
+            try await failure { try await client.post(base + "/2", body: stalled) }.code
+                == "UPLOAD_UNFINISHED")
+        let error = try await failure {
+            try await client.stream(.init(base + "/2", method: "POST", body: stalled)).body.collect(upTo: 9)
+        }
+        #expect(error.code == "UPLOAD_UNFINISHED")
+        #expect(try await client.post(base + "/4", body: stalled).status == 413)
+        withExtendedLifetime((origin, nginx)) {}
+    }
+
+    @Test("an upload whose sequence ends late is complete")
+    func lateEnd() async throws {
+        let origin = try ScriptedOrigin { .response(body: $0.body) }
+        let body = FetchClient.Body.stream(length: 3) {
+            sequence([bytes("abc"), []]).map { chunk in
+                // tidy: allow sleep because the server must have time to respond before the sequence ends.
+                if chunk.isEmpty { try await Task.sleep(for: .milliseconds(200)) }
+                return chunk
+            }
+        }
+        #expect(try await makeClient().post(origin.url(), body: body).text == "abc")
+    }
+
+    @Test("streamed POSTs survive a server that ends its HTTP/2 connections", arguments: [false, true])
+    func refusedStreams(once: Bool) async throws {
+        let origin = try ScriptedOrigin { .response(body: $0.body) }
+        let nginx = try await http2Front(of: origin, directives: "keepalive_requests 5;")
+        let client = try await makeTLSClient { $0.retry = .never }
+        try await withThrowingDiscardingTaskGroup { group in
+            for number in 0..<40 {
+                group.addTask {
+                    let chunks = [bytes("request "), bytes("\(number)")]
+                    let body: FetchClient.Body = once ? .once(sequence(chunks)) : .stream { sequence(chunks) }
+                    let response = try await client.post(nginx.url(), body: body)
+                    #expect(response.text == "request \(number)")
+                }
+            }
+        }
+        #expect(origin.requests.count == 40)
+    }
+
+    @Test("every kind of body is sent again after a retry and a 307")
+    func replays() async throws {
+        let (directory, content) = (try TemporaryDirectory(), noise(300_000))
+        let path = try directory.write("content", content)
+        let halves = [Array(content[..<1_000]), Array(content[1_000...])]
+        let bodies: [FetchClient.Body] = [
+            .bytes(content), .file(path), .stream(length: content.count) { sequence(halves) },
+            .once(sequence(halves), length: content.count),
+        ]
+        let client = try makeClient()
+        for body in bodies {
+            let origin = try ScriptedOrigin {
+                [.response(503), .redirect(307, to: "/b"), .response()][$0.index]
+            }
+            let response = try await client.put(origin.url(), body: body)
+            #expect(response.status == 200 && response.retries == 1)
+            #expect(
+                origin.requests.map { $0.method == "PUT" && isSame($0.body, content) } == [true, true, true])
+        }
+        withExtendedLifetime(directory) {}
+    }
+
+    @Test("a large body that can be read once is not resent, and not used by a second call")
+    func singleUse() async throws {
+        let origin = try ScriptedOrigin(["/busy": .response(503), "/moved": .redirect(308, to: "/busy")])
+        let (client, chunk) = (try makeClient(), noise(700_000))
+        func large() -> FetchClient.Body { .once(sequence([chunk, chunk, chunk]), length: 2_100_000) }
+        let body = large()
+        #expect(try await client.put(origin.url("/busy"), body: body).status == 503)
+        #expect(try await failure { try await client.put(origin.url("/busy"), body: body) }.kind == .config)
+        let moved = try await failure { try await client.put(origin.url("/moved"), body: large()) }
+        #expect(moved.code == "REDIRECT_BODY" && origin.requests.map(\.body.count) == [2_100_000, 2_100_000])
+    }
+
+    @Test("Python reads a form, a query and a multipart body")
+    func encodings() async throws {
+        let origin = try ScriptedOrigin { _ in .response() }
+        let (client, directory) = (try makeClient(), try TemporaryDirectory())
+        _ = try await client.post(origin.url(), body: .form(["q": "tea & café", "a=b": "+"]))
+        _ = try await client.get(origin.url("/?x=1#part"), query: ["q": "a&b #c"])
+        let parts: [FetchClient.Part] = [
+            .field("note", "one\r\n--two"), .file("a\"\r\nX: y", bytes: [0, 255], filename: "b\".bin"),
+            .file("disk", path: try directory.write("c.txt", "from disk"), type: "text/plain"),
+            .file("empty", path: try directory.write("d", "")),
+        ]
+        _ = try await client.post(origin.url(), body: .multipart(parts))
+        let (form, query, multipart) = (origin.requests[0], origin.requests[1], origin.requests[2])
+        #expect(form.header("content-type") == "application/x-www-form-urlencoded")
+        let message =
+            bytes("Content-Type: \(multipart.header("content-type") ?? "")\r\n\r\n") + multipart.body
+        let script = """
+            import email, sys, urllib.parse as u
+            print(ascii(u.parse_qsl(sys.argv[1])), u.parse_qsl(u.urlsplit(sys.argv[2]).query))
+            for p in email.message_from_bytes(open(sys.argv[3], "rb").read()).get_payload():
+                name = p.get_param("name", header="content-disposition")
+                print(name, p.get_filename(), p.get_payload(decode=True))
+            """
+        let arguments = [
+            String(decoding: form.body, as: UTF8.self), query.target, try directory.write("m", message),
+        ]
+        let result = try await run("/usr/bin/python3", ["-c", script] + arguments)
+        #expect(
+            result.standardOutput == #"""
+                [('q', 'tea & caf\xe9'), ('a=b', '+')] [('x', '1'), ('q', 'a&b #c')]
+                note None b'one\r\n--two'
+                a%22%0D%0AX: y b%22.bin b'\x00\xff'
+                disk c.txt b'from disk'
+                empty d b''
+
+                """#)
+    }
+
+    @Test("a body that cannot be produced fails the call, and the server gets no whole request")
+    func badBodies() async throws {
+        let origin = try ScriptedOrigin { _ in .response() }
+        let (client, directory) = (try makeClient(), try TemporaryDirectory())
+        for path in [directory.file("missing"), directory.path, "a\0b"] {
+            let error = try await failure { try await client.put(origin.url(), body: .file(path)) }
+            #expect(error.code == "FILE" && error.message.contains(path.debugDescription))
+        }
+        let bodies: [FetchClient.Body] = [
+            .stream(length: 3) { sequence([bytes("ab")]) },
+            .stream(length: 3) { sequence([bytes("abc"), [1]]) },
+            .stream(length: 3) { () -> AsyncStream<[UInt8]> in throw TestSupportError("no source") },
+            .once(AsyncThrowingStream<[UInt8], any Error> { throw TestSupportError("broken") }, length: 3),
+        ]
+        for body in bodies {
+            #expect(try await failure { try await client.put(origin.url(), body: body) }.code == "CONTENT")
+        }
+        #expect(origin.requests.isEmpty)
+    }
+}
