@@ -62,6 +62,12 @@ public final class FetchClient: Sendable {
     /// that.
     /// - Errors: as for ``send(_:)``. Reading the body throws the later ones.
     public func stream(_ request: Request) async throws(FetchError) -> Stream {
+        let stream = try await open(request)
+        try await stream.body.reader.confirmUpload()
+        return stream
+    }
+
+    private func open(_ request: Request) async throws(FetchError) -> Stream {
         var call = try Call(request, client: self, streams: true)
         defer { call.upload?.close() }
         while true {

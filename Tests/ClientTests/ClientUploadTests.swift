@@ -28,6 +28,20 @@ struct ClientUploadTests {
         withExtendedLifetime((origin, nginx)) {}
     }
 
+    @Test("a stream reports an unfinished upload before its response looks complete", arguments: ["", "ok"])
+    func unfinishedStream(text: String) async throws {
+        let origin = try ScriptedOrigin(
+            onConnect: { _ in [.awaitBytes] + .response(body: bytes(text)) + [.hold] },
+            answer: { _ in [.close] })
+        let stalled = FetchClient.Body.stream(length: 10_000) { AsyncStream<[UInt8]> { _ in } }
+        let error = try await failure {
+            let stream = try await makeClient().stream(.init(origin.url(), method: "PUT", body: stalled))
+            return try await stream.body.first(bytes: text.count)
+        }
+        #expect(error.code == "UPLOAD_UNFINISHED")
+        withExtendedLifetime(origin) {}
+    }
+
     @Test("an upload whose sequence ends late is complete")
     func lateEnd() async throws {
         let origin = try ScriptedOrigin { .response(body: $0.body) }

@@ -29,6 +29,13 @@ package struct OpenedResponse: Sendable {
     package init(head: FetchedResponse, isDecoded: Bool, source: any BodySource) {
         (self.head, self.isDecoded, self.source) = (head, isDecoded, source)
     }
+
+    /// The number of bytes that `source` yields, if the head says so.
+    var length: Int? {
+        if head.status == 204 { return 0 }
+        guard !isDecoded, !head.headers.has("transfer-encoding") else { return nil }
+        return head.header("content-length").flatMap { Int($0) }
+    }
 }
 
 /// A streamed body. Dropping it ends the fetch.

@@ -107,10 +107,20 @@ final class BodyReader: Sendable {
     private let limits: BodyLimits
     /// The request's body, which may still be on its way.
     private let upload: RecordedUpload?
+    /// The body's length, if it is known and the response reports an upload as successful. Whoever has that
+    /// many bytes may stop reading, so the end is checked before the last of them are returned.
+    private let confirmsAt: Int?
     private let state = Mutex(State())
 
     init(_ opened: OpenedResponse, limits: BodyLimits, upload: RecordedUpload?) {
         (source, status, self.limits, self.upload) = (opened.source, opened.head.status, limits, upload)
+        let isConfirmed = limits.hasUpload && 200...299 ~= status
+        confirmsAt = isConfirmed ? opened.length : nil
+    }
+
+    /// Fails if a response without a body has cut its upload short. Nobody would read it to find out.
+    func confirmUpload() async throws(FetchError) {
+        if confirmsAt == 0 { _ = try await next() }
     }
 
     deinit { upload?.close() }
@@ -137,7 +147,9 @@ final class BodyReader: Sendable {
         defer { state.withLock { $0.isBusy = false } }
         do throws(FetchError) {
             if Task.isCancelled { throw .cancelled }
-            return try accept(try await source.next())
+            guard let chunk = try accept(try await source.next()) else { return nil }
+            guard let confirmsAt, state.withLock({ $0.bytes }) == confirmsAt else { return chunk }
+            return chunk + (try accept(try await source.next()) ?? [])
         } catch {
             throw fail(error)
         }
