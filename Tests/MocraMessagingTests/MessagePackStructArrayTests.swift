@@ -84,6 +84,31 @@ struct MessagePackStructArrayTests {
         #expect(try decoder.decode(Shape.self, from: bytes) == .circle(radius: 2))
     }
 
+    @Test func twoTypesOfKeysCannotShareAnArray() {
+        struct Flattened: Decodable {
+            init(from decoder: any Decoder) throws {
+                _ = try decoder.container(keyedBy: Key.self).decode(Int.self, forKey: .first)
+                _ = try Point(from: decoder)
+            }
+        }
+        #expect(throws: DecodingError.self) { try decoder.decode(Flattened.self, from: [0x93, 1, 0xc0, 2]) }
+    }
+
+    @Test func aTypeMayTryAnotherAfterAnArrayWasRefused() throws {
+        struct Wrapper: Decodable {
+            init(from decoder: any Decoder) throws { _ = try Shape(from: decoder) }
+        }
+        struct Either: Decodable {
+            let point: Point?
+
+            init(from decoder: any Decoder) throws {
+                let value = try decoder.singleValueContainer()
+                point = (try? value.decode(Wrapper.self)) == nil ? try value.decode(Point.self) : nil
+            }
+        }
+        #expect(try decoder.decode(Either.self, from: [0x93, 1, 0xc0, 2]).point == Point(x: 1, y: 2))
+    }
+
     @Test func whatHasNoPositionIsAnError() {
         let twice = Forwarding {
             var fields = $0.container(keyedBy: Key.self)

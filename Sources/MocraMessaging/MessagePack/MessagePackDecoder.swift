@@ -41,9 +41,7 @@ public struct MessagePackDecoder: Sendable {
         } catch {
             throw DecodingError(error, decoding: Any.self, at: [])
         }
-        let value = try ValueDecoder(source, index: 0, parent: nil, key: nil).decode(type, at: 0, nil)
-        if let failure = source.failure { throw failure }
-        return value
+        return try ValueDecoder(source, index: 0, parent: nil, key: nil).decode(type, at: 0, nil)
     }
 
     /// Copies `input` and decodes it.
@@ -68,6 +66,8 @@ final class ValueDecoder: Decoder {
     private let depth: Int
     /// The type being decoded, or nil for a nested container.
     private var valueType: Any.Type?
+    /// For an array that is read as a struct: the type of the keys that number its elements.
+    private var fieldKeys: Any.Type?
 
     init(_ source: DecodingSource, index: Int, parent: ValueDecoder?, key: (any CodingKey)?) {
         self.source = source
@@ -112,9 +112,22 @@ final class ValueDecoder: Decoder {
             let text = "MessagePack, byte \(source.values[index].offset): \(error.reason)"
             throw DecodingError.dataCorrupted(.init(codingPath: path(key()), debugDescription: text))
         }
-        let decoder = key().map { inner(index, $0) } ?? self
-        decoder.valueType = type
-        return try Value(from: decoder)
+        return try (key().map { inner(index, $0) } ?? self).make(type)
+    }
+
+    /// A failed attempt leaves nothing behind, because the caller may try another type.
+    private func make<Value: Decodable>(_ type: Value.Type) throws -> Value {
+        let (outerType, outerKeys, outerFailure) = (valueType, fieldKeys, source.failure.take())
+        defer { (valueType, source.failure) = (outerType, outerFailure) }
+        valueType = type
+        do {
+            let value = try Value(from: self)
+            if let failure = source.failure { throw failure }
+            return value
+        } catch {
+            fieldKeys = outerKeys
+            throw source.failure ?? error
+        }
     }
 
     /// Reads a value that needs no decoder of its own. Returns nil for any other.
@@ -138,6 +151,15 @@ final class ValueDecoder: Decoder {
         let isPositional =
             source.kind(index) == .array && source.settings.readsStructsFromArrays && Key.hasFieldPositions
             && valueType.flatMap(TypeKind.init) != .enumeration
+        if isPositional {
+            // Both types would count their positions from the first element.
+            guard fieldKeys == nil || fieldKeys == type else {
+                let text = "a type that uses two types of keys needs a map, but found an array"
+                throw DecodingError.typeMismatch(
+                    [String: Any].self, .init(codingPath: codingPath, debugDescription: text))
+            }
+            fieldKeys = type
+        }
         do {
             try enter(isArray: isPositional)
             let fields = try FieldIndex(source, at: index, count: elementCount, isPositional: isPositional)
