@@ -416,7 +416,9 @@ void connection_settle(mocra_loop *loop, connection *item) {
     run_actions(loop, item, update);
 }
 
-static int connect_error(int error) {
+static int connect_error(const connection *item, int error) {
+    // TCP would send its SYN again, but a Unix socket refuses at once when its backlog is full.
+    if (error == -EAGAIN && item->address.any.sa_family == AF_UNIX) return MOCRA_ERR_SOCKET_BUSY;
     switch (-error) {
     case ECONNREFUSED:
     case ENOENT:  // of a Unix socket
@@ -439,7 +441,7 @@ static void on_connected(mocra_loop *loop, connection *item, int result) {
     item->connecting = false;
     if (item->machine.state != MOCRA_CONNECTION_CONNECTING) return;
     mocra_connection_event event = {.type = MOCRA_EVENT_CONNECTED};
-    int error = result < 0 ? connect_error(result) : race_won(loop, item);
+    int error = result < 0 ? connect_error(item, result) : race_won(loop, item);
     if (result >= 0 && loop->window.path != NULL) window_connected(loop, item);
     if (error != MOCRA_OK) event = (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = error};
     connection_event(loop, item, event);

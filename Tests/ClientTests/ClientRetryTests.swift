@@ -1,3 +1,4 @@
+import Glibc
 import MocraClient
 import MocraFastPathTesting
 import TestSupport
@@ -5,6 +6,29 @@ import Testing
 
 @Suite("Client: retries and the deadline", .timeLimit(.minutes(5)))
 struct ClientRetryTests {
+    @Test("a POST waits for a Unix socket whose backlog is full")
+    func busySocket() async throws {
+        let directory = try TemporaryDirectory()
+        let path = directory.file("busy.sock")
+        let listener = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0)
+        defer { close(listener) }
+        var address = sockaddr_un()
+        address.sun_family = sa_family_t(AF_UNIX)
+        unsafe withUnsafeMutableBytes(of: &address.sun_path) { unsafe $0.copyBytes(from: path.utf8) }
+        let bound = unsafe withUnsafeBytes(of: address) {
+            unsafe bind(listener, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
+        }
+        try #require(bound == 0 && listen(listener, 0) == 0)
+        // Nothing accepts, so the first connection fills the backlog for good.
+        let client = try makeClient { $0.unixSocket = path }
+        for _ in 0..<3 {
+            let error = try await failure {
+                try await client.post("http://a.test/", timeout: .milliseconds(200))
+            }
+            #expect(error.kind == .timeoutTotal)
+        }
+    }
+
     private let url = "https://a.test/"
     private let clock = ManualClock()
     private let mock: MockFetcher

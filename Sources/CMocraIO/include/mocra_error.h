@@ -30,6 +30,7 @@
     X(21, CONNECT_UNREACHABLE, "connect", true, "the host or network is unreachable")                     \
     X(22, CONNECT_FAILED, "connect", true, "the connection failed")                                       \
     X(23, CONNECT_TIMEOUT, "timeout_connect", true, "no connection within the connect timeout")           \
+    X(24, SOCKET_BUSY, "connect", true, "the Unix socket's queue of connections is full")                 \
     X(30, TLS_UNTRUSTED, "tls", false,                                                                    \
       "the certificate does not chain to a trusted authority (a CA file can add one)")                    \
     X(31, TLS_EXPIRED, "tls", false, "the certificate has expired or is not yet valid")                   \

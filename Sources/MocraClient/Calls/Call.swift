@@ -17,6 +17,8 @@ struct Call {
     private let timeoutMs: Int
     private let deadline: LoopInstant
     private var refusals = 0
+    /// When to stop waiting for a Unix socket whose backlog is full.
+    private var busyDeadline: LoopInstant?
     private var hasUpload = false
     private(set) var history = History()
     /// Set for a body that can be read only once.
@@ -48,6 +50,7 @@ struct Call {
     private var remainingMs: Int {
         let isAtStart =
             history.retries == 0 && refusals == 0 && history.redirects.isEmpty && request.body.isEmpty
+            && busyDeadline == nil
         if isAtStart || client.configuration.network.window != nil { return timeoutMs }
         return client.transport.now.milliseconds(to: deadline)
     }
@@ -97,7 +100,9 @@ struct Call {
             return
         }
         var error = error
-        if error.isRetryable, error.kind != .timeoutTotal, let waitMs = takeRetry(askedMs: 0) {
+        if error.isRetryable, error.kind != .timeoutTotal,
+            let waitMs = busyWaitMs(after: error) ?? takeRetry(askedMs: 0)
+        {
             do {
                 return try await wait(ms: waitMs)
             } catch let cancelled {
@@ -109,6 +114,15 @@ struct Call {
         if let first = history.redirects.first { error.message += " (redirected from \(first.shown))" }
         if history.retries > 0 { error.message += " (\(history.retries + 1) attempts)" }
         throw error.describing(request.method, request.url)
+    }
+
+    /// The wait before connecting to a busy Unix socket again, for as long as connecting may take.
+    private mutating func busyWaitMs(after error: FetchError) -> Int? {
+        guard error.code == "SOCKET_BUSY" else { return nil }
+        let now = client.transport.now
+        let end = busyDeadline ?? now.advanced(byMs: client.configuration.network.connectTimeoutMs)
+        busyDeadline = end
+        return now < end && rewinds() ? .random(in: 5...50) : nil
     }
 
     /// Whether the body can be sent again. If so, nothing of it is discarded until that has begun.
