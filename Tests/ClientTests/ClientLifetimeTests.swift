@@ -40,6 +40,21 @@ struct ClientLifetimeTests {
         #expect(try await failure { try await client.stream(origin.url()) }.code == "CLOSED")
     }
 
+    @Test("a shutdown ends the wait before a reconnection", .timeLimit(.minutes(5)))
+    func shutdownWhileWaiting() async throws {
+        let text = "retry: 3600000\ndata: a\n\n"
+        let head = [("Content-Type", "text/event-stream"), ("Content-Length", String(text.utf8.count))]
+        let origin = try ScriptedOrigin { _ in [.send(Script.head(200, head) + bytes(text))] }
+        let client = try makeClient()
+        let error = try await failure {
+            for try await _ in try client.events(.init(origin.url()), reconnectsMax: 1) {
+                await client.shutdown()
+            }
+        }
+        #expect(error.kind == .cancelled && !Task.isCancelled)
+        withExtendedLifetime(origin) {}
+    }
+
     @Test("a request's body may use its own client, or shut it down")
     func reentrancy() async throws {
         let origin = try ScriptedOrigin { .response(body: $0.method == "GET" ? bytes("copy") : $0.body) }

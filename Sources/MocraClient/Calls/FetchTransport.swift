@@ -50,6 +50,8 @@ package protocol BodySource: Sendable {
 /// Owns a fetcher, and stops it when the last client or stream has gone.
 final class NetworkTransport: FetchTransport {
     private let fetcher: Fetcher
+    /// The waits before retries and reconnections, which a shutdown ends. Nil after it.
+    private let waits = Mutex<Set<Task<Void, any Error>>?>([])
 
     init(_ configuration: FetchClient.Configuration) throws(FetchError) {
         fetcher = try Fetcher(configuration.network, loops: configuration.loops)
@@ -68,7 +70,21 @@ final class NetworkTransport: FetchTransport {
             head: stream.head, isDecoded: stream.isDecoded, source: Source(stream: stream, owner: self))
     }
 
-    func shutdown() async { await fetcher.shutdown() }
+    func wait(ms: Int) async throws {
+        let sleep = Task { try await Task.sleep(for: .milliseconds(ms)) }
+        if waits.withLock({ $0?.insert(sleep) == nil }) { sleep.cancel() }
+        defer { waits.withLock { _ = $0?.remove(sleep) } }
+        try await withTaskCancellationHandler {
+            try await sleep.value
+        } onCancel: {
+            sleep.cancel()
+        }
+    }
+
+    func shutdown() async {
+        for sleep in waits.withLock({ $0.take() }) ?? [] { sleep.cancel() }
+        await fetcher.shutdown()
+    }
 
     private struct Source: BodySource {
         let stream: TransferStream
