@@ -50,7 +50,6 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
     @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
     @OptionGroup(title: "Recrawling") var changeOptions: ChangeOptions
-    @OptionGroup(title: "Configuration") var settings: SettingOptions
     @OptionGroup(title: "Reporting") var reporting: ReportOptions
 
     package static let commonOptions = [

@@ -82,8 +82,8 @@ struct PageLoader {
         if let reserved = summary.warnings.first(where: { $0.code == CrawlWarning.usageReservedCode }) {
             return HumanText.printable(reserved.example)
         }
-        let notice =
-            failure.map { (url: $0.url.href, kind: $0.cause.kind.rawValue, message: $0.cause.message) }
+        let notice: (url: String, kind: String, message: String)? =
+            failure.map { ($0.url.href, $0.cause.kind.rawValue, $0.cause.message) }
             ?? summary.notices.last { !$0.url.isEmpty }.map { ($0.url, $0.kind, $0.message) }
         guard let notice else {
             let cause = summary.warnings.first.map { "\($0.cause); \($0.remedy)" }

@@ -88,8 +88,8 @@ struct DeclaredNode: Sendable {
             }
             return [try request(DeclaredInput())]
         }
-        return BareDomains(starts.bareDomains).marking(
-            try starts.urls.map { try request(to: $0, DeclaredInput()) })
+        let pages = try starts.urls.map { try request(to: $0, DeclaredInput()) }
+        return try BareDomains(starts.bareDomains).marking(pages)
             + starts.sitemaps.map { url in
                 var sitemap = SiteSitemap.request(url, level: 0, pages: key)
                 sitemap.headers = try request(to: url, DeclaredInput()).headers

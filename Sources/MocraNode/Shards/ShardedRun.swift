@@ -60,10 +60,8 @@ struct ShardedRun {
     /// Returns when the run has ended or the task is cancelled.
     mutating func coordinate() async {
         let (id, log) = (record.id, context.log.about(record))
-        log.info(
-            "run \(id) \(record.starts > 1 ? "resumed" : "started")"
-                + " on \(HumanText.count(context.count, "shard"))"
-        )
+        let shards = HumanText.count(context.count, "shard")
+        log.info("run \(id) \(record.starts > 1 ? "resumed" : "started") on \(shards)")
         await report(.active)
         var reportedAt = LoopInstant.now()
         var endingSince: LoopInstant?
@@ -90,10 +88,8 @@ struct ShardedRun {
         if end.state == .failed { context.runCounts.runFailed() }
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
-        log.info(
-            "run \(id) \(end.state)\(reason): \(HumanText.count(figures.pages, "page")),"
-                + " \(HumanText.count(figures.items, "item"))"
-        )
+        let (pages, items) = (HumanText.count(figures.pages, "page"), HumanText.count(figures.items, "item"))
+        log.info("run \(id) \(end.state)\(reason): \(pages), \(items)")
     }
 
     /// A node that is back with its disk has lost nothing, and finishes its output by itself.

@@ -37,7 +37,7 @@ struct SteeredCrawl: ParsableArguments {
     private var isNode: Bool { crawl.state == nil && node.isGiven }
 
     func validate() throws {
-        guard crawl.state == nil || node.api == nil else {
+        guard crawl.state == nil || node.access.api == nil else {
             throw ValidationError("--state and --api both select the crawl: use only one")
         }
     }

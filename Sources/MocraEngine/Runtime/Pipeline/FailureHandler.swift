@@ -17,7 +17,7 @@ struct FailureHandler: Sendable {
         // The run is being aborted, and the page stays queued as if it had not begun.
         if failure.kind == .cancelled { return .putBack() }
         if failure.concernsSite, let verdict = await lane.pipeline.failed(failure, attempt) { return verdict }
-        let (id, progress, random) = (attempt.id, lane.attempts(attempt.id), lane.random.next())
+        let (progress, random) = (lane.attempts(attempt.id), lane.random.next())
         let decision = lane.classifier.failed(failure, progress, random: random, at: .now())
         if case .fail = decision.step, let provisional,
             let afterMs = lane.reachability.confirmer.lastChanceMs(
