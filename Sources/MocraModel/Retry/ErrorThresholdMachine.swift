@@ -85,7 +85,8 @@ extension ErrorThresholdMachine.Stop: CustomStringConvertible {
             "\(errors) consecutive failures not caused by a site, most recently \(last.rawValue)"
                 + " (crawler.task_max_errors)"
         case .module(_, let errors, let last):
-            "the module failed \(HumanText.count(errors, "time")) in a row, most recently with \(last.rawValue)"
+            "the module failed \(HumanText.count(errors, "time")) in a row,"
+                + " most recently with \(last.rawValue)"
                 + " (crawler.module_max_errors, or the module's own limit)"
         case .threads(_, let count):
             "the module hung on \(HumanText.count(count, "page")), each of which still blocks a thread"

@@ -80,7 +80,8 @@ package struct ResponseClassifier: Sendable {
                 FetchFailure(
                     kind: .redirectLoop,
                     message:
-                        "more than \(HumanText.count(maxRedirects, "redirect")) in a row: the site may have a redirect loop;"
+                        "more than \(HumanText.count(maxRedirects, "redirect")) in a row:"
+                        + " the site may have a redirect loop;"
                         + " otherwise raise download_config.max_redirects", isRetryable: false),
                 progress, random: random, at: now)
         }
