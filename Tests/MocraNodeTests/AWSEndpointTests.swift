@@ -11,6 +11,8 @@ import Testing
         ("us-isob-east-1", "sc2s.sgov.gov"),
     ])
     func `each partition has its own domain`(region: String, domain: String) {
-        #expect(AWSEnvironment.standardEndpoint(of: "s3", in: region) == "https://s3.\(region).\(domain)")
+        #expect(
+            AWSEnvironment.standardEndpoint(of: "s3", in: region, usesFIPS: false)
+                == "https://s3.\(region).\(domain)")
     }
 }

@@ -27,7 +27,9 @@ private struct Simulation {
     var unacknowledged: Set<Int64> = []
     var running: [String: [BrokerTask]] = [:]
     var finished: [(id: String, tick: Int)] = []
-    var (tick, offset, deliveries): (Int, Int64, Int) = (0, 0, 0)
+    var tick = 0
+    var offset: Int64 = 0
+    var deliveries = 0
 
     mutating func publish(_ make: (Int64) -> BrokerMessage) {
         unread.append(make(offset))
@@ -99,7 +101,8 @@ private struct Simulation {
         try node.advance(seconds: 200) { _ in 1 }
         #expect(node.finished.count >= 205 && node.deliveries < 1_000)
         // Older tasks go first, apart from a batch that overtakes another.
-        #expect(node.finished.compactMap { Int($0.id) }.count { $0 < 400 } > 190)
+        let early = node.finished.compactMap { Int($0.id) }.filter { $0 < 400 }
+        #expect(early.count > 190)
 
         try node.advance(seconds: 400) { _ in 500 }
         #expect(Set(node.finished.map(\.id)).count == 16_001 && node.finished.count == 16_001)

@@ -1,4 +1,5 @@
 internal import CLibArchive
+internal import Glibc
 internal import MocraEngine
 
 /// Streams a zstd file, or the one list in a ZIP archive. It never seeks, so a pipe works too.
@@ -74,6 +75,13 @@ internal import MocraEngine
 
     /// Advances to the next entry that may be a list, and returns its name.
     private func nextList() throws(TextFileError) -> String? {
+        // In the C locale, libarchive drops a name that is not ASCII.
+        let locale = unsafe newlocale(1 << LC_CTYPE, "C.UTF-8", nil)
+        let earlier = unsafe uselocale(locale)
+        defer {
+            unsafe uselocale(earlier)
+            if unsafe locale != nil { unsafe freelocale(locale) }
+        }
         while true {
             var entry: OpaquePointer?
             let status = unsafe archive_read_next_header(archive, &entry)

@@ -243,7 +243,8 @@ def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     home = ["http://plain.test/", "http://plain.test/a"]
     assert crawled("plain.test", "broken.test", *secrets) == home
     assert crawled("--from", write(lab, "list.txt", "plain.test\n"), *secrets) == home
-    assert crawled("plain.test", "--sitemap") == [*home, "http://plain.test/listed"]
+    listed = ["http://plain.test/listed", "http://plain.test/sitemap.xml"]
+    assert crawled("plain.test", "--sitemap") == home + listed
     assert crawled("https://plain.test/", code=1) == []
     # A list of this length is streamed from its copy.
     long = "http://plain.test/a\n" * 10_001 + "plain.test/listed\n"
