@@ -494,6 +494,7 @@ extension RunSummary {
         switch outcome {
         // No page succeeded, which a script that uses the output must notice.
         case .completed where statusClasses[2] + (progress.changes?.notModified ?? 0) == 0: Ending.failed
+        case .completed where warnings.contains(where: { $0.code == "output_kept" }): Ending.failed
         case .completed where ledger.dead > 0 || itemsRefused > 0: Ending.deadLetters
         case .completed: warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
         // Work remains for a resume.

@@ -18,6 +18,10 @@ struct PageLoader {
         configuration.frontier.trapGuard = false
         configuration.node.ioThreads = 1
         configuration.node.parserThreads = 1
+        // The limit keeps crawls out of traps, and a signed URL can be longer.
+        if configuration.frontier.maxURLLength == defaults.frontier.maxURLLength {
+            configuration.frontier.maxURLLength = 65_536
+        }
         // Somebody is waiting, and the defaults are made for crawls.
         if configuration.politeness.delayMs == defaults.politeness.delayMs {
             configuration.politeness.delayMs = 0

@@ -44,24 +44,50 @@ struct JSONSeedLayout {
         if entry.kind == .string { return (entry.text, nil) }
         // Entries may differ, or the sample may have had none with a URL.
         let own = path.flatMap { Self.value(at: $0, in: entry) == nil ? nil : $0 }
-        guard let path = own ?? JSONSeedLayout([entry]).path, let value = Self.value(at: path, in: entry),
+        guard let path = own ?? otherPath(in: entry), let value = Self.value(at: path, in: entry),
             !value.isNull
         else { return nil }
         return (value.text, path.count == 1 ? path[0] : nil)
     }
 
+    /// For an entry without the usual member. Its logo or its feed must not stand in for its page.
+    private func otherPath(in entry: JSONNode) -> Path? {
+        guard let other = JSONSeedLayout([entry]).path else { return nil }
+        return path == nil || Self.isURLName(other[other.count - 1]) ? other : nil
+    }
+
     /// The list inside an object such as `{"urls": […]}`. Nil for an object that has a URL of its own.
     static func list(in object: JSONNode) -> [JSONNode]? {
         guard object.kind == .object else { return nil }
-        let members = members(of: object)
-        let lists = members.filter { _, value in
+        var lists = urlArrays(in: object)
+        guard !lists.isEmpty else { return nil }
+        let paths: [Path] = urlPaths(in: object)
+        let hasOwn: Bool = paths.contains { path in
+            path.count == 1 ? SeedLayout.preference(forName: path[0]) != .unrelated : isURLName(path[1])
+        }
+        let hasNull: Bool = members(of: object).contains { $0.value.isNull && isURLName($0.name) }
+        guard !hasOwn, !hasNull else { return nil }
+        // Beside a URL under any name, an array of strings such as `images` belongs to a record.
+        if !paths.isEmpty { lists.removeAll { !isURLName($0.name) && !hasObjects($0.value) } }
+        return lists.isEmpty ? nil : lists.flatMap { $0.value.elements }
+    }
+
+    /// The name of a record's array of entries with URLs, which may be the list that the user means.
+    static func unreadList(in record: JSONNode) -> String? {
+        urlArrays(in: record).first { hasObjects($0.value) }?.name
+    }
+
+    private static func urlArrays(in object: JSONNode) -> [(name: String, value: JSONNode)] {
+        members(of: object).filter { _, value in
             value.kind == .array && value.elements.contains { isURL($0) || !urlPaths(in: $0).isEmpty }
         }
-        guard !lists.isEmpty,
-            !members.contains(where: { isURL($1) && SeedLayout.preference(forName: $0) != .unrelated })
-        else { return nil }
-        return lists.flatMap(\.value.elements)
     }
+
+    private static func hasObjects(_ array: JSONNode) -> Bool {
+        array.elements.contains { $0.kind == .object }
+    }
+
+    private static func isURLName(_ name: String) -> Bool { SeedLayout.preference(forName: name) == .exact }
 
     static func members(of entry: JSONNode) -> [(name: String, value: JSONNode)] {
         let values = entry.elements

@@ -21,6 +21,7 @@ struct JSONSeedParser: SeedRows {
     private var invalidRows: RowProblems = RowProblems()
     private var guessedLine: Int?
     private var longMember: String?
+    private var unreadList: String?
 
     /// - Parameter text: The start of the list, which decides its layout.
     init(_ text: [UInt8], isLast: Bool) {
@@ -31,6 +32,7 @@ struct JSONSeedParser: SeedRows {
             if case .success(let value) = row.value { sample.append(value) }
         }
         layout = JSONSeedLayout(sample)
+        if sample.count == 1 { unreadList = JSONSeedLayout.unreadList(in: sample[0]) }
     }
 
     var remainingCount: Int { entries.remainingCount + listed.count }
@@ -43,7 +45,12 @@ struct JSONSeedParser: SeedRows {
             "input_columns leaves out values longer than \(HumanText.bytes(Self.cellBytesMax)), such as"
                 + " that of \(HumanText.printable($0))"
         }
-        return [layout.warning, guessedLine.map(RowProblems.guessedEncoding), long].compactMap(\.self)
+        let unread: String? = unreadList.map { name in
+            "the entry has a URL of its own, so those in \(HumanText.printable(name)) are not read;"
+                + " to use them, make that array the whole file"
+        }
+        let all: [String?] = [layout.warning, guessedLine.map(RowProblems.guessedEncoding), long, unread]
+        return all.compactMap(\.self)
     }
 
     mutating func append(_ text: [UInt8], isLast: Bool) { entries.append(text, isLast: isLast) }

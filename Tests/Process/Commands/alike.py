@@ -295,5 +295,12 @@ def test_short_help_fits_one_screen(lab: Lab) -> None:
     assert " --select 'price=css:.price::text'\n" in run(lab, "crawl", "--help").stdout
 
 
+def test_one_page_may_have_a_long_url(lab: Lab) -> None:
+    path = "/signed?token=" + "x" * 3_000
+    site = Site(lab, {path: sites.article("bees"), "/": redirect(path)})
+    for url in (site.url + path, site.url):
+        assert "bees" in run(lab, "scrape", url, "--allow-private", env=CLEAN).stdout
+
+
 if __name__ == "__main__":
     run_tests(globals())

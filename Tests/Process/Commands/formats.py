@@ -197,5 +197,19 @@ def test_a_lists_columns_come_back_as_columns(lab: Lab) -> None:
     assert "customer" not in rows(lab, name)[0]
 
 
+def test_a_records_other_urls_do_not_stand_in_for_its_own(lab: Lab) -> None:
+    first, second, third = three_pages(lab)
+    for records, expected in (
+        ([{"links": [second, third], "metadata": {"url": first}}] * 2, [first, first]),
+        ([{"permalink": first, "images": [second, third]}] * 2, [first, first]),
+        ([{"url": first}, {"url": None, "images": [second, third]}, {"logo": third}], [first, "", ""]),
+        ([{"next": first, "results": [{"url": second}, {"url": third}]}], [second, third]),
+    ):
+        found = rows(lab, write(lab, "a.jsonl", json_lines(records)))
+        assert [row["input"] for row in found] == expected, records
+    name = write(lab, "page.json", json.dumps({"next_page_url": first, "data": [{"url": second}]}))
+    assert "those in data are not read" in run(lab, "crawl", "--from", name, *LIST).stderr
+
+
 if __name__ == "__main__":
     run_tests(globals())

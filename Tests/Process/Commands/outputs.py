@@ -129,5 +129,15 @@ def test_robots_txt_beyond_its_limit_and_groups_with_only_a_preference(lab: Lab)
     assert sites.warnings(summary) == {"robots_truncated": 1}
 
 
+def test_robots_txt_and_a_refusal_are_no_success(lab: Lab) -> None:
+    robots = Reply("User-agent: *\nDisallow: /private\n", "text/plain")
+    site = Site(lab, {"/robots.txt": robots, "/down": Reply(status=500), "/no": Reply(status=403)})
+    write(lab, "a.jsonl", "yesterday\n")
+    for path, flag in (("/down", "--sitemap"), ("/no", "--changes")):
+        flags = (*FAST, *NO_RETRIES, flag, f"--state=state{flag}", "-o", "a.jsonl")
+        assert "output_kept" in run(lab, "crawl", site.url + path, *flags, code=1).stderr
+        assert (lab.directory / "a.jsonl").read_text() == "yesterday\n", flag
+
+
 if __name__ == "__main__":
     run_tests(globals())

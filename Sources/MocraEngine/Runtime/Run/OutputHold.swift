@@ -18,6 +18,7 @@ final class OutputHold: Sendable {
         var phase: Phase = .holding
         var postponed: [Start] = []
         var postponedBytes: Int = 0
+        var sitemaps: Int = 0
         var flush: Task<SinkError?, Never>?
         var waiter: CheckedContinuation<Bool, Never>?
     }
@@ -74,12 +75,16 @@ final class OutputHold: Sendable {
 
     func release() { leave(for: .released) }
 
+    /// Counts a sitemap or its robots.txt, which the run counts as a success although it is no page.
+    func countSitemap() { state.withLock { $0.sitemaps += 1 } }
+
     /// Decides once the lanes have closed, and waits for the postponed writes. The progress also has the
     /// successes of earlier processes, and items that came from no page.
     func end(_ progress: RunProgress, _ modules: [CompiledModule]) async -> SinkError? {
         let counters = progress.counters
         let hasData = counters.items > 0 && !modules.allSatisfy(\.listsPages)
-        leave(for: counters.statusClasses[2] > 0 || hasData ? .released : .keepsFiles)
+        let sitemaps: Int = state.withLock { $0.sitemaps }
+        leave(for: counters.statusClasses[2] > sitemaps || hasData ? .released : .keepsFiles)
         return await state.withLock { $0.flush }?.value
     }
 

@@ -21,12 +21,19 @@ final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        // In a recrawl, 304 and 404 are results too, and the next pass does not repeat them.
-        if hold.isHolding,
-            response.isSuccess || modules[attempt.module].changes != nil && response.status < 500
+        guard hold.isHolding else { return .next }
+        let module = modules[attempt.module]
+        let type = module.nodes[attempt.page.nodeIndex].type
+        if type == ObjectIdentifier(SiteRobots.self) || type == ObjectIdentifier(SiteSitemap.self)
+            || type == ObjectIdentifier(DeclaredSitemap.self)
         {
-            hold.release()
+            if response.isSuccess { hold.countSitemap() }
+            return .next
         }
+        // In a recrawl, these are results too, and the next pass does not repeat them.
+        let status: Int = response.status
+        let isResult: Bool = status == 304 || status == 404 || status == 410
+        if response.isSuccess || module.changes != nil && isResult { hold.release() }
         return .next
     }
 
