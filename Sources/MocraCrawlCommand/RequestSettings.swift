@@ -78,6 +78,16 @@ package struct RequestSettings {
 }
 
 extension Seed {
+    /// As `init(argument:)`, but credentials in the URL are dropped with a warning.
+    package init(page text: String) throws(Ending) {
+        guard let url = try? WebURL(text), url.hasCredentials else {
+            try self.init(argument: text)
+            return
+        }
+        Terminal.printError("mocra: warning: credentials in a URL are not sent; use -H 'Authorization: …'")
+        self.init(url.withoutCredentials)
+    }
+
     /// Parses a command's URL or domain.
     package init(argument text: String) throws(Ending) {
         // Many file names are valid domains too.

@@ -55,7 +55,7 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
         if let module { return try await run(module: module) }
         guard let command = spider.command else { return }
         let settings = try RequestSettings(connection, session, pages)
-        try await callback.run(command, on: try Seed(argument: url).url) { request in
+        try await callback.run(command, on: try Seed(page: url).url) { request in
             try await page(settings, purposes: settings.configuration.usage.purposes) { _ in request }
         }
     }
@@ -99,7 +99,7 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
         _ settings: RequestSettings, purposes: [UsagePurpose], step: StepRendering? = nil,
         request: (WebURL) throws -> Request
     ) async throws -> FixturePage {
-        let seed = try Seed(argument: url)
+        let seed = try Seed(page: url)
         var settings = settings
         // A file has no site whose preferences could be read, and both ways are to give the same result.
         settings.configuration.usage.purposes = []

@@ -41,7 +41,7 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
     }
 
     func run() async throws {
-        let (format, seed) = (try ContentFormat(option: content), try Seed(argument: url))
+        let (format, seed) = (try ContentFormat(option: content), try Seed(page: url))
         let loader = PageLoader(try RequestSettings(connection, session, pages), home: seed.url)
         let options = ScrapedContent.Options(isWholePage: wholePage, PageLoader.remedies)
         let (page, warnings) = try await loader.load(seed.marking(Request(seed.url)), .content) {

@@ -28,7 +28,7 @@ struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
     ]
 
     func run() async throws {
-        let (seed, settings) = (try Seed(argument: url), try RequestSettings(connection, session, pages))
+        let (seed, settings) = (try Seed(page: url), try RequestSettings(connection, session, pages))
         let loader = PageLoader(settings, home: seed.url)
         var page = try await loader.page(seed.marking(Request(seed.url)))
         Self.show(page)

@@ -25,7 +25,9 @@ struct LineDecoder {
     mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
         let decoded = transcode(chunk, isLast: isLast)
         guard !Self.has(0, in: decoded) else {
-            let remedy = head == nil ? "decompress the file or export it as plain text" : "export it as CSV"
+            let remedy =
+                head == nil
+                ? "decompress the file or export it as plain text" : "decompress it, or export it as CSV"
             throw TextFileError(path: name, reason: "not UTF-8 or UTF-16 text; \(remedy)")
         }
         if let count = head?.count { head? += decoded.prefix(1_024 - count) }

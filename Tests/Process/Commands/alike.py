@@ -246,6 +246,21 @@ def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     listed = ["http://plain.test/listed", "http://plain.test/sitemap.xml"]
     assert crawled("plain.test", "--sitemap") == home + listed
     assert crawled("https://plain.test/", code=1) == []
+    pages["/moved"] = Reply(status=301, headers={"Location": "https://plain.test/moved"})
+    done = run(
+        lab,
+        "crawl",
+        "plain.test/moved",
+        *FAST[1:],
+        *flags,
+        "--no-state",
+        "--json",
+        "-o",
+        "m",
+        code=1,
+        env=CLEAN,
+    )
+    assert json.loads(done.stdout)["errors"] == {"connect": 1}
     # A list of this length is streamed from its copy.
     long = "http://plain.test/a\n" * 10_001 + "plain.test/listed\n"
     assert crawled("--from", write(lab, "long.txt", long), "--depth=0") == [
@@ -263,6 +278,12 @@ def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     with server(lab, "serve", flags) as api:
         assert api({"url": "plain.test/a", "headers": {"X-Session": "secret"}})["success"]
     assert not unused.requests and not any("secret" in str(headers) for _, headers in seen)
+
+
+def test_scrape_drops_a_urls_credentials(lab: Lab) -> None:
+    url = Site(lab, {"/": sites.article("bees")}).url.replace("//", "//user:hidden@")
+    done = run(lab, "scrape", url, "--allow-private", env=CLEAN)
+    assert "bees" in done.stdout and "not sent" in done.stderr and "hidden" not in done.stdout + done.stderr
 
 
 def test_one_page_fails_at_once_and_keeps_headers_on_its_origin(lab: Lab) -> None:

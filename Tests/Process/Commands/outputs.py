@@ -68,7 +68,9 @@ def test_a_crawl_without_a_success_keeps_the_earlier_output(lab: Lab) -> None:
         before = contents(lab)
         for seed in ("http://lost.test/", DEAD, site.url + "/down"):
             for state in ("--no-state", "--state=state"):
-                flags = (*FAST, *TO_ALL, *more, *NO_RETRIES, *resolver.flags, state, "--quiet")
+                # A stored crawl archives every response.
+                outputs = TO_ALL if seed != site.url + "/down" or state == "--no-state" else ("-o", "a.jsonl")
+                flags = (*FAST, *outputs, *more, *NO_RETRIES, *resolver.flags, state, "--quiet")
                 assert "output_kept" in run(lab, "crawl", seed, *flags, code=1).stderr
                 assert contents(lab) == before, (seed, flags)
     # The failures are still in the state directory.
@@ -87,6 +89,26 @@ def test_the_first_success_replaces_it_and_no_row_is_lost(lab: Lab) -> None:
         archive = gzip.decompress((lab.directory / "a.warc.gz").read_bytes())
         assert archive.count(b"WARC-Type: response") + archive.count(b"WARC-Type: revisit") == 4
         assert not any(b"yesterday" in content for content in contents(lab).values())
+
+
+def test_error_responses_reach_a_list_and_an_archive_through_a_resume(lab: Lab) -> None:
+    site = Site(lab, {"/": sites.article("bees")})
+    run(
+        lab,
+        "crawl",
+        "--from",
+        write(lab, "l.txt", site.url + "/gone"),
+        "--list",
+        *FAST,
+        "-o",
+        write(lab, "l.jsonl", "old"),
+    )
+    assert [row["status"] for row in read_items(lab.directory / "l.jsonl")] == [404]
+    flags = (*FAST, "--state=state", "-o", write(lab, "a.warc", "old"))
+    process = sites.start(lab, "crawl", site.url + "/gone", site.url, *flags, "--max-pages=1")
+    process.wait()
+    run(lab, "crawl", "--resume=state", "--max-pages=9")
+    assert f"WARC-Target-URI: {site.url}/gone" in (lab.directory / "a.warc").read_text()
 
 
 def test_it_survives_a_kill_before_the_first_success(lab: Lab) -> None:

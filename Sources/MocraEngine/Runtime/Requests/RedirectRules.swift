@@ -38,6 +38,12 @@ struct RedirectRules: Sendable {
         }
         // Other work waits for this page, even if it has moved to a URL that the crawl has seen.
         if page.fallsBackFor > 0 || carriesWork { next.request.dontFilter = true }
+        // A bare domain's HTTPS URL has been seen, and its failure must not vanish as a duplicate.
+        if page.request.has(.fallback), page.redirectChain.isEmpty, target.isSecure,
+            target.href.dropFirst("https".count) == page.request.url.href.dropFirst("http".count)
+        {
+            next.request.dontFilter = true
+        }
         return next
     }
 

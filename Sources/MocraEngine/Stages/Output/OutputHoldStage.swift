@@ -30,10 +30,10 @@ final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
             if response.isSuccess { hold.countSitemap() }
             return .next
         }
-        // In a recrawl, these are results too, and the next pass does not repeat them.
+        // Any status is a list's result. In a recrawl these are, and the next pass does not repeat them.
         let status: Int = response.status
         let isResult: Bool = status == 304 || status == 404 || status == 410
-        if response.isSuccess || module.changes != nil && isResult { hold.release() }
+        if response.isSuccess || module.isList || module.changes != nil && isResult { hold.release() }
         return .next
     }
 

@@ -11,11 +11,12 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let acceptEncoding: String
     private let usage: UsageGate?
     private let hold: OutputHold?
+    private let isDurable: Bool
 
     init?(_ context: RunContext, _ usage: UsageGate?) {
         guard context.plan.recordsResponses else { return nil }
         self.usage = usage
-        hold = context.outputHold
+        (hold, isDurable) = (context.outputHold, context.durable != nil)
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         userAgent = configuration.download.effectiveUserAgent
@@ -23,7 +24,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         let facts = [
             ("robots", configuration.politeness.robots.rawValue), ("http-header-user-agent", userAgent),
         ]
-        for sink in sinks { sink.begin(isDurable: context.durable != nil, facts.map { ($0.0, $0.1) }) }
+        for sink in sinks { sink.begin(isDurable: isDurable, facts.map { ($0.0, $0.1) }) }
     }
 
     func addStages(to pipeline: Pipeline) {
@@ -41,6 +42,8 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         if page.isNotModified { facts.turn = .parse }
         page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
         page.facts = facts.fields
+        // A postponed record would be lost if the page were committed and the process then ended.
+        if isDurable { hold?.release() }
         attempt.writes += add(page, attempt.services.request(for: attempt.page))
         return .next
     }
