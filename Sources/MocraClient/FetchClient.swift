@@ -19,6 +19,7 @@ public final class FetchClient: Sendable {
     public let configuration: Configuration
     package let transport: any FetchTransport
     let budgets: RetryBudgets
+    let defaults: CallDefaults
 
     /// Starts the client's threads.
     /// - Errors: `.config` when a setting is out of range, or a file that it names is not readable.
@@ -31,6 +32,7 @@ public final class FetchClient: Sendable {
         self.configuration = configuration
         self.transport = transport
         budgets = RetryBudgets(configuration.retryBudget)
+        defaults = CallDefaults(configuration)
     }
 
     /// A client that shares everything with `other` except its transport.
@@ -38,19 +40,24 @@ public final class FetchClient: Sendable {
         configuration = other.configuration
         self.transport = transport
         budgets = other.budgets
+        defaults = other.defaults
     }
 
     /// Sends a request, and returns the whole response.
     /// - Errors: `FetchError`; `.tooLarge` if the body exceeds its limit; `.cancelled` if the task is
     ///   cancelled.
-    public func send(_ request: Request) async throws(FetchError) -> Response {
-        var call = try Call(request, client: self, streams: false)
+    public func send(_ request: consuming Request) async throws(FetchError) -> Response {
+        var call = try Call(consume request, client: self, streams: false)
         defer { call.upload?.close() }
         while true {
             do throws(FetchError) {
-                let (fetched, ending) = try await transport.load(try await call.nextAttempt())
-                if try await call.continues(after: fetched) { continue }
-                try call.limits.check(ending, status: fetched.status, bodyBytes: fetched.body.count)
+                var attempt = call.nextAttempt()
+                if call.hasBody { try await call.addBody(to: &attempt) }
+                let (fetched, ending) = try await transport.load(attempt)
+                if !call.accepts(fetched), try await call.continues(after: fetched) { continue }
+                if ending.isTruncated || ending.isEarly {
+                    try call.limits.check(ending, status: fetched.status, bodyBytes: fetched.body.count)
+                }
                 return Response(fetched, ending, history: call.history)
             } catch {
                 try await call.recover(from: error)
@@ -72,8 +79,14 @@ public final class FetchClient: Sendable {
         defer { call.upload?.close() }
         while true {
             do throws(FetchError) {
-                let opened = try await transport.open(try await call.nextAttempt())
-                if try await call.continues(after: opened.head, closing: opened.source) { continue }
+                var attempt = call.nextAttempt()
+                if call.hasBody { try await call.addBody(to: &attempt) }
+                let opened = try await transport.open(attempt)
+                if !call.accepts(opened.head),
+                    try await call.continues(after: opened.head, closing: opened.source)
+                {
+                    continue
+                }
                 let reader = BodyReader(opened, limits: call.limits, upload: call.upload.take())
                 return Stream(opened, reader: reader, history: call.history)
             } catch {

@@ -19,48 +19,51 @@ struct Call {
     private var refusals = 0
     /// When to stop waiting for a Unix socket whose backlog is full.
     private var busyDeadline: LoopInstant?
-    private var hasUpload = false
+    private(set) var hasBody: Bool
     private(set) var history = History()
     /// Set for a body that can be read only once.
     var upload: RecordedUpload?
 
-    init(_ request: FetchClient.Request, client: FetchClient, streams: Bool) throws(FetchError) {
-        (self.client, self.request, self.streams) = (client, request, streams)
-        timeoutMs = (request.timeout ?? client.configuration.timeout).roundedUpMs
+    init(_ request: consuming FetchClient.Request, client: FetchClient, streams: Bool) throws(FetchError) {
+        timeoutMs = request.timeout?.roundedUpMs ?? client.defaults.timeoutMs
         let now = client.transport.now
         deadline = now.advanced(byMs: timeoutMs)
         do {
-            try self.request.prepare(with: client.configuration)
+            try request.prepare(with: client.defaults)
             upload = try request.body.claim()
         } catch {
             throw error.describing(request.method, request.url)
         }
         client.budgets.began(request.url, at: now)
+        hasBody = !request.body.isEmpty
+        self.request = consume request
+        self.client = client
+        self.streams = streams
     }
 
     var limits: BodyLimits {
-        BodyLimits(method: request.method, url: request.url, bytesMax: bytesMax, hasUpload: hasUpload)
+        BodyLimits(method: request.method, url: request.url, bytesMax: bytesMax, hasUpload: hasBody)
     }
 
-    private var bytesMax: Int? { request.bodyBytesMax ?? (streams ? nil : client.configuration.bodyBytesMax) }
+    private var bytesMax: Int? { request.bodyBytesMax ?? (streams ? nil : client.defaults.bodyBytesMax) }
 
-    private var cookies: FetchCookieJar? { request.cookies ?? client.configuration.cookies }
+    private var cookies: FetchCookieJar? { request.cookies ?? client.defaults.cookies }
 
     /// With a window, time in its queue must not count, so each attempt has the whole timeout.
     private var remainingMs: Int {
         let isAtStart =
-            history.retries == 0 && refusals == 0 && history.redirects.isEmpty && request.body.isEmpty
+            history.retries == 0 && refusals == 0 && history.redirects.isEmpty && !hasBody
             && busyDeadline == nil
-        if isAtStart || client.configuration.network.window != nil { return timeoutMs }
+        if isAtStart || client.defaults.hasWindow { return timeoutMs }
         return client.transport.now.milliseconds(to: deadline)
     }
 
     // MARK: Attempts
 
-    func nextAttempt() async throws(FetchError) -> FetchRequest {
+    /// Without its body. The steps that can suspend are separate, since most calls need none of them.
+    func nextAttempt() -> FetchRequest {
         var attempt = FetchRequest(request.url, method: request.method, headers: request.headers)
         if let field = cookies?.field(for: request.url) { attempt.headers.addCookies(field) }
-        if !request.body.isEmpty { try await request.body.open(into: &attempt, upload: upload) }
         var transfer = TransferOptions()
         transfer.decodes = request.decoding == .automatic
         transfer.unixSocket = request.unixSocket
@@ -71,18 +74,26 @@ struct Call {
         attempt.timeoutMs = remainingMs
         // A stream's reader applies its limit, after decoding.
         attempt.bodyBytesMax = streams ? .max : bytesMax.map { min($0, 1 << 40) }
-        attempt.expectsContinue = request.expectsContinue && attempt.hasBody
         attempt.proxy = request.unixSocket == nil ? request.proxy : .direct
         return attempt
+    }
+
+    func addBody(to attempt: inout FetchRequest) async throws(FetchError) {
+        try await request.body.open(into: &attempt, upload: upload)
+        attempt.timeoutMs = remainingMs
+        attempt.expectsContinue = request.expectsContinue && attempt.hasBody
+    }
+
+    /// Stores a response's cookies. Returns false if `continues` must decide whether it is the final one.
+    func accepts(_ response: borrowing FetchedResponse) -> Bool {
+        cookies?.store(from: response)
+        return response.status < 300
     }
 
     /// Follows a redirect or waits for a retry. Returns false if the response is the final one.
     mutating func continues(
         after response: FetchedResponse, closing source: (any BodySource)? = nil
     ) async throws(FetchError) -> Bool {
-        cookies?.store(from: response)
-        hasUpload = !request.body.isEmpty
-        guard response.status >= 300 else { return false }
         if Redirects.statuses.contains(response.status) { return try follow(response) }
         guard retryPolicy.statuses.contains(response.status) else { return false }
         let askedMs = response.header("retry-after").flatMap { RetryAfter.waitMs($0, now: .now()) }
@@ -144,7 +155,7 @@ struct Call {
         let waitMs = max(
             askedMs, policy.schedule.waitMs(retry: history.retries, random: .random(in: 0 ... .max)))
         let now = client.transport.now
-        let leftMs = client.configuration.network.window == nil ? now.milliseconds(to: deadline) : timeoutMs
+        let leftMs = client.defaults.hasWindow ? timeoutMs : now.milliseconds(to: deadline)
         guard waitMs < leftMs, upload?.isWhole ?? true || request.body.isEmpty,
             client.budgets.take(request.url, at: now), rewinds()
         else { return nil }
@@ -188,7 +199,7 @@ struct Call {
             response.status == 303
             ? request.method != "HEAD" : response.status < 303 && request.method == "POST"
         if becomesGET {
-            (request.method, request.body) = ("GET", .empty)
+            (request.method, request.body, hasBody) = ("GET", .empty, false)
             request.headers.removeAll { Redirects.isBoundToBody($0.name) }
         } else if !rewinds() {
             throw .final(

@@ -98,7 +98,7 @@ extension FetchClient {
         }
 
         /// Applies a client's defaults, and moves the URL's credentials into a header.
-        mutating func prepare(with configuration: Configuration) throws(FetchError) {
+        mutating func prepare(with defaults: CallDefaults) throws(FetchError) {
             if url.hasCredentials {
                 if !headers.has("authorization") { headers.append(.basic(url.decodedCredentials)) }
                 url = url.withoutCredentials
@@ -106,8 +106,8 @@ extension FetchClient {
             if let type = body.contentType, !headers.has("content-type") {
                 headers.append(HeaderField("Content-Type", type))
             }
-            if !configuration.headers.isEmpty {
-                headers += configuration.headers.filter { [headers] in !headers.has($0.name) }
+            if !defaults.headers.isEmpty {
+                headers += defaults.headers.filter { [headers] in !headers.has($0.name) }
             }
             // A range of an encoded body cannot be decoded.
             if decoding == .none || headers.has("range"), !headers.has("accept-encoding") {
@@ -117,7 +117,7 @@ extension FetchClient {
             guard idleTimeout.map({ $0 > .zero }) ?? true else {
                 throw .invalid("idleTimeout must be positive")
             }
-            unixSocket = unixSocket ?? configuration.unixSocket
+            unixSocket = unixSocket ?? defaults.unixSocket
             let most = TransferOptions.unixSocketBytesMax
             if let path = unixSocket?.utf8, path.isEmpty || path.count > most || path.contains(0) {
                 throw .invalid("unixSocket must be a path of 1 to \(most) bytes")

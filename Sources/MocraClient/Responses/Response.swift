@@ -53,16 +53,19 @@ extension FetchClient {
         /// Whether the response used HTTP/2.
         public let isHTTP2: Bool
 
-        init(_ fetched: FetchedResponse, _ ending: TransferEnding, history: Call.History) {
+        init(_ fetched: borrowing FetchedResponse, _ ending: borrowing TransferEnding, history: Call.History)
+        {
             (url, status, body, trailers) = (fetched.url, fetched.status, fetched.body, ending.trailers)
             (redirects, retries) = (history.redirects, history.retries)
             (timing, tls, isHTTP2) = (fetched.timing, fetched.tls, fetched.isHTTP2)
-            guard ending.isDecoded || ending.isChunked else {
+            let isDecoded = ending.isDecoded
+            let isChunked = ending.isChunked
+            guard isDecoded || isChunked else {
                 headers = fetched.headers
                 return
             }
             headers =
-                fetched.headers.withoutFraming(isDecoded: ending.isDecoded)
+                fetched.headers.withoutFraming(isDecoded: isDecoded)
                 + [HeaderField("Content-Length", String(body.count))]
         }
 
