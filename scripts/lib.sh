@@ -295,8 +295,9 @@ start_process_tests() {
     for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history,domains} \
         Queues/{quick,streams,mixed_streams,intake,shard_streams} \
         Reachability/{outages,lists,certificates,links,resolvers,connections,frontier,steering} \
-        Commands/{alike,formats,outputs} Browser/quick Recrawl/{recrawls,readings} Restores/{restores,tables} \
-        Scraping/quick Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
+        Commands/{alike,formats,outputs} Browser/quick Recrawl/{recrawls,readings} \
+        Restores/{restores,tables} Scraping/quick \
+        Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
         Python/{commands,parity,failures,debugging} ScrapeAPI/{quick,reports} \
         Accounts/{quick,isolation,regions} Bench/{capacity,fetch,results} \
         Content/{archives,content,bodies,documents,links,files,modules}; do

@@ -4,8 +4,8 @@ package import MocraEngine
 
 /// The overrides that `mocra domains` has set for a crawl. A running crawl watches their file.
 ///
-/// Shape: `hosts.json` in the state directory, as on a node. It outlives the crawl, so that a block also holds
-/// for the next crawl there, and for all runs of a schedule.
+/// Shape: `hosts.json` in the state directory, as on a node. It outlives the crawl, so that a block also
+/// holds for the next crawl there, and for all runs of a schedule.
 package struct CrawlOverrides: Sendable {
     private static let pollMs: Int = 200
 

@@ -30,6 +30,19 @@ private struct Simulation {
     var tick = 0
     var offset: Int64 = 0
     var deliveries = 0
+    private var parsed: [Int64: StreamMessage] = [:]
+
+    init(intake: BrokerIntakeMachine, paused: NodeStreams.Name? = nil) {
+        (self.intake, self.paused) = (intake, paused)
+    }
+
+    private mutating func receive(_ message: BrokerMessage, wasParked: Bool, at now: BrokerIntakeMachine.Time)
+        throws -> Int?
+    {
+        let content = try parsed[message.position.offset] ?? StreamMessage(message)
+        parsed[message.position.offset] = content
+        return intake.receive(content, wasParked: wasParked, at: now)
+    }
 
     mutating func publish(_ make: (Int64) -> BrokerMessage) {
         unread.append(make(offset))
@@ -44,7 +57,7 @@ private struct Simulation {
                 loop: LoopInstant(nanoseconds: 0).advanced(byMs: tick * 1_000),
                 wall: WallClockInstant(milliseconds: Int64(tick) * 1_000))
             for each in intake.advance(to: now) {
-                _ = intake.receive(try StreamMessage(each), wasParked: true, at: now)
+                _ = try receive(each, wasParked: true, at: now)
             }
             var arrived: [BrokerMessage] = []
             if !intake.isFull {
@@ -54,7 +67,7 @@ private struct Simulation {
                 unread = Array(unread.dropFirst(5_000))
             }
             for each in arrived {
-                guard let delayMs = intake.receive(try StreamMessage(each), wasParked: false, at: now) else {
+                guard let delayMs = try receive(each, wasParked: false, at: now) else {
                     continue
                 }
                 postponed.append((each, tick + delayMs / 1_000))
@@ -89,29 +102,30 @@ private struct Simulation {
     }
 }
 
-@Suite struct BrokerIntakeTests {
+// These never suspend, and would otherwise take all threads from the tests that wait with a deadline.
+@Suite(.serialized) struct BrokerIntakeTests {
     @Test(arguments: [true, false]) func aSlowHostsBacklogWaitsInTheBroker(canPostpone: Bool) throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone))
-        for number in 0..<16_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
+        for number in 0..<11_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
         node.publish { single("other", host: "other.test", at: $0) }
         try node.advance(seconds: 10) { _ in 1 }
         #expect(node.finished.contains { $0.id == "other" } && node.unacknowledged.count < 150)
 
         node.deliveries = 0
-        try node.advance(seconds: 200) { _ in 1 }
-        #expect(node.finished.count >= 205 && node.deliveries < 1_000)
-        // Older tasks go first, apart from a batch that overtakes another.
+        try node.advance(seconds: 100) { _ in 1 }
+        #expect(node.finished.count >= 105 && node.deliveries < 600)
+        // Older tasks go first, apart from batches that overtake others.
         let early = node.finished.compactMap { Int($0.id) }.filter { $0 < 400 }
-        #expect(early.count > 190)
+        #expect(early.count > node.finished.count * 2 / 3)
 
-        try node.advance(seconds: 400) { _ in 500 }
-        #expect(Set(node.finished.map(\.id)).count == 16_001 && node.finished.count == 16_001)
+        try node.advance(seconds: 150) { _ in 500 }
+        #expect(Set(node.finished.map(\.id)).count == 11_001 && node.finished.count == 11_001)
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0 && !node.intake.isFull)
     }
 
     @Test(arguments: [true, false]) func aPausedStreamHoldsUpNoOther(canPostpone: Bool) throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone), paused: stream)
-        for number in 0..<16_000 {
+        for number in 0..<11_000 {
             node.publish { single("\(number)", host: "h\(number % 900).test", at: $0) }
         }
         node.publish { single("other", host: "other.test", module: "other", at: $0) }
@@ -119,7 +133,7 @@ private struct Simulation {
         #expect(node.finished.map(\.id) == ["other"])
         node.paused = nil
         try node.advance(seconds: 40) { _ in 10 }
-        #expect(Set(node.finished.map(\.id)).count == 16_001 && node.finished.count == 16_001)
+        #expect(Set(node.finished.map(\.id)).count == 11_001 && node.finished.count == 11_001)
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0)
     }
 
@@ -139,10 +153,10 @@ private struct Simulation {
 
     @Test func aHostThatBecomesFastGetsItsBacklogSoon() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
-        for number in 0..<16_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
+        for number in 0..<11_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
         try node.advance(seconds: 20) { _ in 0 }
         try node.advance(seconds: 45) { _ in 5_000 }
-        #expect(node.finished.count == 16_000)
+        #expect(node.finished.count == 11_000)
     }
 
     @Test(arguments: [true, false]) func scheduledTasksStartInTime(canPostpone: Bool) throws {

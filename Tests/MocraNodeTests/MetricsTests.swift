@@ -44,7 +44,9 @@ struct MetricsTests {
         )
         let guide = try readText(TestData.packageRoot + "/docs/guides/monitoring.md")
         // ClusterNodeTests and Tests/Process/Queues cover the metrics of clusters and brokers.
-        let others = ["raft_", "cluster_", "broker_", "queue_lag", "queue_codec"].map { "mocra_" + $0 }
+        let others = ["raft_", "cluster_", "broker_", "queue_lag", "queue_codec", "stream_deferred"].map {
+            "mocra_" + $0
+        }
         let named = guide.matches(of: /`(mocra_[a-z_]+)[\x7B`*]/).map(\.output.1).filter { name in
             !name.hasSuffix("_") && !others.contains(where: name.hasPrefix)
         }

@@ -20,7 +20,7 @@ struct RunRecordJSONTests {
         (record.deadLetters, record.node, record.shards) = (4, "n1", 32)
         record.epoch = FencingToken(generation: 1, counter: 2)
         record.task = TaskInput(seeds: ["http://a.test/"])
-        record.figures = .sample
+        (record.figures, record.isCancelling) = (.sample, true)
         (record.isStream, record.figures.backlog) = (true, StreamBacklog(tasks: 2, oldestMs: 3))
         return record
     }

@@ -9,7 +9,7 @@ import { byId, numeric, renderTable } from './dom.js';
  */
 
 const DOMAINS_MAX = 10;
-/** The node scans the run's rows for this table, so it waits this many times as long as the last scan took. */
+/** The node scans the run's rows for this table, so it waits this multiple of the last scan's time. */
 const PAUSE_FACTOR = 20;
 
 let shownRun = '';

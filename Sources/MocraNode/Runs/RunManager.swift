@@ -471,8 +471,8 @@ actor RunManager: RunDispatcher {
         beginNext()
     }
 
-    /// The cancellation is durable after the next `records.flush()`. With `reportsTasks`, a stream's run first
-    /// gives each unfinished task a result.
+    /// The cancellation is durable after the next `records.flush()`. With `reportsTasks`, a stream's run
+    /// first gives each unfinished task a result.
     func cancel(_ id: String, reportsTasks: Bool = false) throws(NodeError) {
         guard let before = try record(id) else { throw .noRun(id) }
         if reportsTasks, table.cancelTasks(of: id) {

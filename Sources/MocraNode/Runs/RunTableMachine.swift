@@ -451,8 +451,8 @@ struct RunTableMachine: Sendable {
         }
     }
 
-    /// Makes a standing run give each of its tasks a result, and then end as cancelled. False for any other run,
-    /// and for one that has no tasks.
+    /// Makes a standing run give each of its tasks a result, and then end as cancelled. False for any other
+    /// run, and for one that has no tasks.
     mutating func cancelTasks(of id: String) -> Bool {
         guard let record = runs[id], record.isStream == true, record.starts > 0, !record.state.isOver,
             record.isCancelled != true

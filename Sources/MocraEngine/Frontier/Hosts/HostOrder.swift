@@ -37,8 +37,8 @@ package struct HostOrder: Codable, Sendable, Equatable {
         delayMs == nil && droppedFor == nil && maxPages == nil && (blockedUntilMs ?? 0) <= now.milliseconds
     }
 
-    /// `HOST` or `*.HOST`, with the host as a URL has it: in lowercase and IDNA-encoded, but without a final dot.
-    /// Nil if it is invalid.
+    /// `HOST` or `*.HOST`, with the host as a URL has it: in lowercase and IDNA-encoded, but without a final
+    /// dot. Nil if it is invalid.
     package static func name(_ text: String) -> String? {
         let prefix = HostRules.isWildcard(text) ? "*." : ""
         let host = text.dropFirst(prefix.count)

@@ -77,8 +77,8 @@ package struct URLHistory: Sendable {
                     ? "; the budget also limits its subdomains' requests for robots.txt" : "")
         case .filtered(.withdrawn) where isDeferred:
             return
-                "  deferred until mocra domains unblock or a change of the block list lifts the block, and the"
-                + " crawl runs or resumes"
+                "  deferred until mocra domains unblock or a change of the block list lifts the block, and"
+                + " the crawl runs or resumes"
         case .filtered(.filter) where isDeferred:
             return "  deferred until the crawl resumes with URL patterns that allow it"
         case .filtered(.trap) where isDeferred:

@@ -105,8 +105,7 @@ final class RunContext: Sendable {
             }
             ?? .inMemory(WorkflowKeeper())
         (self.storage, sinks) = (storage, itemSinks)
-        outputHold = OutputHold(files: options.replacedFiles)
-        waitsForOutages = options.waitsForOutages
+        (outputHold, waitsForOutages) = (OutputHold(files: options.replacedFiles), options.waitsForOutages)
         marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)

@@ -28,8 +28,8 @@ final class TaskWithdrawals: FetchStage, Sendable {
         }
     }
 
-    /// Keeps tasks that have been sent again. False if one is leaving: it would count as a duplicate, and then
-    /// vanish.
+    /// Keeps tasks that have been sent again. False if one is leaving: it would count as a duplicate, and
+    /// then vanish.
     func reclaim(_ keys: some Sequence<TaskKey>) -> Bool {
         guard hasWithdrawn.load(ordering: .acquiring) else { return true }
         let keys = Array(keys)

@@ -1,4 +1,3 @@
-import Glibc
 import MocraBrokers
 import MocraEngine
 import MocraFastPath
@@ -38,7 +37,7 @@ struct HostIntakeMachine: Sendable {
     private var waitingSince: LoopInstant = LoopInstant(nanoseconds: 0)
     /// The tasks in the run, or on their way to it or to the broker.
     private var activeCount: Int = 0
-    /// The tasks that have ended, with an exponential decay over `windowMs`.
+    /// The tasks that have ended, with a roughly exponential decay over `windowMs`.
     private var recent: (count: Double, at: LoopInstant) = (0, LoopInstant(nanoseconds: 0))
     private var restsUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Sorted.
@@ -58,7 +57,8 @@ struct HostIntakeMachine: Sendable {
     private func window(at now: LoopInstant) -> Int { Self.windowMin + Int(recentCount(at: now)) }
 
     private func recentCount(at now: LoopInstant) -> Double {
-        recent.count == 0 ? 0 : recent.count * exp(-Double(recent.at.milliseconds(to: now)) / Self.windowMs)
+        let age = Double(recent.at.milliseconds(to: now)) / Self.windowMs
+        return recent.count / (1 + age + age * age / 2)
     }
 
     // MARK: Tasks

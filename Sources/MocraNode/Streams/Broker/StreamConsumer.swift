@@ -274,7 +274,8 @@ actor StreamConsumer {
     }
 
     /// Leaves the unstarted tasks of the moving partitions to their next owner, and hands the partitions over
-    /// once the started ones are delivered. The rest of a batch is sent again, or the whole would be repeated.
+    /// once the started ones are delivered. The rest of a batch is sent again, or the whole would be
+    /// repeated.
     private func giveUpRevokedTasks() async {
         let engines = await streams.manager.engines
         var unstarted = intake.giveUp(revoking)
