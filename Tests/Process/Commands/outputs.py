@@ -93,16 +93,8 @@ def test_the_first_success_replaces_it_and_no_row_is_lost(lab: Lab) -> None:
 
 def test_error_responses_reach_a_list_and_an_archive_through_a_resume(lab: Lab) -> None:
     site = Site(lab, {"/": sites.article("bees")})
-    run(
-        lab,
-        "crawl",
-        "--from",
-        write(lab, "l.txt", site.url + "/gone"),
-        "--list",
-        *FAST,
-        "-o",
-        write(lab, "l.jsonl", "old"),
-    )
+    inputs, rows = write(lab, "l.txt", site.url + "/gone"), write(lab, "l.jsonl", "old")
+    run(lab, "crawl", "--from", inputs, "--list", *FAST, "-o", rows, code=1)
     assert [row["status"] for row in read_items(lab.directory / "l.jsonl")] == [404]
     flags = (*FAST, "--state=state", "-o", write(lab, "a.warc", "old"))
     process = sites.start(lab, "crawl", site.url + "/gone", site.url, *flags, "--max-pages=1")

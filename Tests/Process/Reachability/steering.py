@@ -35,6 +35,7 @@ def test_a_running_crawl_is_blocked_unblocked_and_given_a_budget(lab):
     wait_until("the budgets", lambda: len(web.pages()) == 21)
     spent = {"pages": 10, "queued": 0}
     wanted = {"a.test": spent | {"deferred": 52}, "b.test": spent | {"deferred": 21}}
+    wanted["open.test"] = {"pages": 0, "queued": 1, "deferred": 0}
     wait_until("the listing", lambda: listing(lab) == wanted)
     deferred = domains(lab, "queue", "b.test", "--deferred").stdout.split()
     assert (
