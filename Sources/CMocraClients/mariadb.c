@@ -79,8 +79,12 @@ static mocra_client_status classify(unsigned code, const char *state) {
 static mocra_client_status fail(mocra_client *client) {
     MYSQL *server = ((connection *)client->state)->server;
     unsigned code = library.mysql_errno(server);
-    return mocra_driver_fail(client, classify(code, library.mysql_sqlstate(server)), "%s (error %u)",
-                             library.mysql_error(server), code);
+    const char *text = library.mysql_error(server);
+    // A server that stops during the handshake causes a TLS error too.
+    bool is_lost = code == 2026 && (strstr(text, "reset by peer") || strstr(text, "Broken pipe") ||
+                                    strstr(text, "unexpected eof"));
+    mocra_client_status status = classify(code, library.mysql_sqlstate(server));
+    return mocra_driver_fail(client, is_lost ? CLIENT_UNAVAILABLE : status, "%s (error %u)", text, code);
 }
 
 static mocra_client_status fail_statement(mocra_client *client) {

@@ -179,8 +179,8 @@ def test_invalid_tasks_of_a_broker_get_one_result_each(lab):
 def test_tasks_wait_while_a_reload_has_removed_the_stream(lab):
     broker, origin = NATS(lab), lab.origin()
     node = broker_node(lab, broker, "node")
-    node.configure(SLOW)
-    ready(node)
+    node.configure({"politeness": {"robots": "ignore"}})
+    ready(node).call("PATCH", "/frontier/127.0.1.1", {"delay_ms": 600_000})
     publish(broker, [message(id=n, url=origin.url(1, "site", 1, n)) for n in range(2)])
     wait_until("the first result", lambda: ended(broker))
     plain = stream_module("prices") | {"start": [origin.url(9)]}

@@ -7,7 +7,6 @@ import argparse
 import json
 import random
 import re
-import socket
 import threading
 import time
 import tomllib
@@ -351,11 +350,9 @@ def test_lost_disk_on_nats(lab):
 
 def test_a_cancelled_run_counts_the_items_that_a_sink_lacks(lab):
     origin = lab.origin()
-    # It accepts connections, and never responds.
-    hook = lab.enter_context(socket.create_server(("127.0.0.1", 0)))
-    sinks = [{"type": "http", "name": "items", "url": f"http://127.0.0.1:{hook.getsockname()[1]}/"}]
+    sinks = [{"type": "http", "name": "items", "url": "http://127.0.0.1:1/"}]
     config = {"modules": [site_module("pages", origin.url(1, "pages", 3))], "sinks": sinks}
-    node = ready(lab.node("node", config))
+    node = ready(lab.node("node", config | {"warmup": {"attempts": 1}}))
     run = node.dispatch("pages")
     wait_until("the items", lambda: node.run(run)["figures"]["items"] == 3)
     node.post(f"/runs/{run}/cancel")

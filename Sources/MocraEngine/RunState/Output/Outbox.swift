@@ -28,6 +28,7 @@ final class Outbox: Sendable {
         var progress = SinkProgress()
         var lag: SinkLagMachine = SinkLagMachine()
         var hasFailed = false
+        var hasEnded: Bool = false
         /// The value of `progress.items` at the last commit.
         var committedItems = 0
         /// The drain's pause between commits, which `close` cuts short.
@@ -277,6 +278,7 @@ final class Outbox: Sendable {
             } else {
                 try await drain(index)
             }
+            state.withLock { $0.lines[index].hasEnded = true }
             return .ended
         } catch {
             fail(index)
@@ -440,9 +442,17 @@ final class Outbox: Sendable {
         guard let (own, amend) = follower.withLock({ $0 }), own == index,
             let last = entries.last(where: { !$0.items.isEmpty })?.sequence
         else { return entries }
-        let others = names.indices.filter { $0 != index }.map { names[$0] }
-        while state.withLock({ state in others.contains { state.position.sinks[$0]?.sequence ?? 0 < last } })
-        {
+        let lagging = { (state: State) in
+            self.names.indices.filter {
+                $0 != index && state.position.sinks[self.names[$0]]?.sequence ?? 0 < last
+            }
+        }
+        while state.withLock({ !lagging($0).isEmpty }) {
+            // A row that came after `close` can miss another sink. It stays in the store, for a resume.
+            if state.withLock({ state in lagging(state).contains { state.lines[$0].hasEnded } }) {
+                fail(index)
+                return []
+            }
             // The drain is cancelled some time after another sink has failed.
             guard (try? await Task.sleep(for: .milliseconds(10))) != nil else {
                 throw .sink(.closed(path: names[index]))
@@ -568,30 +578,4 @@ final class Outbox: Sendable {
 private struct NoSink: Sink {
     func write(_ items: ItemBatch) async throws(SinkError) {}
     func close() async throws(SinkError) {}
-}
-
-extension Outbox.Position {
-    var bytes: [UInt8] {
-        var writer = RowWriter()
-        writer.number(sequence)
-        writer.number(sinks.count)
-        for (name, place) in sinks {
-            writer.text(name)
-            writer.number(place.sequence)
-            writer.number(place.position.map { $0 + 1 } ?? 0)
-        }
-        return writer.bytes
-    }
-
-    init(_ bytes: RawSpan) throws(RowError) {
-        var reader = RowReader(bytes)
-        sequence = try reader.number()
-        for _ in 0..<(try reader.count()) {
-            let name = try reader.text()
-            let sequence = try reader.number()
-            let position = try reader.number()
-            sinks[name] = Place(sequence: sequence, position: position > 0 ? position - 1 : nil)
-        }
-        try reader.finish()
-    }
 }
