@@ -76,6 +76,7 @@ def test_a_stricter_tls_version_in_openssl_cnf_is_obeyed(lab):
     server.context.maximum_version = ssl.TLSVersion.TLSv1_2
     assert crawl_http2(lab, server, "a") == [204]
     (lab.directory / "openssl.cnf").write_text(CONFIGURATION)
+    (lab.directory / "rows.jsonl").unlink()
     environment = os.environ | {"OPENSSL_CONF": str(lab.directory / "openssl.cnf")}
     assert crawl_http2(lab, server, "a", "--fresh", env=environment, code=1) == ["tls"]
 
