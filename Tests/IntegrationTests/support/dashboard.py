@@ -34,8 +34,8 @@ TABLES = {
     "ledger": "balanced",
     "queues": "1,024",
     "events": "started",
-    "ended": "completed with warnings",
-    "warnings": "--allow-host 127.0.0.2",
+    "ended": "completed",
+    "modules": "titles",
 }
 READ_CHART = """name => {
   const all = selector => [...document.querySelectorAll(`#${name}-chart ${selector}`)];
@@ -221,6 +221,7 @@ async def look(page):
     await enter_key(page, KEY)
     for table, words in TABLES.items():
         await page.until(f"the {table} table is filled", f"{text_of(table)}.includes('{words}')")
+    await page.until("a link to another site is no gap", f"!{text_of('ended')}.includes('with warnings')")
     await check_appearance(page)
     await check_chart_controls(page)
 

@@ -77,8 +77,10 @@ class Victim:
             "GET /tasks/results/{id}": Probe("/tasks/results/1?module=pages&account=acme", 403),
             "GET /runs": Probe("/runs", 200),
             "GET /runs/{id}": Probe(f"/runs/{self.ended}", 404),
-            "GET /runs/{id}/domains": Probe(f"/runs/{self.ended}/domains", 404),
-            "GET /runs/{id}/queue": Probe(f"/runs/{self.ended}/queue", 404),
+            "GET /runs/{id}/domains": Probe(
+                f"/runs/{self.ended}/domains", 404, reveals=lambda body: bool(body.get("domains"))
+            ),
+            "GET /runs/{id}/queue": Probe(f"/runs/{self.active}/queue", 404),
             "GET /runs/{id}/logs": Probe(f"/runs/{self.ended}/logs", 404),
             "GET /runs/{id}/items": Probe(f"/runs/{self.ended}/items", 404),
             "POST /runs/{id}/cancel": Probe(f"/runs/{self.active}/cancel", 404),
