@@ -26,10 +26,12 @@ final class DirectScrapes: Sendable {
         let (module, sink) = (ScrapeModule(admitted.request, refusals: refusals), DocumentSink())
         let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
         let run = try await manager.prepare(admitted.order, module, sinks: [sink])
-        let summary = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
+        let (summary, delay) = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
         if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
         let line = sink.lines.withLock { $0 }.dropLast()
-        guard !line.isEmpty else { throw Self.cause(of: summary, timeoutMs: timeoutMs, module.refusal) }
+        guard !line.isEmpty else {
+            throw Self.cause(of: summary, timeoutMs: timeoutMs, module.refusal ?? delay)
+        }
         return .scrapeAPI { writer in
             writer.key("data")
             writer.raw(line.span)
@@ -51,8 +53,9 @@ final class DirectScrapes: Sendable {
             var module = ScrapeModule(request, refusals: refusals)
             module.map = map
             let run = try await manager.prepare(admitted.order, as: record, module, sinks: [])
-            defer { refusal = module.refusal }
-            return (run.record, try await execute(run, in: slot, call, until: deadline))
+            let (summary, delay) = try await execute(run, in: slot, call, until: deadline)
+            refusal = module.refusal ?? delay
+            return (run.record, summary)
         }
         var (record, summary) = try await pass(wanted == .skip ? .skip : .only, nil)
         var found = summary.warnings
@@ -85,14 +88,22 @@ final class DirectScrapes: Sendable {
         )
     }
 
+    /// `delay` describes the host's delay, if the run was waiting for that at its deadline.
     private func execute(
         _ run: RunManager.DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
-    ) async throws -> RunSummary {
+    ) async throws -> (RunSummary, delay: String?) {
         let engine = run.engine
         manager.scrapes.attach(engine, to: slot)
-        let timer = Task {
+        let timer = Task { () -> String? in
             let leftMs = max(0, LoopInstant.now().milliseconds(to: deadline))
-            if (try? await Task.sleep(for: .milliseconds(leftMs))) != nil { engine.cancel() }
+            guard (try? await Task.sleep(for: .milliseconds(leftMs))) != nil else { return nil }
+            let host = await engine.hosts(HostQuery()).first {
+                $0.queued > 0 && $0.nextMs > 0 && $0.delayMs > 0 && !$0.isBlocked
+            }
+            engine.cancel()
+            return host.map {
+                "\($0.host) has a delay of \($0.delayMs) ms between requests (Crawl-delay or politeness)"
+            }
         }
         call.disconnect?.notify { engine.cancel() }
         defer {
@@ -109,7 +120,8 @@ final class DirectScrapes: Sendable {
         if summary.outcome == .cancelled, manager.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
         if call.disconnect?.hasHappened == true { throw APIFault(499, "disconnected", "the caller has gone") }
-        return summary
+        timer.cancel()
+        return (summary, await timer.value)
     }
 
     /// Why a run gave nothing.

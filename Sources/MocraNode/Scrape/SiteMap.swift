@@ -1,3 +1,4 @@
+import Foundation
 import MocraEngine
 import MocraFastPath
 import Synchronization
@@ -41,7 +42,9 @@ final class SiteMap: Sendable {
 
     func add(_ urls: [WebURL], fromSitemap: Bool = false) {
         let found = urls.map { $0.withoutCredentials.canonicalized().href }.filter { url in
-            searchWords.allSatisfy { url.lowercased().contains($0) }
+            searchWords.allSatisfy { word in
+                [url, url.removingPercentEncoding ?? ""].contains { $0.lowercased().contains(word) }
+            }
         }
         state.withLock { state in
             if fromSitemap, !urls.isEmpty { state.hasSitemap = true }

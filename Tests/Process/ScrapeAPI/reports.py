@@ -87,6 +87,17 @@ def test_a_timeout_names_the_status_behind_it(lab: Lab) -> None:
         refusal(node, route, {"url": site.url + "/other", "timeout": 200}, 408, cause)
 
 
+def test_a_timeout_names_a_crawl_delay(lab: Lab) -> None:
+    site = Site(lab, {"/": links(), "/robots.txt": Reply("User-agent: *\nCrawl-delay: 50\n", "text/plain")})
+    refusal(start_node(lab), "/v2/scrape", {"url": site.url, "timeout": 4000}, 408, "delay of 50000 ms")
+
+
+def test_a_map_finds_a_word_that_is_not_ascii(lab: Lab) -> None:
+    site = Site(lab, {"/": links("/Käse", "/brot")})
+    found = start_node(lab).post("/v2/map", {"url": site.url, "search": "käse"})["links"]
+    assert [link["url"] for link in found] == [site.url + quote("/Käse")]
+
+
 def test_path_rules(lab: Lab) -> None:
     old = quote("/größe/1")
     pages = {
