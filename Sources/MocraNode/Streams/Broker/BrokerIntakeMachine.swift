@@ -59,9 +59,9 @@ struct BrokerIntakeMachine: Sendable {
 
     private var hasRoom: Bool { 2 * load.tasks < Self.capacity.tasks && 2 * load.bytes < Self.capacity.bytes }
 
-    /// The longest delay of a batch. It keeps the broker's traffic under about 7 batches and 1,300 tasks a
+    /// The longest delay of a batch. It keeps the broker's traffic under about 4 batches and 700 tasks a
     /// second, and lets a host that has become fast get its backlog soon.
-    private var delayMsMax: Int { max(5_000, batchCount * 150, deferredCount * 3 / 4) }
+    private var delayMsMax: Int { max(5_000, batchCount * 300, deferredCount * 3 / 2) }
 
     // MARK: Messages
 
