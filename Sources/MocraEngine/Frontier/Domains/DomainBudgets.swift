@@ -12,7 +12,7 @@ final class DomainBudgets: Sendable {
         var overrides: [String: Int] = [:]
         /// Whether the store may have the row of a domain that is not in `budgets`.
         var hasStoredDomains: Bool
-        var sweepAt: Int = DomainBudgets.sweepMin
+        var sweepAt: Int
     }
 
     private static let sweepMin: Int = 4_096
@@ -22,9 +22,10 @@ final class DomainBudgets: Sendable {
     private let weights: DomainWeights?
     private let state: Mutex<State>
 
-    init(pagesMax: Int?, weights: DomainWeights? = nil, isResumed: Bool = false) {
+    /// - Parameter isStored: Whether the run has a store. Without one, no domain can leave memory.
+    init(pagesMax: Int?, weights: DomainWeights? = nil, isStored: Bool = true, isResumed: Bool = false) {
         (self.pagesMax, self.weights) = (pagesMax ?? .max, weights)
-        state = Mutex(State(hasStoredDomains: isResumed))
+        state = Mutex(State(hasStoredDomains: isResumed, sweepAt: isStored ? Self.sweepMin : .max))
     }
 
     /// The budget that all hosts of a domain share. A host without a domain, such as an IP, has its own.
@@ -62,10 +63,16 @@ final class DomainBudgets: Sendable {
 
     /// A commit keeps its domain's budget until it is written, so a later read of the row is current.
     private static func dropUnused(_ state: inout State) {
-        let unused = state.budgets.indices.compactMap { index in
-            isKnownUniquelyReferenced(&state.budgets.values[index])
-                && !state.budgets.values[index].hasManyHosts
-                ? state.budgets.keys[index] : nil
+        var unused: [String] = []
+        var index = state.budgets.startIndex
+        // `indices` would hold a second reference to the dictionary, so that no budget is unique.
+        while index != state.budgets.endIndex {
+            if isKnownUniquelyReferenced(&state.budgets.values[index]),
+                !state.budgets.values[index].hasManyHosts
+            {
+                unused.append(state.budgets.keys[index])
+            }
+            state.budgets.formIndex(after: &index)
         }
         for domain in unused { state.budgets[domain] = nil }
         if !unused.isEmpty { state.hasStoredDomains = true }

@@ -57,7 +57,8 @@ final class RunPoliteness: Sendable {
         domains =
             options.standing == nil && (state != nil || frontier.maxPagesPerDomain != nil)
             ? DomainBudgets(
-                pagesMax: frontier.maxPagesPerDomain, weights: weights, isResumed: restartedAt != nil) : nil
+                pagesMax: frontier.maxPagesPerDomain, weights: weights, isStored: state != nil,
+                isResumed: restartedAt != nil) : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
         sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
         sharedDelayMs = options.sharedDelayMs
