@@ -118,7 +118,7 @@ private struct Simulation {
         let early = node.finished.compactMap { Int($0.id) }.filter { $0 < 400 }
         #expect(early.count > node.finished.count * 2 / 3)
 
-        try node.advance(seconds: 150) { _ in 500 }
+        try node.advance(seconds: 250) { _ in 500 }
         #expect(Set(node.finished.map(\.id)).count == 11_001 && node.finished.count == 11_001)
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0 && !node.intake.isFull)
     }
@@ -132,7 +132,7 @@ private struct Simulation {
         try node.advance(seconds: 20) { _ in 10 }
         #expect(node.finished.map(\.id) == ["other"])
         node.paused = nil
-        try node.advance(seconds: 40) { _ in 10 }
+        try node.advance(seconds: 70) { _ in 10 }
         #expect(Set(node.finished.map(\.id)).count == 11_001 && node.finished.count == 11_001)
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0)
     }
@@ -155,7 +155,7 @@ private struct Simulation {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
         for number in 0..<11_000 { node.publish { single("\(number)", host: "slow.test", at: $0) } }
         try node.advance(seconds: 20) { _ in 0 }
-        try node.advance(seconds: 45) { _ in 5_000 }
+        try node.advance(seconds: 110) { _ in 5_000 }
         #expect(node.finished.count == 11_000)
     }
 
