@@ -21,6 +21,11 @@ const describe = ({ dropped_for, max_pages, delay_ms } = {}) => [
   delay_ms !== undefined && `delay ${delay_ms} ms`,
 ].filter(Boolean).join(', ');
 
+/** @type {(run: string, startedAt: number) => void} */
+function pause(run, startedAt) {
+  if (run === shownRun) dueAt = startedAt + PAUSE_FACTOR * (performance.now() - startedAt);
+}
+
 /** @type {(run: string) => Promise<void>} */
 export async function refreshDomains(run) {
   if (run !== shownRun) {
@@ -40,6 +45,6 @@ export async function refreshDomains(run) {
       describe(overrides[`*.${domain}`]),
     ]]));
   } finally {
-    if (run === shownRun) dueAt = startedAt + PAUSE_FACTOR * (performance.now() - startedAt);
+    pause(run, startedAt);
   }
 }

@@ -35,7 +35,7 @@ const CHANGES = {
 };
 
 /** The run's figures when its failures were last listed. */
-let listed = { id: '', state: '', pages: 0, atMs: 0 };
+const listed = { id: '', state: '', pages: 0, atMs: 0 };
 
 /** The run that the address names; empty for the overview. */
 const selectedRun = () => (/^#runs\/([0-9a-f-]+)$/.exec(location.hash) || ['', ''])[1];
@@ -137,7 +137,7 @@ async function refreshFailures({ id, state, figures }) {
   /** @type {{fetches: Fetch[]}} */
   const { fetches } = await get(`/runs/${id}/logs?failed=true&limit=${FAILURES_MAX}`);
   if (id !== selectedRun()) return;
-  listed = { id, state, pages, atMs: Date.now() };
+  Object.assign(listed, { id, state, pages, atMs: Date.now() });
   const latest = fetches.sort((left, right) => right.at.localeCompare(left.at)).slice(0, FAILURES_MAX);
   byId('run-failed').hidden = !latest.length;
   setText(byId('run-failures-note'), latest.length === FAILURES_MAX ? `the latest ${FAILURES_MAX}` : '');
