@@ -43,7 +43,7 @@ extension FetchClient {
             .text(FormEncoding.text(fields.map { (key: $0, value: $1) }), type: FormEncoding.type)
         }
 
-        /// A regular file. Each attempt opens it anew, and reads it in chunks.
+        /// A regular file. Each attempt opens it again, and reads it in chunks.
         public static func file(_ path: String, type: String? = "application/octet-stream") -> Body {
             Body(storage: .segments([.file(path)]), contentType: type)
         }

@@ -43,7 +43,7 @@ public struct StreamTask: Sendable {
     package let metaJSON: String
     /// Among the tasks of one host, those with a higher priority start first. From -1,000 to 1,000.
     public var priority: Int = 0
-    /// The task does not start before this time, which is at most a year ahead. Nil for now.
+    /// The task does not start before this time, which is at most a year ahead. Nil means at once.
     public var notBefore: WallClockInstant?
     /// Why the task is refused, if its message could be read only in part.
     package var problem: String?
