@@ -125,7 +125,8 @@ final class ScriptedConnection {
             return false
         case .awaitBytes:
             var byte: UInt8 = 0
-            awaitsBytes = unsafe recv(descriptor, &byte, 1, Int32(MSG_PEEK)) < 0
+            // Unless the script has stopped reading, the bytes may already have left the socket.
+            awaitsBytes = unsafe input.isEmpty && recv(descriptor, &byte, 1, Int32(MSG_PEEK)) < 0
             return !awaitsBytes
         case .stopReading:
             isDeaf = true
