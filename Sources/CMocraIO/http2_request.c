@@ -7,7 +7,7 @@ static bool is_named(const uint8_t *name, size_t length, const char *expected) {
     return strlen(expected) == length && memcmp(name, expected, length) == 0;
 }
 
-// Whether a header is connection-specific, which HTTP/2 forbids (RFC 9113 §8.2.2).
+// Whether to omit a header: Expect, and the connection-specific ones that HTTP/2 forbids (RFC 9113 §8.2.2).
 static bool is_of_connection(const uint8_t *name, size_t length, const uint8_t *value, size_t value_length) {
     if (is_named(name, length, "te")) return !is_named(value, value_length, "trailers");
     return is_named(name, length, "connection") || is_named(name, length, "keep-alive") ||

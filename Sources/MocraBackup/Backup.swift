@@ -1,5 +1,4 @@
-// Copies of a data directory, as far as it is all one where they go.
-// Must not know tar files or folders: those are BackupArchive's and BackupFolder's.
+// The parts of a backup that do not depend on its destination. BackupArchive and BackupFolder are formats.
 
 import MocraEngine
 import MocraFastPath

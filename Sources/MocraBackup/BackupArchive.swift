@@ -1,4 +1,4 @@
-// Backups as one file, a tar file packed with zstd. The only file that imports libarchive.
+// Single-file backups: a tar archive compressed with zstd. This is the only file that imports libarchive.
 
 import CLibArchive
 import Glibc

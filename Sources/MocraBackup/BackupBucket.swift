@@ -151,7 +151,7 @@ final class BackupBucket {
         private let before: [String]
         /// The previous backup's files whose objects all exist, by name.
         private var files: [String: Manifest.File] = [:]
-        /// By their checksums.
+        /// Object names, by checksum.
         private var objects: [Substring: String] = [:]
 
         init(_ owner: BackupBucket, name: String, previous: Manifest?, stored: Set<String>, before: [String])

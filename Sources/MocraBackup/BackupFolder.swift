@@ -1,5 +1,4 @@
-// Backups as folders beside one another. A file that has not changed is there once, however many of them
-// have it. Must not know when they are made.
+// Backups as sibling folders. An unchanged file is stored once, however many backups contain it.
 
 import Foundation
 package import MocraEngine
@@ -7,7 +6,7 @@ import MocraFastPath
 
 /// A folder with backups, each a folder named by its time.
 package final class BackupFolder: BackupWriter {
-    /// Of the backup that is being made.
+    /// The path of the backup in progress.
     private let partial: String
     private let previous: String?
     private var previousSums: [String: ContentHash] = [:]

@@ -16,7 +16,7 @@ struct BackupOrigin {
             files.filter { $0.name.hasSuffix("store/IDENTITY") && !$0.name.hasPrefix("raft/") }.map(\.sum))
     }
 
-    /// Of a backup in a folder. One whose checksums cannot be read belongs to no directory.
+    /// Reads the origin of a backup in a folder. If its checksums are unreadable, it matches no directory.
     init(folder: String) {
         self.init(((try? BackupSums(in: folder))?.files ?? []).map { ($0.name, $0.sum.description) })
     }

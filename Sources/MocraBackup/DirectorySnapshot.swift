@@ -1,5 +1,4 @@
-// A data directory as a process could find it after a crash, read while another process writes there.
-// Must not know where the files go.
+// A crash-consistent snapshot of a data directory, taken while another process writes to it.
 
 import Foundation
 import Glibc

@@ -1,4 +1,4 @@
-// The way back from a backup. Must not know what kind of one it is.
+// Restores a backup of any format.
 
 import Foundation
 import MocraEngine

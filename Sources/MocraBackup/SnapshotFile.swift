@@ -1,5 +1,4 @@
-// A file as long as it was at one moment, whatever becomes of it, and whole writes to another one.
-// Must not know what it is for.
+// File I/O for backups: reads a file up to the length that it had in a snapshot, and writes copies.
 
 import Glibc
 import MocraEngine

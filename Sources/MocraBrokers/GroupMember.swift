@@ -32,7 +32,7 @@ final class GroupMember: GroupConsumer {
         var isPaused = false
         var isClosed = false
         var handsOver: Bool = false
-        /// By whether the failure was transient, so that a noisy outage cannot hide a refusal.
+        /// Transient and other failures are timed apart, so that a noisy outage cannot hide a refusal.
         var lastFailureAt: [Bool: LoopInstant] = [:]
 
         /// Gives the waiting task its next event, if there is one.

@@ -5,7 +5,7 @@ struct BrowserSettings: Sendable {
     let executable: String?
     let usesSandbox: Bool
     let usesNetworkNamespace: Bool
-    /// Of one browser with all its processes.
+    /// The memory limit of one browser, including all its processes.
     let memoryBytesMax: Int
     /// A browser is replaced after this many pages.
     let pagesMax: Int

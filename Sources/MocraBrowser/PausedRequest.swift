@@ -22,7 +22,7 @@ struct PausedRequest: Sendable {
     let headers: [HeaderField]
     /// Nil if the browser did not pass all of it, as for a stream.
     let body: [UInt8]?
-    /// With its number sign, or empty.
+    /// The URL's fragment including `#`, or empty.
     private let fragment: String
 
     init(_ event: JSONNode) {

@@ -1,4 +1,4 @@
-// An output that a file declares: `[[sinks]]`. Must not know who runs what.
+// An entry of `[[sinks]]` in a configuration file.
 
 import MocraFastPath
 
@@ -19,20 +19,20 @@ public struct SinkDeclaration: Sendable, Equatable {
 
     public var kind: Kind
     public var isEnabled = true
-    /// Of a file; `{run}`, `{module}` and `{time}` stand for those of the run.
+    /// The output file's path. `{run}`, `{module}` and `{time}` are replaced with the run's values.
     public var path = ""
     public var rotateBytes: Int?
-    /// Of a server that takes items as POST requests.
+    /// The URL of a server that receives items as POST requests.
     public var url: String?
-    /// A file with header fields for it.
+    /// A file with the headers for those requests.
     public var headerFile: String?
-    /// Of Postgres.
+    /// The Postgres table.
     public var table: String?
-    /// A file with where that is.
+    /// A file with the Postgres connection string.
     public var dsnFile: String?
-    /// Items in a request or a transaction; nil: as the sink has it.
+    /// The number of items per request or transaction. Nil for the sink's default.
     public var batch: Int?
-    /// For one of these; nil as above. Units: milliseconds.
+    /// The timeout of one request or transaction. Nil for the sink's default. Units: milliseconds.
     public var timeoutMs: Int?
     /// The first and the longest delay between attempts at a server. Nil for the sink's defaults.
     var retryBaseMs: Int?

@@ -1,5 +1,5 @@
-// The character encodings of the web, as pages are decoded from them. Their labels are URLQueryEncoding's.
-// Must not know of HTML: finding a label in a page is EncodingPrescan's, decoding is TextDecoder's part.
+// The web's character encodings, with the labels of `URLQueryEncoding`. `EncodingPrescan` finds a page's
+// label, and `TextDecoder` does the decoding.
 package import MocraFastPath
 
 /// A character encoding that a page can be decoded from.
@@ -63,7 +63,7 @@ package enum CharacterEncoding: Sendable, Equatable {
         return encoding
     }
 
-    /// Of the labels whose queries are UTF-8, what the page itself is; nil for those of "replacement".
+    /// The page encoding for a label whose URL queries use UTF-8. Nil for the labels of "replacement".
     private static func writtenAsUTF8(_ label: String) -> CharacterEncoding? {
         let text = label.filter { !$0.isWhitespace }.lowercased()
         switch text {

@@ -1,4 +1,3 @@
-// Texts put together as a person reads them. Must not know where they stand in a page.
 internal import CMocraHTML
 
 /// Collects texts, white space collapsed.

@@ -1,5 +1,4 @@
-// Content-Type: its grammar as far as a crawl needs it, and the guess that stands in where it is missing.
-// Must not know of responses or of parsers.
+// Parses as much of Content-Type as a crawl needs, and sniffs the type if the header is missing.
 
 /// A media type with the one parameter that matters here.
 ///

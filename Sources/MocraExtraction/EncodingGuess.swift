@@ -1,4 +1,4 @@
-// Which encoding a text is in that nothing names and that is no UTF-8. Must not know of HTML.
+// Guesses the encoding of text that declares none and is not UTF-8.
 
 /// A guess by the letters that languages use most.
 ///
@@ -86,7 +86,7 @@ enum EncodingGuess {
         return CharacterEncoding(label: best.0) ?? .windows1252
     }
 
-    /// Of a text without a mark, which has a NUL in nearly every unit.
+    /// Detects UTF-16 without a byte order mark, from a NUL byte in most code units.
     static func utf16(_ text: Span<UInt8>) -> CharacterEncoding? {
         let units = min(text.count, 512) / 2
         var first = 0

@@ -1,5 +1,4 @@
-// Finds the encoding that a page declares in its first bytes.
-// Must not know how to decode, nor of the HTML parser that runs afterwards.
+// Finds the encoding that a page declares in its first bytes, before it is decoded and parsed.
 
 /// HTML's "prescan a byte stream to determine its encoding" (HTML Standard, section 13.2.3.2), with the XML
 /// declaration that XHTML pages open with.

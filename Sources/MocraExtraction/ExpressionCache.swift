@@ -1,4 +1,4 @@
-// Selectors, paths and patterns by their text. Must not know their grammars.
+// Caches compiled selectors, paths and patterns by their source text.
 internal import Synchronization
 
 /// Expressions that were asked for by their text: a module asks for the same ones on every page.

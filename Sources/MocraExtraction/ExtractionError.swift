@@ -1,5 +1,3 @@
-// What can go wrong when a module asks a page for something. Must not know what is done about it.
-
 /// Why a query on a page failed.
 public enum ExtractionError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Nothing on the page matches the selector.

@@ -1,4 +1,3 @@
-// A page as a tree that can be asked for its elements. Must not know how it was fetched.
 internal import CMocraHTML
 public import MocraFastPath
 internal import Synchronization
@@ -205,7 +204,7 @@ internal import Synchronization
         }
     }
 
-    /// Of an XML document. Complexity: a second parse, the first time.
+    /// An XML document parsed as HTML. Complexity: a second parse on first use.
     var htmlReading: HTMLReading {
         if let known = state.withLock({ $0.htmlReading }) { return known }
         let reading = HTMLReading(unsafe HTMLDocument(Self.copy(text), url, queryEncoding, .html, faults))

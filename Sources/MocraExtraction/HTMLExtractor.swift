@@ -1,5 +1,5 @@
-// Links and title of an HTML page, from the tokens of CMocraHTML.
-// Must not know HTML's rules for links (PageFactsBuilder has them) nor how encodings are decoded.
+// Extracts a page's links and title from the tokens of CMocraHTML. `PageFactsBuilder` has HTML's rules for
+// links.
 internal import CMocraHTML
 package import MocraFastPath
 
@@ -53,7 +53,7 @@ package enum HTMLExtractor {
 /// Hands what the tokens say to the builder.
 private struct HTMLPage {
     let isXML: Bool
-    /// For what has to be decoded; one for each value that is needed at the same time.
+    /// Buffers for decoded values, one for each value that is needed at the same time.
     private var scratch: [UInt8] = []
     private var otherScratch: [UInt8] = []
 

@@ -1,5 +1,4 @@
-// Other ways to ask what a selector found: XPath, regular expressions, and JSON in scripts. Must not know how
-// they are evaluated.
+// Queries on a selection with XPath and regular expressions, and for JSON in scripts.
 internal import CMocraHTML
 internal import MocraFastPath
 internal import Synchronization

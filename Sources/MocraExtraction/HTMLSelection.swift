@@ -1,4 +1,4 @@
-// What a selector found: elements, texts or values of attributes. Must not know how it was found.
+// The results of a selector: elements, text nodes or attribute values.
 internal import CMocraHTML
 public import MocraFastPath
 internal import Synchronization
@@ -24,7 +24,7 @@ public struct HTMLSelection: Sequence, Sendable {
         self.init(selector: "", nodes: nodes, faults: faults)
     }
 
-    /// None, because of a fault, which is noted.
+    /// Creates an empty selection for a failed query, and records the error in `faults`.
     init(_ selector: String, _ fault: ExtractionError, _ faults: ExtractionFaults) {
         self.init(selector: selector, nodes: [], faults: faults, fault: fault)
         faults.note(fault)
@@ -115,7 +115,7 @@ public struct HTMLNode: Sendable, Hashable {
 
     package let document: HTMLDocument
     let number: UInt32
-    /// Of an attribute: where its value stands.
+    /// For an attribute, the range of its value.
     var value: Range<UInt32>?
     /// What XPath has made of the page: a number, a text, true or false.
     var computed: String?

@@ -1,4 +1,3 @@
-// A CSS selector, compiled once. Must not know any page.
 internal import CMocraHTML
 
 /// A CSS selector, by Selectors Level 4: types, classes, ids, attributes with all operators, the four

@@ -1,4 +1,4 @@
-// The text of a page as UTF-8, whatever it came in. Must not know what is looked for in it.
+// Decodes a response body to UTF-8 from any encoding.
 internal import CMocraHTML
 package import MocraFastPath
 

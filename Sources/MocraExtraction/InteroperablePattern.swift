@@ -1,4 +1,4 @@
-// The regular expressions of JSONPath: I-Regexp, RFC 9485. Must not know JSON.
+// I-Regexp (RFC 9485), the regular expressions of JSONPath.
 
 /// Checks a text against the grammar of I-Regexp, and says the same in PCRE2's.
 ///

@@ -1,4 +1,3 @@
-// A text of JSON that can be asked for its values. Must not know how it was fetched.
 internal import CMocraJSON
 internal import Synchronization
 
@@ -111,7 +110,7 @@ public struct JSONSelection: Sequence, Sendable {
         fault = nil
     }
 
-    /// None, because of a fault, which is noted.
+    /// Creates an empty result for a failed query, and records the error in `faults`.
     package init(_ path: String, _ fault: ExtractionError, _ faults: ExtractionFaults) {
         self.path = path
         self.fault = fault

@@ -1,4 +1,3 @@
-// A value of a JSON document. Must not know paths.
 internal import CMocraJSON
 internal import FoundationEssentials
 

@@ -1,4 +1,4 @@
-// Numbers of JSON by their digits: none is lost, however many there are. Must not know documents.
+// JSON numbers as digit sequences, so that no precision is lost at any length.
 
 /// A number as its sign, its digits and where the point is.
 ///

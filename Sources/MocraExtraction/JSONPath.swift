@@ -1,5 +1,3 @@
-// A JSONPath query, compiled once: RFC 9535. Must not know any document.
-
 /// A JSONPath query by RFC 9535: `$.items[?@.price < 10].id`.
 ///
 /// All of it: names, indices, slices, wildcards, descendants, filters, and the functions `length`, `count`,
@@ -65,7 +63,7 @@ enum JSONPathSelector: Sendable {
     /// In UTF-8.
     case name([UInt8])
     case wildcard
-    /// From the end when below 0.
+    /// A negative index counts from the end.
     case index(Int)
     case slice(start: Int?, end: Int?, step: Int)
     case filter(JSONPathCondition)
@@ -93,7 +91,7 @@ indirect enum JSONPathOperand: Sendable {
     /// As written.
     case number([UInt8])
     case string([UInt8])
-    /// One that is singular.
+    /// A singular query, which selects at most one node.
     case query(JSONPathQuery)
     case length(JSONPathOperand)
     case count(JSONPathQuery)
@@ -104,6 +102,6 @@ indirect enum JSONPathOperand: Sendable {
 enum JSONPathPattern: Sendable {
     /// Nil for a text that is no regular expression: nothing matches it.
     case compiled(TextPattern?)
-    /// One that the document has.
+    /// A pattern that is read from the document.
     case found(JSONPathOperand)
 }

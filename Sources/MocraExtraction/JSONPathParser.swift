@@ -1,4 +1,4 @@
-// From a query's text to its compiled form: the grammar of RFC 9535, appendix A. Must not know any document.
+// Parses and compiles a JSONPath query. Source: the grammar in RFC 9535, appendix A.
 
 /// Reads one query.
 struct JSONPathParser {
@@ -166,7 +166,7 @@ struct JSONPathParser {
         return parts.count == 1 ? parts[0] : .all(parts)
     }
 
-    /// With the spaces around it, or nothing.
+    /// Consumes the operator and the spaces around it. Consumes nothing if the operator is absent.
     private mutating func takeOperator(_ wanted: StaticString) -> Bool {
         let start = at
         skipSpaces()
@@ -338,7 +338,7 @@ extension JSONPathParser {
         while ASCII.isDigit(peek) { at += 1 }
     }
 
-    /// From its quote on; what it means.
+    /// Parses a string literal from its opening quote, and returns its unescaped value.
     private mutating func string() throws(JSONPathFault) -> [UInt8] {
         let start = at
         let quote = text[at]

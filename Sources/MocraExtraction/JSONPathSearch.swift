@@ -1,4 +1,4 @@
-// What a JSONPath query finds in a document: RFC 9535, section 2. Must not know the query's grammar.
+// Evaluates a compiled JSONPath query on a document. Source: RFC 9535, section 2.
 internal import CMocraJSON
 
 /// One evaluation of a query.
@@ -20,7 +20,7 @@ struct JSONPathSearch {
     /// Less than a second's work, and as much again as a pass over the document.
     private static let stepsMax = 4 << 20
     private static let foundSteps = 4
-    /// Of a regular expression that the document has.
+    /// The cost, in steps, of a regular expression that is read from the document.
     private static let patternSteps = 100_000
 
     init(_ tree: JSONTree, root: UInt32) {
@@ -181,7 +181,7 @@ struct JSONPathSearch {
         return found
     }
 
-    /// Of a query for one value at most.
+    /// Evaluates a singular query, which selects at most one node.
     private mutating func single(_ query: JSONPathQuery, _ current: UInt32) -> UInt32? {
         guard query.isRelative else { return inner(query, current).first }
         var node = current
@@ -307,7 +307,7 @@ struct JSONPathSearch {
         }
     }
 
-    /// By Unicode's numbers, which is the order of UTF-8's bytes too.
+    /// Compares by code point, which is also the byte order of UTF-8.
     private static func compare(_ left: Span<UInt8>, _ right: Span<UInt8>) -> Int {
         for index in 0..<min(left.count, right.count) where left[index] != right[index] {
             return left[index] < right[index] ? -1 : 1
@@ -315,7 +315,7 @@ struct JSONPathSearch {
         return left.count - right.count
     }
 
-    /// Of two arrays or objects. The reader bounds how deep they are.
+    /// Compares two arrays or objects deeply. The parser limits their depth.
     private mutating func areEqual(_ left: UInt32, _ right: UInt32) -> Bool {
         spend(1)
         guard !isFailed else { return false }

@@ -1,4 +1,4 @@
-// The nodes of a JSON text, lent by the document that owns them. Must not know paths.
+// A borrowed view of the nodes of a parsed JSON document.
 internal import CMocraJSON
 
 /// Ownership: valid as long as its `JSONDocument`.

@@ -1,5 +1,4 @@
-// What one HTML page says about itself and about other pages, and the bounds within which that is found out.
-// Must not know of any parser, of the frontier or of sinks.
+// The links and metadata of an HTML page, and the limits on extracting them.
 public import MocraFastPath
 
 /// What a crawl needs from one HTML page.

@@ -1,5 +1,5 @@
-// HTML's rules for which elements refer to a URL and how the base and title of a page are chosen.
-// Fed by a parser, element by element; must not know which parser, nor how text is encoded or decoded.
+// HTML's rules for which elements refer to a URL, and for choosing a page's base URL and title.
+// A parser feeds it element by element.
 import MocraFastPath
 
 /// Collects what a parser reports of one page, and resolves it when the page is over.

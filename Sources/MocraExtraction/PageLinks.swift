@@ -8,7 +8,7 @@ package import MocraFastPath
 /// Guard of `@unchecked Sendable`: only its builder changes it, before it is shared.
 package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     private enum Target: Sendable {
-        /// With the whole reference in the arena.
+        /// A plain reference, whose whole text is in the arena.
         case plain(PlainReference, start: UInt32, end: UInt32)
         /// An index into `resolved`.
         case resolved(UInt32)

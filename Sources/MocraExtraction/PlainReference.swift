@@ -10,7 +10,7 @@ struct PlainReference: Sendable {
     /// A base URL in canonical form, and the lengths of the prefixes that references keep of it.
     struct Base: Sendable {
         let bytes: [UInt8]
-        /// Of the URL as it was given, with credentials, which resolved URLs keep.
+        /// The length of the original URL, including credentials, which resolved URLs keep.
         fileprivate let fullLength: Int
         fileprivate let originEnd: Int
         /// Where the path's directory ends, and then each one above it. The root is its own parent.

@@ -1,5 +1,4 @@
-// The content attribute of `meta http-equiv=refresh`.
-// Must not know of elements, base URLs or when a browser would really move on.
+// Parses the `content` attribute of `meta http-equiv=refresh`.
 
 /// Where the URL stands in a refresh directive.
 ///

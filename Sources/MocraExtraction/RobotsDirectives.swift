@@ -1,5 +1,5 @@
-// What a page asks of crawlers by X-Robots-Tag and meta elements: noindex, nofollow, unavailable_after.
-// Must not know what the crawl does about it (PageRobotsPolicy), nor a clock.
+// Parses noindex, nofollow and unavailable_after from X-Robots-Tag and meta elements.
+// `PageRobotsPolicy` decides how a crawl applies them.
 
 /// The robots directives of one page for one crawler.
 ///
@@ -12,7 +12,7 @@ public struct RobotsDirectives: Sendable, Equatable {
     public var noindex = false
     /// The page's links are not to be followed.
     public var nofollow = false
-    /// From this moment on the page is as if `noindex`.
+    /// From this time on, the page is treated as `noindex`.
     public var unavailableAfter: WallClockInstant?
 
     /// Creates directives that forbid nothing.

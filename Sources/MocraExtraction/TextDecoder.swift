@@ -1,5 +1,4 @@
-// A page's bytes in any encoding of the web, turned into well-formed UTF-8 without NUL bytes.
-// Must not know how the encoding was found or what the text means.
+// Decodes any of the web's encodings to well-formed UTF-8 without NUL bytes.
 internal import CMocraHTML
 import Glibc
 

@@ -1,4 +1,3 @@
-// What a regular expression finds: matches with their groups. Must not know how they are found.
 internal import Synchronization
 
 /// The matches of a regular expression, in the order of the page.
@@ -31,7 +30,7 @@ public struct TextMatches: Sequence, Sendable {
         fault = nil
     }
 
-    /// None, because of a fault, which is noted.
+    /// Creates an empty result for a failed query, and records the error in `faults`.
     init(_ pattern: String, _ fault: ExtractionError, faults: ExtractionFaults) {
         self.pattern = pattern
         self.faults = faults
@@ -41,7 +40,7 @@ public struct TextMatches: Sequence, Sendable {
         faults.note(fault)
     }
 
-    /// One that is asked for by its text.
+    /// Compiles `pattern`, or takes it from the cache. An invalid pattern is recorded in `faults`.
     package init(_ pattern: String, in sources: @autoclosure () -> [[UInt8]], faults: ExtractionFaults) {
         do throws(ExtractionError) {
             self.init(try TextPattern.known(pattern), in: sources(), faults: faults)

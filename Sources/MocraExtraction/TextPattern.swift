@@ -1,4 +1,4 @@
-// A regular expression, compiled once by PCRE2. Must not know pages.
+// A regular expression, compiled once by PCRE2.
 internal import CPCRE2
 
 /// A regular expression in PCRE2's grammar, which is Perl's: `price: (?<amount>[0-9.]+)`.

@@ -1,4 +1,4 @@
-// One pattern over one text, place by place, so that no text takes forever. Must not know where it is from.
+// Runs one pattern over one text, position by position, so that the work on any text is bounded.
 internal import CPCRE2
 
 /// Finds the matches of a pattern in a text, from its start on.
@@ -14,7 +14,7 @@ internal import CPCRE2
     private static let stepsOnceMoreMax = 5_000_000
     private static let timeMax = Duration.seconds(2)
     private static let heapKiBMax: UInt32 = 64 << 10
-    /// Of which memory is taken as it is needed.
+    /// The stack's size limit. Its memory is committed on demand.
     private static let stackBytesMax = 64 << 20
 
     private let pattern: CompiledPattern

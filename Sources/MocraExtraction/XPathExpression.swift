@@ -1,4 +1,4 @@
-// An XPath expression whose grammar has been checked. Must not know any page.
+// An XPath expression whose syntax has been validated.
 internal import CMocraXML
 
 /// An XPath 1.0 expression: `//li[@class='next']/a/@href`.

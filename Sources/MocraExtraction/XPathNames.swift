@@ -1,5 +1,5 @@
-// Functions and other names in XPath expressions. libxml2 looks them up only while it evaluates, which some
-// pages would never come to. Must not know pages.
+// Finds the functions and other names in an XPath expression, so that they can be checked early. libxml2
+// resolves a name only when evaluation reaches it, which may never happen on some pages.
 
 /// Reads an expression whose grammar is known to be right.
 struct XPathNames {
@@ -7,7 +7,7 @@ struct XPathNames {
     struct Test {
         /// In characters.
         var range: Range<Int>
-        /// With its prefix.
+        /// The name, including its prefix.
         var name: String
         var prefix: String?
         var isAttribute: Bool

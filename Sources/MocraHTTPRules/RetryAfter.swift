@@ -1,5 +1,4 @@
-// The Retry-After field: seconds or a date.
-// Must not know a clock: the present is an argument.
+// Parses the Retry-After header, which holds seconds or a date. The caller supplies the current time.
 
 /// Reads Retry-After. Source: RFC 9110 §10.2.3 and §5.6.7.
 package enum RetryAfter {

@@ -1,4 +1,4 @@
-// What a durable run keeps of a request beside the request itself.
+// The metadata that a persistent run stores with each request.
 
 /// Where a request is in the store, and what became of it so far.
 package struct StoredPlace: Sendable, Equatable {

@@ -11,7 +11,7 @@ package final class LeaseBoard: Sendable {
     package struct Remains: Sendable, Equatable {
         /// Names that process. 0 if it left no mark.
         package var epoch: UInt64 = 0
-        /// The run has sent no request since then. Nil if that is unknown.
+        /// The time after which the run has sent no request. Nil if unknown.
         package var idleSince: WallClockInstant?
         package var marks: [[UInt8]] = []
     }

@@ -24,7 +24,7 @@ package final class RunRecordWriter: Sendable {
     private struct Prepared: Sendable {
         let request: Request
         var record: [UInt8] = []
-        /// Of a run that is removed.
+        /// The key prefix of a run that is being removed, which is reclaimed after the commit.
         var prefix: KeyPrefix?
         var needsSync = false
         var error: StoreError?

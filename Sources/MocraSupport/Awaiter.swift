@@ -1,5 +1,4 @@
-// A task that waits for one value.
-// Must not know what for.
+// A suspended task that waits for one value.
 
 /// Resumed exactly once, from any thread; what is dropped without it hangs its task for ever.
 @usableFromInline @safe package struct Awaiter<Value: Sendable>: Sendable {

@@ -1,4 +1,4 @@
-// Paths as the file system knows them. Must not know what is there.
+// Helpers for resolving and validating file paths.
 
 import Glibc
 

@@ -10,7 +10,7 @@ final class SpiderStep: ExternalNode {
         let workers: WorkerGroup
         /// The shards on this node that use them.
         var users: Int = 0
-        /// Those of the seeds, summed by code and subject.
+        /// The warnings from the seeds, summed by code and subject.
         var warnings: [CrawlWarning] = []
         /// Why the last attempt at the seeds ended early.
         var seedFailure: String?

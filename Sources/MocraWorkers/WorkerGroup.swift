@@ -12,7 +12,7 @@ final class WorkerGroup: Sendable {
         var machine: DispatchMachine
         /// A frame is kept until its answer, in case its worker dies.
         var calls: [Int: (frame: [UInt8], awaiter: Awaiter<Reply>)] = [:]
-        /// Those that have described their spider.
+        /// The processes that have described their spider.
         var processes: [Int: WorkerProcess] = [:]
         var threadCount: Int = 0
         /// The workers that have been started at least once.

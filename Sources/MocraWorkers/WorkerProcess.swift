@@ -142,7 +142,7 @@ final class WorkerProcess: Sendable {
 /// Isolation: the thread that receives.
 struct WorkerInbox {
     enum Event {
-        /// With the number of bytes that have arrived since the last one.
+        /// A message, and the number of bytes that have arrived since the previous one.
         case message(WorkerMessage, bytes: Int)
         /// No whole message has arrived yet.
         case nothing

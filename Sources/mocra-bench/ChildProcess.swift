@@ -1,4 +1,4 @@
-// Runs another program to its end: what it wrote, how it ended, and the CPU time of its process and threads.
+// Runs a program to completion, and reports its output, exit status, and process and thread CPU times.
 internal import Glibc
 
 struct ChildProcess {

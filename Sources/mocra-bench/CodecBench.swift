@@ -1,4 +1,4 @@
-// One envelope through the codec, as often as it takes to measure a turn.
+// Times the encoding and decoding of one envelope.
 internal import Glibc
 internal import MocraFastPath
 

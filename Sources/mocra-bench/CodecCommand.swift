@@ -1,4 +1,4 @@
-// `mocra-bench codec`: one envelope, written and read over and over.
+// `mocra-bench codec`: benchmarks envelope encoding and decoding.
 import ArgumentParser
 internal import MocraFastPath
 

@@ -1,4 +1,4 @@
-// mocra-bench and its peers in turn, on one URL, each as a process of its own: ratios of CPU time a request.
+// Runs mocra-bench and its peers in turn on one URL, as separate processes, and compares CPU per request.
 internal import Glibc
 internal import MocraFastPath
 

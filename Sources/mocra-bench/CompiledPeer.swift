@@ -1,4 +1,4 @@
-// A peer that is a library: a small C program around it, compiled for the run.
+// Compiles a small C driver for a peer that is a library.
 internal import Glibc
 
 /// One source of `perf/peers`, compiled into a folder that goes away with this value.

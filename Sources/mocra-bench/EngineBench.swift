@@ -1,4 +1,4 @@
-// One crawl of the benchmark's web, and what it took.
+// Runs and measures one crawl of `EngineWeb`.
 internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath

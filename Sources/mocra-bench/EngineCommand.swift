@@ -1,4 +1,4 @@
-// `mocra-bench engine`: a whole crawl on one core, from the fetch to the line in the file.
+// `mocra-bench engine`: benchmarks a whole crawl on one core, from fetching to the output file.
 import ArgumentParser
 internal import Glibc
 

@@ -1,4 +1,4 @@
-// The figures of one crawl, for people and for programs.
+// The results of the engine benchmark, as text and JSON.
 internal import CAllocationCount
 
 struct EngineResult {

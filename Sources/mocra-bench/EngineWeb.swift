@@ -1,5 +1,4 @@
-// The web that `mocra-bench engine` crawls: an nginx of its own, whose few files look like many pages on many
-// hosts. Must not know who fetches them.
+// The sites that `mocra-bench engine` crawls. A private nginx serves a few files as many pages on many hosts.
 /// A web without end on loopback addresses.
 ///
 /// Links are relative, so that one file is as many pages as there are paths: a page has ten links to pages

@@ -1,4 +1,4 @@
-// What is to be fetched and how: the same for mocra itself and for the peers that run beside it.
+// The workload of a fetch benchmark, which is the same for mocra and its peers.
 internal import MocraEngine
 internal import MocraFastPath
 

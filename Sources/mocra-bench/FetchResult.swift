@@ -1,4 +1,4 @@
-// The figures of one run, for people and for programs.
+// The results of one fetch benchmark run, as text and JSON.
 internal import CAllocationCount
 
 struct FetchResult {

@@ -1,4 +1,4 @@
-// A frontier filled with new URLs, started again, and asked for URLs that it knows.
+// Fills a frontier with new URLs, reopens it, and measures the deduplication of known URLs.
 internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath

@@ -1,4 +1,4 @@
-// `mocra-bench frontier`: how many URLs a durable frontier takes, knows and forgets nothing of.
+// `mocra-bench frontier`: benchmarks insertion and deduplication in the persistent frontier.
 import ArgumentParser
 internal import Glibc
 

@@ -1,4 +1,4 @@
-// The figures of a frontier, for people and for programs.
+// The results of the frontier benchmark, as text and JSON.
 
 struct FrontierResult {
     /// How far the filling was at a moment.
@@ -13,15 +13,15 @@ struct FrontierResult {
         var recentPerSecond = 0.0
         var knownPerSecond = 0.0
         var storeSeconds = 0.0
-        /// With the first URLs of every host in memory.
+        /// The start-up time, until the first URLs of every host are in memory.
         var seconds = 0.0
-        /// Then, and at most.
+        /// Resident memory after start-up, and its peak.
         var residentBytes = 0
         var residentBytesMax = 0
 
         init() {}
 
-        /// From one process to the other: numbers with spaces between them.
+        /// The space-separated form in which one process passes these figures to the other.
         var line: String {
             "\(recentPerSecond) \(knownPerSecond) \(storeSeconds) \(seconds)"
                 + " \(residentBytes) \(residentBytesMax)"

@@ -1,4 +1,4 @@
-// Idle connections held open, and the memory that each of them takes.
+// Holds idle connections open and measures the memory per connection.
 internal import Glibc
 internal import MocraFastPath
 

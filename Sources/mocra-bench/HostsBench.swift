@@ -1,4 +1,4 @@
-// One polite crawl of many hosts, and what the server's log says of it.
+// Runs one crawl of many hosts with politeness delays, and measures its timing from the server's log.
 internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath

@@ -1,4 +1,4 @@
-// `mocra-bench hosts`: whether thousands of hosts are each asked when their time has come.
+// `mocra-bench hosts`: measures how accurately politeness delays are kept across thousands of hosts.
 import ArgumentParser
 internal import Glibc
 

@@ -1,12 +1,12 @@
-// The figures of polite crawls, for people and for programs.
+// The results of the politeness benchmark, as text and JSON.
 
 struct HostsResult {
     var load: Double
-    /// Of the hosts, in the second crawl of each round.
+    /// The fraction of hosts that are slow in the second crawl of each round.
     var slowShare: Double
-    /// One a round.
+    /// The crawl without slow hosts, one per round.
     var plain: [HostsBench.Arrivals] = []
-    /// One a round, of the hosts that were not slow.
+    /// The normal hosts' arrivals in the crawl with slow hosts, one per round.
     var besideSlow: [HostsBench.Arrivals] = []
 
     private var late: [Int] { plain.flatMap(\.lateUs).sorted() }
@@ -16,18 +16,18 @@ struct HostsResult {
     }
     private var cpuUs: Double { plain.reduce(0) { $0 + $1.cpuUs } / Double(max(requests, 1)) }
 
-    /// Requests of a host that is not slow, with slow ones beside it ÷ without; one a round, in order.
+    /// A normal host's requests with slow hosts present ÷ without them. One per round, sorted.
     private var ratios: [Double] {
         zip(besideSlow, plain).map { Double($0.count) / (Double($1.count) * (1 - slowShare)) }.sorted()
     }
 
-    /// Units: milliseconds.
+    /// Formats the quantile `part` (0 to 1) of sorted microsecond values as milliseconds.
     private static func share(_ part: Double, of sorted: [Int]) -> String {
         let us = sorted.isEmpty ? 0 : sorted[min(sorted.count - 1, Int(Double(sorted.count) * part))]
         return FetchResult.round(Double(us) / 1_000, 2)
     }
 
-    /// What one request in a hundred is late by: one a round, in order. Units: milliseconds.
+    /// The p99 lateness of each round, sorted. Units: milliseconds.
     private var latest: [Double] {
         plain.compactMap { Double(Self.share(0.99, of: $0.lateUs)) }.sorted()
     }

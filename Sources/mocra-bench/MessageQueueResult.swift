@@ -1,4 +1,4 @@
-// The figures of the message queue, for people and for programs.
+// The results of the message queue benchmark, as text and JSON.
 
 struct MessageQueueResult {
     struct Row {
@@ -6,7 +6,7 @@ struct MessageQueueResult {
         var batch: Int
         var messages: Int
         var seconds: Double
-        /// Of all threads.
+        /// Summed over all threads.
         var cpuUsPerMessage: Double
 
         var perSecond: Double { Double(messages) / seconds }

@@ -1,5 +1,4 @@
-// An nginx of a benchmark's own: its folder, its port, its start and its end.
-// Must not know what it serves.
+// Starts and stops a benchmark's private nginx, with its own folder and port.
 internal import Glibc
 
 /// A server that runs for as long as the object lives.

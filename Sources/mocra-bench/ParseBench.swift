@@ -1,4 +1,4 @@
-// One page through the extractor, as often as it takes to measure a turn.
+// Times the extraction of one page.
 internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath
@@ -133,7 +133,7 @@ struct ParseResult {
     var links = 0
     var readUs: [Double] = []
     var wholeUs: [Double] = []
-    /// With all text and three selectors.
+    /// The CPU time to build a tree, extract all text and run three selectors.
     var askedUs: [Double] = []
     var peerUs: [Double] = []
 

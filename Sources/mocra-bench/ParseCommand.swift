@@ -1,4 +1,4 @@
-// `mocra-bench parse`: links and title of a page, over and over.
+// `mocra-bench parse`: benchmarks the extraction of a page's links and title.
 import ArgumentParser
 
 struct ParseCommand: Benchmark {

@@ -1,4 +1,4 @@
-// The clients that mocra is compared with: how each is started and what it prints.
+// The clients that mocra is compared with: their command lines and output formats.
 import ArgumentParser
 internal import MocraFastPath
 
@@ -7,7 +7,7 @@ struct PeerTurn {
     var requests: Int
     var errors: Int
     var seconds: Double
-    /// Of the whole process, from its start.
+    /// The CPU time of the whole process since it started.
     var cpuUs: Double
 
     var cpuUsPerRequest: Double { cpuUs / Double(max(requests, 1)) }

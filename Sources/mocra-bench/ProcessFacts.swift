@@ -1,4 +1,4 @@
-// What this process takes of the machine beside time, and where it runs.
+// This process's resource usage and CPU affinity.
 internal import Glibc
 
 enum ProcessFacts {

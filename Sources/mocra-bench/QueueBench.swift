@@ -1,5 +1,5 @@
-// One round of handing messages on: through a queue of one loop, or from one loop to another.
-// Every message is looked at when it arrives: one that is lost, doubled or out of order ends the run.
+// One round of passing messages through a queue, within a loop or between two loops.
+// Every message is checked on arrival. A lost, duplicated or reordered one fails the run.
 internal import Glibc
 internal import MocraFastPath
 
@@ -24,7 +24,7 @@ struct QueueBench {
     /// What one round took.
     struct Turn {
         var nsPerMessage: Double
-        /// Of all threads.
+        /// Summed over all threads.
         var cpuNsPerMessage: Double
         var allocationsPerMessage: Double
         /// Waits of either side.

@@ -1,4 +1,4 @@
-// `mocra-bench queue`: what it costs to hand a message on, inside a loop, between two, and over the disk.
+// `mocra-bench queue`: measures the cost of passing a message within a loop, between loops, and via the disk.
 import ArgumentParser
 internal import MocraBrokers
 internal import MocraEngine

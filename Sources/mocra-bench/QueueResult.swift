@@ -1,4 +1,4 @@
-// The figures of the queues, for people and for programs.
+// The results of the queue benchmark, as text and JSON.
 internal import CAllocationCount
 
 struct QueueResult {

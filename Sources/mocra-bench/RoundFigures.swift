@@ -1,4 +1,4 @@
-// What is told of the figures of several rounds: the median, the lowest and the highest.
+// The median, minimum and maximum of a measurement over several rounds.
 internal import CAllocationCount
 
 struct RoundFigures {
@@ -8,7 +8,7 @@ struct RoundFigures {
         sorted = values.sorted()
     }
 
-    /// Of an even number the mean of the middle two; 0 of none.
+    /// For an even count, the mean of the middle two values. 0 if there are none.
     var median: Double {
         if sorted.isEmpty { return 0 }
         let middle = sorted.count / 2

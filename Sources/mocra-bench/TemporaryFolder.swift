@@ -1,4 +1,4 @@
-// Folders and small files that a benchmark makes and takes away again.
+// Temporary folders and small files for benchmarks.
 internal import FoundationEssentials
 internal import Glibc
 

@@ -4,7 +4,7 @@ internal import MocraFastPath
 /// Finds selectors for a text that a user sees on a page. Each is tried on the page before it is offered.
 struct SelectorSuggestions {
     struct Suggestion {
-        /// With its prefix, as `--select` takes it.
+        /// The selector with its prefix, as `--select` takes it.
         var selector: String
         /// Which of its matches has the text, from 1.
         var position: Int

@@ -4,7 +4,7 @@ import FoundationEssentials
 /// Reads consecutive records of a journal with several requests in flight. With `js_GetMsg`, a replay would
 /// wait one round trip for each record. Blocks.
 struct NATSJournalRead {
-    /// To `$JS.API.STREAM.MSG.GET`.
+    /// The response to `$JS.API.STREAM.MSG.GET`.
     private struct Response: Decodable {
         struct Message: Decodable {
             var seq: Int64

@@ -3,14 +3,14 @@ import Glibc
 
 /// Blocking requests about the stream that stores a subject.
 struct NATSStreams {
-    /// To `STREAM.LIST`.
+    /// The response to `STREAM.LIST`.
     private struct Listing: Decodable {
         var streams: [NATSStream]?
         /// Streams that exist, but have no leader that responds.
         var missing: [String]?
     }
 
-    /// To `STREAM.MSG.GET`.
+    /// The response to `STREAM.MSG.GET`.
     private struct Lookup: Decodable {
         struct Message: Decodable { var seq: Int64 }
 

@@ -42,7 +42,7 @@ package struct RunTerminationMachine: Sendable {
 
     package private(set) var step: Step = .crawl
     private let home: Int
-    /// Of the previous round, if that was idle.
+    /// The parts' versions in the previous round, if that round was idle.
     private var versions: [PartObservation.Version]?
 
     package init(home: Int) { self.home = home }

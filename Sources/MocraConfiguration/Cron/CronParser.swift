@@ -27,7 +27,7 @@ struct CronParser {
     /// One word of the text, and where it begins.
     struct Word {
         let text: Substring
-        /// From 1.
+        /// One-based.
         let column: Int
     }
 

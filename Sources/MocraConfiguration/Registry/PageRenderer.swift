@@ -63,7 +63,7 @@ package struct RenderedPage: Sendable {
     /// The DOM as UTF-8, with the status and headers of the last document.
     package var answer: OwnedAnswer
     package var result: RenderResult
-    /// Those that the page added or changed. A deleted one has expired.
+    /// The cookies that the page added or changed. A deleted cookie appears as expired.
     package var cookies: [Cookie] = []
     package var warnings: [CrawlWarning] = []
     /// Set if a request to the page's own site failed in a way that another attempt may not.

@@ -19,7 +19,7 @@ final class ParquetOutput: ItemOutput {
         var isFull: Bool = false
         /// Whether the caller commits, and may therefore rewind.
         var commits: Bool = false
-        /// Those of the finished parts.
+        /// The number of misfits in the finished parts.
         var earlierMisfits: Int = 0
     }
 

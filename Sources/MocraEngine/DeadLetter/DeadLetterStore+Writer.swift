@@ -4,7 +4,7 @@ import Synchronization
 /// The result of requeuing or removing dead letters.
 package struct DeadLetterChange: Sendable, Equatable {
     package var done: [UUIDv7] = []
-    /// Those that did not exist, or that another caller took first.
+    /// The dead letters that did not exist, or that another caller took first.
     package var gone: [UUIDv7] = []
     /// Errors in deleting the blobs of dead letters whose rows were deleted.
     package var blobFaults: [String] = []

@@ -26,7 +26,7 @@ struct DeclaredEdge: Sendable {
     enum Choice: Sendable {
         case all
         case those(DeclaredCondition)
-        /// Those that match no condition on the step's other edges.
+        /// The items that match no condition on the step's other edges.
         case others
     }
 

@@ -397,7 +397,7 @@ private struct DeclaredBudget {
 /// A module's seeds.
 struct DeclaredStarts: Sendable {
     var urls: [WebURL] = []
-    /// Those of `urls` that may fall back to HTTP.
+    /// The seeds in `urls` that may fall back to HTTP.
     var bareDomains: [Seed] = []
     var sitemaps: [WebURL] = []
     /// Set for a module with `list = true`. `urls` then has the valid ones.

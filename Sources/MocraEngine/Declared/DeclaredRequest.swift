@@ -17,7 +17,7 @@ struct DeclaredRequest: Sendable {
     var headers: [Member] = []
     var query: [Member] = []
     var body: Body?
-    /// Of `query` and `form`. Nil: that of the page that the item came from, if it is on the same host.
+    /// Encodes `query` and `form`. Nil uses the encoding of the item's page, if that is on the same host.
     var encoding: URLQueryEncoding?
     /// The origins that may receive secrets and credentials.
     var trustedOrigins: Set<String> = []

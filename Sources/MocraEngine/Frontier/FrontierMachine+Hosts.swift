@@ -1,4 +1,4 @@
-// Which hosts a frontier has in memory: creation, state from the store, unloading and eviction. Pure.
+// The life cycle of a frontier's in-memory hosts: creation, loading from the store, unloading and eviction.
 
 import MocraFastPath
 

@@ -37,6 +37,6 @@ final class JournaledStore: Store {
         try journal.local.scan(table, from: lower, below: upper, reversed: reversed, visit)
     }
 
-    /// The copy belongs to the node.
+    /// Does nothing, because the node owns the local copy and closes it.
     func close() {}
 }

@@ -2,7 +2,7 @@
 public enum JoinRule: Sendable, Hashable {
     /// Once each preceding step has sent a part.
     case all
-    /// With the first part. Later ones are skipped.
+    /// As soon as the first part arrives. Later parts are skipped.
     case any
     /// Once this many parts have arrived, from any steps.
     case count(Int)

@@ -79,7 +79,7 @@ public struct NodeOutput: Sendable {
         return output
     }
 
-    /// With these in place of `listedRequests`.
+    /// Returns a copy with `requests` in place of `listedRequests`.
     func replacing(requests: [Request], keepsLinks: Bool) -> NodeOutput {
         var output = self
         (output.listedRequests, output.links) = (requests, keepsLinks ? links : nil)

@@ -16,7 +16,7 @@ public struct SiteModule: Module {
     public let cookies: [Cookie]
     private let followsCookies: Bool
     package var features: SiteFeatures?
-    /// Those of `starts` that may fall back to HTTP.
+    /// The seeds in `starts` that may fall back to HTTP.
     package var bareDomains: BareDomains = BareDomains()
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
     package var relations: [String] = []

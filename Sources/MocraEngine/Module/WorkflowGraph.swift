@@ -13,7 +13,7 @@ struct WorkflowGraph: Sendable {
     /// The direction in which work passes from one step to another.
     enum Passage: Sendable, Equatable {
         case forward
-        /// To the same step, or to one of its ancestors.
+        /// An edge to the same step, or to one of its ancestors.
         case back
         case none
     }

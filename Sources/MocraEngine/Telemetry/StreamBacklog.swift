@@ -4,7 +4,7 @@ package struct StreamBacklog: Codable, Sendable, Equatable {
     /// When the oldest of them was accepted, in milliseconds since 1970.
     package var oldestMs: Int64?
 
-    /// With that of another shard or stream.
+    /// Combines this backlog with that of another shard or stream.
     package func adding(_ other: StreamBacklog?) -> StreamBacklog {
         guard let other else { return self }
         return StreamBacklog(

@@ -12,7 +12,7 @@ struct WarningTable: Sendable, Equatable {
 
     var isEmpty: Bool { byCode.isEmpty }
 
-    /// Those that change the exit code come first, then the order is by code and descending count.
+    /// Warnings that change the exit code come first. Then the order is by code and descending count.
     var sorted: [CrawlWarning] {
         func rank(_ warning: CrawlWarning) -> (Int, String, Int, String) {
             (warning.severity == .warning ? 1 : 0, warning.code, -warning.count, warning.subject)

@@ -1,4 +1,4 @@
-// How far answers that are kept serve a module or a request. What HTTP says is CacheRules'.
+// The cache modes of a module or request. `CacheRules` has HTTP's caching rules.
 
 /// What a `ResponseCache` may do for a request.
 public enum CacheUse: Sendable, Hashable {

@@ -1,5 +1,4 @@
-// The head of an HTTP answer as bytes: what archives keep of it, and what is read of it again.
-// Must not know archives or fetches.
+// Serialises and parses the head of an HTTP response, as archives store it.
 
 import MocraFastPath
 

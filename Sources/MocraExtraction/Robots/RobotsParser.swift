@@ -1,5 +1,4 @@
-// Reads the lines of a robots.txt into the rules for one crawler (RFC 9309 §2.2).
-// Must not know how rules are matched beyond handing them over in normal form.
+// Parses robots.txt into normalised rules for one crawler (RFC 9309 §2.2). `RobotsRules` matches them.
 
 /// One reading of one file, for one product token.
 ///

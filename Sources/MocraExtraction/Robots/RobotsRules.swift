@@ -1,5 +1,5 @@
-// What one robots.txt says to one crawler (RFC 9309): may this path be fetched, how slowly, which sitemaps.
-// Must not know how the file was fetched, nor when it expires. Reading a file: RobotsParser.swift.
+// One crawler's view of a robots.txt (RFC 9309): allowed paths, crawl delay and sitemaps.
+// RobotsParser.swift parses the file.
 
 /// The rules of a robots.txt for one product token.
 ///

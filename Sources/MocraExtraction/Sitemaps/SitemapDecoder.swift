@@ -1,5 +1,5 @@
-// A sitemap's bytes as UTF-8, piece by piece: by byte order mark, by XML declaration, else UTF-8 already.
-// Must not know formats. The encodings are Extraction's.
+// Incrementally decodes a sitemap to UTF-8. The byte order mark gives the encoding, or else the XML
+// declaration. The default is UTF-8.
 
 import MocraFastPath
 

@@ -1,5 +1,4 @@
-// What a sitemap lists, and the bounds within which it is read.
-// Must not know formats, nor how a sitemap is fetched.
+// Sitemap entries, and the limits on reading sitemaps.
 
 package import MocraFastPath
 

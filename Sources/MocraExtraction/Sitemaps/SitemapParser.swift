@@ -1,5 +1,4 @@
-// A sitemap from pieces of bytes to entries: unpacked, decoded, told by its first character what it is.
-// Must not know how it was fetched, nor what becomes of an entry.
+// The streaming sitemap parser. It decompresses, decodes, and detects the format from the first character.
 
 import MocraFastPath
 

@@ -1,5 +1,5 @@
-// Which elements of sitemaps, RSS and Atom make an entry.
-// Must not know how XML is cut into tags (SitemapScanner), nor encodings and packing (SitemapParser).
+// Maps the elements of sitemaps, RSS and Atom to entries. `SitemapScanner` tokenises the XML, and
+// `SitemapParser` decompresses and decodes it.
 
 /// Turns the tags of one XML file into entries.
 ///
@@ -22,7 +22,7 @@ struct SitemapReader: Sendable {
         var date: [UInt8] = []
         var priority: [UInt8] = []
         var field: Field?
-        /// Of the element that the field stands in.
+        /// The depth of the element that holds the field.
         var fieldDepth = 0
     }
 

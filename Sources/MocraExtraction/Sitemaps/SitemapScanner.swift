@@ -1,5 +1,5 @@
-// XML as sitemaps and feeds are found in the wild, byte by byte: tags and text, without namespaces or trees.
-// Must not know which elements matter (SitemapReader does), nor encodings: it is given UTF-8.
+// A lenient, streaming XML tokeniser for sitemaps and feeds. It reads UTF-8 and reports tags and text,
+// without namespaces or a tree. `SitemapReader` interprets the elements.
 
 /// A scanner for XML that forgives.
 ///

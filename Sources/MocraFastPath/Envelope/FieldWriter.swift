@@ -219,7 +219,7 @@ struct FieldWriter {
         }
     }
 
-    /// With the escapes that RFC 8259, section 7, asks for, and no others.
+    /// Writes a JSON string with only the escapes that RFC 8259, section 7, requires.
     private mutating func putJSON(_ value: String) {
         bytes.append(UInt8(ascii: "\""))
         for byte in value.utf8 {

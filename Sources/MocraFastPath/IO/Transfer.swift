@@ -1,4 +1,4 @@
-// What `FetchClient` needs of a fetcher beyond its public API.
+// The internal fetcher operations that `FetchClient` uses.
 internal import CMocraIO
 
 /// Replaces a crawler's limits with a service's for one request. The request's `timeoutMs` is then its only

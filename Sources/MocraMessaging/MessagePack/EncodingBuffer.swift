@@ -8,7 +8,7 @@ final class EncodingBuffer {
 
     /// An optional container header, a run of `bytes`, and an optional large binary, in that order.
     struct Piece {
-        /// Of the value that starts here. `single` has no header, so it also marks a continuation.
+        /// The shape of the value that starts here. `single` has no header, so it also marks a continuation.
         var shape: Shape
         var count = 0
         var start = 0

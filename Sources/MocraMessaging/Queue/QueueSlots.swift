@@ -22,7 +22,7 @@ struct QueuePlaces<Element: ~Copyable>: @unchecked Sendable {
     /// A slot's link and its element's size.
     @usableFromInline
     struct Note {
-        /// Of the next slot in the chain; -1 at the end.
+        /// The index of the next slot in the chain; -1 at the end.
         @usableFromInline var next: Int
         @usableFromInline var bytes: Int
 

@@ -1,5 +1,4 @@
-// Forms of a page, filled in and sent as a browser without scripts does.
-// Must not know how a request is fetched.
+// Fills in and submits a page's forms, as a browser without JavaScript does.
 
 import MocraFastPath
 

@@ -200,7 +200,7 @@ struct ProxyPoolMachine: Sendable {
 
     // MARK: Queries
 
-    /// Those that rest too.
+    /// All proxies in the pool, including those that are backing off.
     var proxies: [FetchProxy] { members.values.filter { !$0.isGone }.map(\.proxy) }
 
     /// Whether a fetch would have to wait, because every proxy is paused or at its rate limit.

@@ -16,7 +16,7 @@ package struct ListInput: Sendable, Equatable {
     package let url: WebURL
     /// The row's first line in its file, or its position among a task's seeds. From 1.
     package let line: Int
-    /// From 1. Each retry of failed URLs adds one.
+    /// Starts at 1. Each retry of failed URLs adds one.
     package var attempt: Int = 1
     /// Whether the input had neither a scheme nor a port, and `url` has `https`.
     package let isBareDomain: Bool

@@ -20,7 +20,7 @@ struct ClusterPeers: Sendable {
         var query: [String: String]
         var body: Data?
         var origin: String?
-        /// Those of a bound key.
+        /// The accounts that the caller's API key is bound to, if any.
         var accounts: [String]?
     }
 

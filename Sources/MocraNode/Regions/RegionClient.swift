@@ -31,7 +31,7 @@ struct RegionClient: Sendable {
     }
 
     static let path = "/regions/local"
-    /// For each address.
+    /// The timeout for each address.
     private static let timeoutMs: Int = 3_000
 
     let region: RegionDirectory.Region

@@ -10,7 +10,7 @@ struct RegionRoutes: RouteGroup {
 
     private struct Federation: Encodable {
         var regions: [RegionSummary]
-        /// Of the regions that have reported theirs.
+        /// The total usage of the regions that have reported theirs.
         var totals: Usage
         var unreachable: [String]
     }

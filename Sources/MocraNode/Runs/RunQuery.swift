@@ -9,7 +9,7 @@ struct RunQuery: Sendable {
     var module: String?
     var accounts: AccountScope = .all
     var hasStarted: Bool = false
-    /// Also selects unfinished runs that have started, since a crash may have kept letters from their count.
+    /// Selects runs with dead letters, and started, unfinished runs, which may undercount them after a crash.
     var mayHaveDeadLetters: Bool = false
 
     func includes(_ record: RunRecord) -> Bool {

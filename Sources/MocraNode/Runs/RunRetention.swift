@@ -7,7 +7,7 @@ struct RunRetention {
     private static let recentMax: Int = 128
     /// Runs in one batch, which blocks dispatches for a few milliseconds.
     private static let batchMax: Int = 128
-    /// With more archived runs than this, checking their directories is left to `mocra verify`.
+    /// If more runs than this are archived, only `mocra verify` checks their directories.
     private static let visitedMax: Int = 2_000
 
     /// While runs are being archived, those whose records have been written again meanwhile.

@@ -9,7 +9,7 @@ struct ScrapeJob: Codable, Sendable, Equatable {
     var json: String
     /// The most documents that the job can have.
     let limit: Int
-    /// Those of its URLs, by which a cluster places the run.
+    /// The domains of the job's URLs, by which a cluster places the run.
     let domains: [String]
     /// Nil for false.
     let isSitemapOnly: Bool?

@@ -21,9 +21,9 @@ struct ScrapeRequest: Sendable {
 
     let kind: Kind
     private(set) var urls: [WebURL] = []
-    /// For each of `urls`, as the caller wrote it.
+    /// Each of `urls` as the caller wrote it.
     private(set) var sources: [String] = []
-    /// Those that a batch leaves out.
+    /// The invalid URLs that a batch skips.
     private(set) var invalidURLs: [String] = []
     private(set) var document = DocumentOptions()
     private(set) var links = LinkRules()
@@ -33,7 +33,7 @@ struct ScrapeRequest: Sendable {
     private(set) var depthMax: Int?
     private(set) var delayMs = 0
     private(set) var concurrencyMax: Int?
-    /// For all of a scrape or map, and for each fetch of a job.
+    /// The timeout of a whole scrape or map, or of each fetch of a job.
     private(set) var timeoutMs: Int?
     /// The lowercase words that the URLs of a map must contain.
     private(set) var searchWords: [Substring] = []

@@ -14,7 +14,7 @@ final class BrokerProbe: Sendable {
         var inFlight: Int = 0
         /// When the first request after the last response was sent.
         var silentSince: LoopInstant?
-        /// Shards that failed while this node owned them, and have accepted no write since then.
+        /// Shards that failed while this node owned them, and have accepted no write after the failure.
         var failing: [Int: LoopInstant] = [:]
         var isWriting: Bool = false
     }

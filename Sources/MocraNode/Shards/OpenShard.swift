@@ -49,14 +49,14 @@ actor OpenShard {
     nonisolated let hosts: SharedHosts
     private let context: ShardContext
     private let writers: OutputWriters
-    /// A run without an engine has sent no request since then.
+    /// The time after which runs without an engine have sent no request.
     private var idleSince: LoopInstant
-    /// By run, until its engine starts.
+    /// Each run's handed-over robots.txt state, held until its engine starts.
     private var robots: [String: RobotsHandover]
     private var parts: [String: Part] = [:]
     private var isClosing: Bool = false
 
-    /// - Parameter idleSince: No earlier owner has sent a request since then.
+    /// - Parameter idleSince: The time after which no earlier owner has sent a request.
     init(
         _ index: Int, epoch: FencingToken, idleSince: LoopInstant, robots: [String: RobotsHandover],
         writers: OutputWriters, _ journal: ShardJournal, _ context: ShardContext

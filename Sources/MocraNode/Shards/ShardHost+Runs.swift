@@ -16,7 +16,7 @@ extension ShardHost {
         get async { records(of: Set(await openShards.flatMap(\.store.runs))) }
     }
 
-    /// Those that have dead letters there. A record's own count may lack a shard that was unavailable.
+    /// The runs with dead letters in these shards. A record's count may omit a shard that was unavailable.
     @concurrent nonisolated func runsWithLetters(only: String?) async -> [RunRecord] {
         var first = DeadLetter.Filter()
         first.limit = 1

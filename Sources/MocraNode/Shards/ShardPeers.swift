@@ -78,7 +78,7 @@ struct ShardPeers: Sendable {
         return response.flatMap { try? JSONDecoder().decode([ShardCopy?].self, from: Data($0)) }?.first
     }
 
-    /// Those of these data directories that no live node has.
+    /// Returns the data directories among `disks` that no live node has.
     func missingDisks(among disks: Set<String>) async -> Set<String> {
         var missing = disks
         for (member, node) in client.replica.read(\.nodes) where node.isLive && !missing.isEmpty {

@@ -44,7 +44,7 @@ struct ShardReport: Codable, Sendable {
         /// Earlier owners that had output of the run on their disks when they lost the shard.
         var interruptedWriters: [OutputWriter]?
 
-        /// Of a run that has no rows in the shard. A home shard has then not started the run yet.
+        /// The report for a run that has no rows in the shard. A home shard has then not started the run yet.
         static func absent(in epoch: FencingToken, isHome: Bool) -> Part {
             let version = PartObservation.Version(epoch: epoch, starts: 0, arrivals: 0)
             return Part(

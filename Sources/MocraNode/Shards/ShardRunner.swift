@@ -53,9 +53,9 @@ actor ShardRunner {
     private var followedSince: LoopInstant?
     /// Since when the successor has been ready.
     private var readySince: LoopInstant?
-    /// From the owner whose successor this node is, by run.
+    /// The robots.txt state that the previous owner handed over, by run.
     private var robots: [String: RobotsHandover] = [:]
-    /// For an owner: no node has sent a request for the shard since then.
+    /// While this node is the owner: the time after which no node has sent a request for the shard.
     private var idleSince: LoopInstant = .now()
     /// When this node became the owner, or last closed the shard.
     private var ownedAt: LoopInstant = .now()

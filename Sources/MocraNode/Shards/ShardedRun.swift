@@ -23,7 +23,7 @@ struct ShardedRun {
     private var letterCounts: [Int?]
     private var pages: PageBudgetMachine?
     private let bytesMax: Int?
-    /// By shard. One that is unavailable keeps its last figure.
+    /// By shard. An unavailable shard keeps its last value.
     private var spentBytes: [Int: Int] = [:]
     private var warnings: ShardedRunWarnings
     private var interruptedWriters: Set<OutputWriter> = []

@@ -35,9 +35,9 @@ struct TaskQueueFigures: Sendable {
     var letterTopic = ""
     /// Nil while the broker is reachable.
     var error: String?
-    /// Those that this node reads.
+    /// The partitions that this node reads.
     var partitions: Set<Int32> = []
-    /// Of the whole group. Empty while it is unknown.
+    /// The whole consumer group's lag, by partition. Empty while it is unknown.
     var lag: [Int32: Int64] = [:]
     /// Unacknowledged tasks on this node, and their size.
     var inFlight = 0

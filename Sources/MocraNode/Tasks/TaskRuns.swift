@@ -77,7 +77,7 @@ extension RunRecord {
 }
 
 extension RunManager {
-    /// Those of the runs that a pause, a gate, a circuit breaker or an account limit keeps from starting.
+    /// Returns the runs that a pause, a gate, a circuit breaker or an account limit keeps from starting.
     func blockedRuns(among ids: [String]) -> Set<String> {
         Set(
             ids.filter { id in
@@ -86,7 +86,7 @@ extension RunManager {
             })
     }
 
-    /// Those of the runs whose tasks can be acknowledged.
+    /// Returns the runs whose tasks can be acknowledged.
     func finishedRuns(among ids: [String]) -> Set<String> {
         Set(
             ids.filter { id in

@@ -13,7 +13,7 @@ struct ProtocolError: Error, Equatable, CustomStringConvertible {
 /// A frame is one MessagePack map, after its length as four big-endian bytes.
 enum Frame {
     static let headerBytes: Int = 4
-    /// For frames from a worker. Those to it are bounded by the size limit of responses.
+    /// The size limit of frames from a worker. The response size limit bounds frames to a worker.
     static let bytesMax: Int = 32 << 20
 
     /// - Parameter sizeHint: A good guess saves a second pass.

@@ -4,7 +4,7 @@ internal import Synchronization
 
 /// What an origin reports at `/_status`.
 struct OriginStatus: Codable {
-    /// Of the origin's process so far.
+    /// The CPU time of the origin's process so far.
     var cpuSeconds: Double
     var cores: Int
     var pageKib: Int

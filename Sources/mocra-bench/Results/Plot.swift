@@ -1,6 +1,6 @@
 internal import Glibc
 
-/// The report's charts. Every axis starts at zero, so that sizes can be compared by eye.
+/// The report's charts. Every value axis starts at zero, so that sizes can be compared by eye.
 enum Plot {
     /// One result's values of a measure.
     struct Trace {

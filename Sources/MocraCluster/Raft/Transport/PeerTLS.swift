@@ -5,7 +5,7 @@ import NIOCore
 /// subject alternative name. Addresses are not checked, so a node can move without a new certificate.
 struct PeerTLS: Sendable {
     private let context: TLSContext
-    /// Of the files as they were read.
+    /// The certificates' expiry dates, as of when the files were read.
     let expiries: [CertificateExpiry]
 
     /// Returns nil if TLS is not configured.

@@ -20,11 +20,11 @@ struct DeclaredPagination: Sendable {
 
     /// Hashes of what a page lists.
     struct Entries {
-        /// Of its rows, items and links.
+        /// The hashes of the page's rows, items and links.
         var all: [UInt64]
-        /// Of the items of `each` alone.
+        /// The hashes of only the items of `each`.
         var items: [UInt64] = []
-        /// Of the same items with the rest of their rows.
+        /// The hashes of those items together with the rest of their rows.
         var rows: [UInt64] = []
         /// False ends a list of numbered pages.
         var hasItems: Bool = false

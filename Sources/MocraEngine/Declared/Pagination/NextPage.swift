@@ -4,7 +4,7 @@ import MocraFastPath
 struct NextPage {
     struct Found {
         var request: Request?
-        /// Page 1 of a list that may count from 0. It is fetched beside page 2, and leads nowhere.
+        /// A request for page 1, in case the list counts from 0. It goes with page 2 and is not paginated.
         var probe: Request?
         /// Whether the selector matched; nil without one.
         var isMatched: Bool?

@@ -16,7 +16,7 @@ struct PaginationHistory {
     /// last page, sites serve the first or the last one again.
     private static let hashesMax = 64
 
-    /// Of the current page, from 1.
+    /// The current page's number, starting at 1.
     var number: Int
     /// Consecutive pages without anything new.
     var stalePages: Int
@@ -30,7 +30,7 @@ struct PaginationHistory {
     var usesGet: Bool
     /// Whether the request only tests if the list counts from 0.
     var isProbe: Bool
-    /// Of the previous page.
+    /// The number of rows on the previous page.
     private(set) var rowCount: Int
     /// Hashes of the previous page's first row and of its last ones.
     private var edgeRows: [UInt64]

@@ -73,7 +73,7 @@ final class AddressPlace: Sendable {
         /// The number of entries at the front of `waiting` that have already got a slot.
         var served = 0
         var turns: AddressTurnMachine
-        /// By port. Only those that have failed since their last response have one.
+        /// Circuit breakers by port. Only ports that have failed since their last response have one.
         var breakers: [UInt16: AddressBreakerMachine] = [:]
     }
 

@@ -12,7 +12,7 @@ struct RobotsQueueMachine: Sendable {
 
     /// The maximum number of concurrent fetches, including `borrowedMax`.
     let runningMax: Int
-    /// Those of them that may begin only while no page is ready.
+    /// How many of those fetches may begin only while no page is ready.
     private let borrowedMax: Int
     /// Lowers the number of fetches that go before ready pages. On a slow link, robots.txt would otherwise
     /// run so far ahead that its connections have closed by the time of the pages.

@@ -6,7 +6,7 @@ enum BotChallenge {
     private static let marks = [
         "cf-mitigated", "x-vercel-mitigated", "x-amzn-waf-action", "sg-captcha", "cf-chl-bypass",
     ]
-    /// Those that they also set on the site's own responses, so only a refusal counts.
+    /// Headers that such services also set on the site's own responses, so they count only on a refusal.
     private static let refusalMarks = ["x-datadome", "x-dd-b", "x-iinfo", "x-sucuri-block", "x-kpsdk-ct"]
     private static let refusingServers = ["akamaighost", "ddos-guard"]
     /// LinkedIn's status for robots.

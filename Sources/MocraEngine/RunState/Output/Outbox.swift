@@ -142,7 +142,7 @@ final class Outbox: Sendable {
         state = Mutex(State(lines: self.sinks.map { Line(isShared: $0 is SinkShare) }, position: opening))
     }
 
-    /// By sink.
+    /// Each sink's progress.
     var progress: [SinkProgress] { state.withLock { $0.lines.map(\.progress) } }
 
     /// The last row that all of the run's sinks have made durable.

@@ -29,7 +29,7 @@ final class FrontierStore: @unchecked Sendable {
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.
         var transfers: [Transfer] = []
-        /// From other shards, for a feature to apply in the same batch.
+        /// Notes from other shards, for a feature to apply in the same batch.
         var notes: [[UInt8]] = []
         /// When it was written.
         var endedAt: LoopInstant?

@@ -103,7 +103,7 @@ struct PageRow: HistoryRow, Sendable {
     var trailDigest: UInt64 = 0
     var keysDigest: UInt64 = 0
     var itemCount = 0
-    /// Those of its items that have no `item_key`.
+    /// The number of the page's items that have no `item_key`.
     var unkeyedCount = 0
     var triedAt: Int64 = 0
     /// The last response that said what the page has: content, 304, 404 or 410.

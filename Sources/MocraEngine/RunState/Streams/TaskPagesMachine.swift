@@ -33,7 +33,7 @@ struct TaskPage: Sendable, Equatable {
 /// The requests of one task. It deduplicates them, applies the page budget, and says when the task has ended.
 struct TaskPagesMachine: Sendable {
     enum Admission: Sendable, Equatable {
-        /// With the page's row.
+        /// Carries the page's row.
         case admitted(TaskPage)
         case duplicate
         case overBudget

@@ -18,7 +18,7 @@ final class DurableRun: Sendable {
         indirect case result(FrontierReader.QueryResult)
     }
 
-    /// With more links on their way between partitions, a page waits for its transfers.
+    /// If more links than this are in transit between partitions, a page waits for its transfers.
     private static let transitMax: Int = 16_384
 
     let outbox: Outbox

@@ -13,7 +13,7 @@ struct RequestSource {
     /// Set if the requests are made for an item that came along an edge.
     var input: Lineage?
 
-    /// Of seed URLs.
+    /// Creates the source of seed URLs.
     init(module: Int, node: Int) {
         (self.module, self.node) = (module, node)
     }

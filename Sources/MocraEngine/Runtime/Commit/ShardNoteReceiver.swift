@@ -11,7 +11,7 @@ struct ShardNoteEffects: Sendable {
     var found: [FrontierStore.Found] = []
     /// The duplicates that the feature has dropped.
     var known: Int = 0
-    /// For the sinks. They do not count as items.
+    /// Records for the sinks, which do not count as items.
     var records: ItemBatch?
     /// Called once the commit is written.
     var written: @Sendable () -> Void = {}

@@ -1,4 +1,4 @@
-// What the engine and operators read and change in a running lane.
+// The queries and commands that the engine and operators send to a running lane.
 
 import MocraFastPath
 
@@ -86,7 +86,7 @@ extension CrawlLane {
         if !peers.isEmpty { pump() }
     }
 
-    /// Those of the pages that the run's scope and limits allow.
+    /// Returns the pages that the run's scope and limits allow.
     func admissible(_ pages: [(page: PendingRequest, depth: Int)]) -> [FrontierStore.Found] {
         let builder = CandidateBuilder(context, filtersOnlyLane: nil)
         return frontier.admission.withRefusals(pages.map { builder.candidate($0.page, depth: $0.depth) })

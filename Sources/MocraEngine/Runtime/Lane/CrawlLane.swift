@@ -8,7 +8,7 @@ import MocraFastPath
     /// What a worker does next.
     private enum Job {
         indirect case generate(StepInput)
-        /// With the time at which its module's rate limit lets it begin, if there is one.
+        /// A page, and the earliest start time under its module's rate limit, if it has one.
         case page(RequestID, LoopInstant?)
         indirect case fail(RequestID, FetchFailure, wasTried: Bool)
         /// Tells a page's step of a failure that has no retry.
@@ -69,7 +69,7 @@ import MocraFastPath
     private(set) var isClosing = false
 
     var deadlines: ModuleDeadlines
-    /// For the first host that becomes ready, or for a higher limit on workers.
+    /// Wakes the lane when a host becomes ready, or when a limit on workers or queues may have eased.
     private var hostAlarm: LaneAlarm
 
     /// Stored, because every actor hop reads it.

@@ -24,7 +24,7 @@ struct WorkerPool {
     private var parked: [Waiter] = []
     /// Workers that are neither parked nor about to resume.
     private var runningCount = 0
-    /// Those of them that are on their way to `park`.
+    /// The running workers that are about to call `park`.
     private var parkingCount = 0
     /// Workers whose module missed its deadline, with that module if it occupies a parser thread.
     private var abandoned: [Int: Int?] = [:]

@@ -24,7 +24,7 @@ final class OutageWatch: Sendable {
         let proxyPool: ProxyPool?
         /// The paths whose witnesses can check this one.
         let witnessPaths: [Path]
-        /// Of the loops that its run has borrowed, if it has.
+        /// The settings of the loops that its run has borrowed, if any.
         let loops: LoopPool.Settings?
     }
 

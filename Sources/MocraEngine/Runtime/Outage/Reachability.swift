@@ -32,7 +32,7 @@ final class Reachability {
     private var reportsAgainAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// The paths whose outages pause the lane.
     private var paused: Set<OutageWatch.Path> = []
-    /// Those of them that no worker waits for yet.
+    /// The failures of paused paths that no worker waits for yet.
     private var unattended: [OutageWatch.Failure] = []
     /// The jobs that may start despite an outage.
     private var trials: Int = 0

@@ -10,7 +10,7 @@ final class Attempt: @unchecked Sendable {
     let id: RequestID
     /// The page as it was leased, with its depth and its retries so far.
     let entry: RequestEntry<PendingRequest>
-    /// Those of the page's step.
+    /// The rules of the page's step.
     let rules: StepRules?
     let services: StageServices
 

@@ -25,7 +25,7 @@ public struct RunOptions: Sendable, Equatable {
     package var settingsVersions: (profile: UInt32, configuration: UInt32) = (0, 0)
     /// The operator's host overrides.
     package var hostOrders: HostOrders?
-    /// From the seed list. A resumed run without them keeps those that it had.
+    /// The ranks from the seed list. A run that resumes without them keeps its previous ranks.
     package var domainRanks: DomainRanks?
     /// The directory that contains this run, and is moved and backed up as a whole.
     package var dataRoot: String?

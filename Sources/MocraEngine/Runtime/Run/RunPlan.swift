@@ -8,7 +8,7 @@ final class RunPlan: Sendable {
         var modules: [CompiledModule] = []
         var sinks: [any Sink] = []
         var routing = SinkRouting()
-        /// With the modules that they are for; nil for all.
+        /// Each middleware and the modules that it applies to; nil for all modules.
         var middleware: [(any Middleware, modules: Set<String>?)] = []
         var responseCache: (cache: ResponseCache, isShared: Bool)?
         var proxies: ProxyPool?
@@ -16,10 +16,10 @@ final class RunPlan: Sendable {
     }
 
     let configuration: EngineConfiguration
-    /// With the run's task, their rate limits and their middleware.
+    /// The modules, with the run's task, their rate limits and their middleware applied.
     let modules: [CompiledModule]
     let sinks: [any Sink]
-    /// Those of `sinks` that take items. The others take raw responses.
+    /// The members of `sinks` that take items. The others take raw responses.
     let itemSinks: [any Sink]
     let routing: SinkRouting
     let fetchRouter: FetchRouter

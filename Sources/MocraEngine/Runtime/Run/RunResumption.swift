@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Hands the work in a run's store to its lanes: that of an earlier process, or the seeds of a new run.
 struct RunResumption: Sendable {
-    /// With more queued URLs, only `mocra verify` counts their rows.
+    /// If more URLs than this are queued, only `mocra verify` counts their rows.
     private static let rowsCountedMax = 1_000_000
 
     let state: RunState

@@ -23,7 +23,7 @@ package final class RunPart: Sendable {
         /// Whether pages that it has begun are still in flight.
         package var isActive: Bool = false
 
-        /// Of a shard in which the run has no rows.
+        /// The spending of a shard in which the run has no rows.
         package static let none: Spending = Spending(pages: .init(used: 0, ceiling: 0))
     }
 
@@ -35,10 +35,10 @@ package final class RunPart: Sendable {
         /// The number of shards that share the node's memory and connections.
         let sharers: Int
         let limits: DividedLimits
-        /// No engine has sent a request for this part since then.
+        /// The time after which no engine has sent a request for this part.
         let idleSince: LoopInstant
         let preparation: RunPreparation
-        /// From the shard's last owner.
+        /// The robots.txt state that the shard's previous owner handed over.
         let robots: RobotsHandover?
         let handover: HandoverWindow
         let call: Call

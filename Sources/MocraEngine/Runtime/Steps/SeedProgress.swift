@@ -2,7 +2,7 @@ import Synchronization
 
 /// The checkpoints of a run's streamed seed lists. A persistent run also stores them.
 final class SeedProgress: Sendable {
-    /// Those that this process has saved or loaded, by key.
+    /// The checkpoints that this process has saved or loaded, by key.
     private let checkpoints = Mutex<[[UInt8]: SeedCheckpoint]>([:])
 
     func save(_ checkpoint: SeedCheckpoint, of file: SeedFile, module: CompiledModule, durable: DurableRun?) {

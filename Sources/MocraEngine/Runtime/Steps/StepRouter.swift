@@ -6,7 +6,7 @@ struct RoutedInputs: Sendable {
     /// The encoded form of `inputs`, if the router encodes them.
     var tasks: [StoredStepInput] = []
     var parts: [JoinPart] = []
-    /// For steps that take no input and start once.
+    /// The stored inputs that start, once, the steps that take no input.
     var followers: [StoredStepInput] = []
     /// Inputs that wait for approval.
     var held: [HeldInput] = []

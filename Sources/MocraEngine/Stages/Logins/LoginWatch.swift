@@ -34,7 +34,7 @@ final class LoginWatch: Sendable {
         var vainTargets: Set<String> = []
     }
 
-    /// Of each collection in `State`.
+    /// The size limit of each collection in `State`.
     private static let entriesMax: Int = 1_024
     /// After this many lookaheads in vain, only suspects get one.
     private static let guessesMax: Int = 3

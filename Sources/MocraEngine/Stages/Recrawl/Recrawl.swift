@@ -25,7 +25,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     private let counts: Mutex<[Int: ChangeCounts]>
     private let replayed: [ReplayedLinks]
     private let openingWarnings: [CrawlWarning]
-    /// Those of the latest sweep, by module and stage.
+    /// The warnings of the latest sweep, by module and stage.
     private let sweepWarnings = Mutex<[Int: [SweepOrder.Stage: [CrawlWarning]]]>([:])
 
     /// Begins or resumes the passes of a run. Nil if no module tracks changes.

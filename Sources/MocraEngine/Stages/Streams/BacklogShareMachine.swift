@@ -2,7 +2,7 @@
 /// of other hosts, so those may exceed the limit by half.
 struct BacklogShareMachine: Sendable {
     private let backlogMax: Int
-    /// Those of the unfinished tasks.
+    /// The host of each unfinished task.
     private var hosts: [TaskKey: UInt64] = [:]
     private var counts: [UInt64: Int] = [:]
     private var heavyHosts: Set<UInt64> = []

@@ -10,7 +10,7 @@ import Synchronization
 /// Isolation: any thread.
 final class TaskRefusals: Sendable {
     private struct State {
-        /// With the outbox row after which the mark is not needed. Nil until the stored result is corrected.
+        /// By task, the outbox row after which the mark is unneeded. Nil until the stored result is fixed.
         var tasks: [TaskKey: UInt64?]
         var unstored: [TaskKey] = []
     }
