@@ -52,6 +52,15 @@ struct DomainOrderTests {
         #expect(site > 0 && farm <= 2 * site && pages[250] >= 20 * site, "\(farm) \(site) \(pages[250])")
     }
 
+    @Test func `a visit stays within its domain's share, and grows with the crawl`() throws {
+        let (weights, domain) = (DomainWeights(), WebURL.domainKey(ofHost: "known.test"))
+        #expect(weights.visitPages(of: domain) == 6)
+        try vote(for: "known.test", from: (1...40).map { "192.0.2.\($0)" }, in: weights)
+        #expect((7...Int(weights[domain].weight)).contains(weights.visitPages(of: domain)))
+        weights.charge(domain, 1_000)
+        #expect(weights.visitPages(of: domain) == WorkingSetMachine.visitPages)
+    }
+
     /// Returns the pages in flight after a minute, of which there would be 1,000 without a limit.
     private func settledLoad(responseMs: (_ inFlight: Int) -> Int) -> Int {
         var (machine, now, inFlight) = (SharedQueueMachine(), start, 40)

@@ -28,9 +28,6 @@ struct DomainStanding: Sendable {
         [UInt64(spent) << 32 | UInt64(weight.bitPattern), voters[0], voters[1], voters[2], voters[3]]
     }
 
-    /// The pages of a visit. A handshake and robots.txt make a shorter one too expensive.
-    var visitPages: Int { min(max(6, Int(2 * weight)), WorkingSetMachine.visitPages) }
-
     /// The domain with the lowest rank is visited next.
     var rank: Float { (Float(spent) + 3) / weight }
 
@@ -77,16 +74,29 @@ final class DomainWeights: Sendable {
     private let hasOtherDomains: Atomic<Bool> = Atomic(false)
     private let leader: Mutex<Leader> = Mutex(Leader())
     private let ranks: DomainRanks?
-    private let scale: Float
+    private let isOpen: Bool
 
     /// - Parameter isOpen: A closed crawl will fetch all its domains, so its visits are longer, to save
     ///   handshakes.
-    init(ranks: DomainRanks? = nil, isOpen: Bool = true) { (self.ranks, scale) = (ranks, isOpen ? 1 : 16) }
+    init(ranks: DomainRanks? = nil, isOpen: Bool = true) {
+        self.ranks = ranks
+        self.isOpen = isOpen
+    }
 
     subscript(domain: UInt64) -> DomainStanding { domains[domain] ?? initial(domain) }
 
+    /// The pages of a visit to one of the domain's hosts.
+    ///
+    /// A long visit takes the domain far beyond its share, and the pages are then missing elsewhere. The shares
+    /// grow with the crawl, so later visits can be longer. Below the minimum, handshakes cost too much.
+    func visitPages(of domain: UInt64) -> Int {
+        let standing = self[domain]
+        let pages = isOpen ? max(Int(standing.weight / 2), Int(standing.spent / 4)) : Int(2 * standing.weight)
+        return min(max(6, pages), WorkingSetMachine.visitPages)
+    }
+
     private func initial(_ domain: UInt64) -> DomainStanding {
-        DomainStanding(weight: scale * (ranks?.weight(of: domain) ?? 1))
+        DomainStanding(weight: (isOpen ? 1 : 16) * (ranks?.weight(of: domain) ?? 1))
     }
 
     func restore(_ stored: DomainStanding, of domain: UInt64) {

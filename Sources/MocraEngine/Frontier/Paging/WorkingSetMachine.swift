@@ -40,7 +40,7 @@ struct WorkingSetMachine: Sendable {
 
     /// A waiting host. It is stale if the host has another ticket.
     private struct Entry: Sendable, Comparable {
-        /// 0 without weights.
+        /// Its domain's rank, or 0 in a crawl without weights.
         var rank: Float
         let ticket: Int
         let host: Int
@@ -328,7 +328,7 @@ struct WorkingSetMachine: Sendable {
 
     private mutating func beginVisit(_ host: Int) {
         (hosts[host].state, hosts[host].pages, hosts[host].startedAt) = (.visiting, 0, nil)
-        hosts[host].visitPages = Int32(weights?[hosts[host].domain].visitPages ?? Self.visitPages)
+        hosts[host].visitPages = Int32(weights?.visitPages(of: hosts[host].domain) ?? Self.visitPages)
         weights?.charge(hosts[host].domain, Self.visitCost)
         memberCount += 1
     }
