@@ -26,7 +26,7 @@ package final class RefusedItems: Sendable {
     private let place: String
     private let path: String?
     private let state = Mutex(State())
-    private let observer: Mutex<(@Sendable ([UInt8]) -> Void)?> = Mutex(nil)
+    private let observer: CallbackSlot<@Sendable ([UInt8]) -> Void> = CallbackSlot()
 
     init(place: String, path: String?) {
         self.place = place
@@ -45,14 +45,14 @@ package final class RefusedItems: Sendable {
     }
 
     /// Passes the JSON of each later refused item to `body`, before the sink's commit covers it.
-    package func observe(_ body: @escaping @Sendable ([UInt8]) -> Void) { observer.withLock { $0 = body } }
+    package func observe(_ body: @escaping @Sendable ([UInt8]) -> Void) { observer.callback = body }
 
     /// Appends an item to the file, unless it is already there and was only sent again after a crash.
     ///
     /// Errors: `refused` if there is no file to save it in.
     func add(_ item: OutgoingItem, reason: String) throws(SinkError) {
         guard let path else { throw .refused(place: place, reason: reason) }
-        observer.withLock { $0 }?(item.json)
+        observer.callback?(item.json)
         if state.withLock({ $0.restored.contains(Self.hash(item.identity)) }) { return }
         do throws(SmallFile.Failure) {
             try SmallFile.append(item.json + [UInt8(ascii: "\n")], to: path)

@@ -4,7 +4,16 @@
 enum HygieneChecks {
     static func check(_ source: SourceText) -> [Violation] {
         marks(source) + unsafeFlags(source) + sleeps(source) + machinePaths(source)
-            + uncheckedSendable(source)
+            + uncheckedSendable(source) + lockedClosures(source)
+    }
+
+    /// Each `withLock` wraps such a closure in more thunks, until a call overflows the stack. Those in an array
+    /// or a struct are not affected.
+    static func lockedClosures(_ source: SourceText) -> [Violation] {
+        guard source.isIn("Sources"), source.language == .swift else { return [] }
+        return source.violations("locked closure", in: source.code) { line in
+            line.contains(/Mutex<\([^=]*->/) ? "use CallbackSlot, or put the closure in a struct" : nil
+        }
     }
 
     static func marks(_ source: SourceText) -> [Violation] {

@@ -213,6 +213,8 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Planted(engine, "// TO" + "DO: finish", "unfinished"),
         Planted(engine, "/* a\n FIX" + "ME */", "unfinished"),
         Planted("scripts/test", "echo a # XX" + "X", "unfinished"),
+        Planted(engine, "let a: Mutex<(Int, @Sendable () -> Void)?> = Mutex(nil)", "locked closure"),
+        Planted(engine, "let a = Mutex<[@Sendable () -> Void]>([])"),
         Planted(engine, "let xxxTodo = 1  // a todo list"),
         Planted("Package.swift", "    .unsafeFlags([\"-O\"])", "unsafe flags"),
         Planted("Package.swift", "// no unsafeFlags"),

@@ -2,6 +2,7 @@ internal import Synchronization
 
 /// Hands a source of chunks to the first call that asks for it.
 final class SingleUse: Sendable {
+    // tidy: allow locked closure because it is taken only once.
     private let make: Mutex<(@Sendable () -> FetchClient.Body.Pull)?>
 
     init(_ make: @escaping @Sendable () -> FetchClient.Body.Pull) { self.make = Mutex(make) }

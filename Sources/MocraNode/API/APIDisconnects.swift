@@ -3,7 +3,12 @@ import Synchronization
 
 /// Tells a handler that its caller has closed the connection.
 final class APIDisconnect: Sendable {
-    private let state = Mutex<(hasHappened: Bool, action: (@Sendable () -> Void)?)>((false, nil))
+    private struct State {
+        var hasHappened: Bool = false
+        var action: (@Sendable () -> Void)?
+    }
+
+    private let state: Mutex<State> = Mutex(State())
 
     var hasHappened: Bool { state.withLock { $0.hasHappened } }
 

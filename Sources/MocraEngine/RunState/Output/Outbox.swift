@@ -116,9 +116,9 @@ final class Outbox: Sendable {
     /// The last outbox row when this process began.
     let openedAt: UInt64
     /// A sink that gets a row only once the others have the earlier ones, and what to change in it then.
-    let follower: Mutex<(index: Int, amend: @Sendable (ItemBatch) -> ItemBatch)?> = Mutex(nil)
+    let follower: CallbackSlot<(index: Int, amend: @Sendable (ItemBatch) -> ItemBatch)> = CallbackSlot()
     /// Adds rows to each commit of the sinks' positions.
-    let positionRows: Mutex<(@Sendable (inout StoreBatch) -> Void)?> = Mutex(nil)
+    let positionRows: CallbackSlot<@Sendable (inout StoreBatch) -> Void> = CallbackSlot()
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
@@ -439,7 +439,7 @@ final class Outbox: Sendable {
 
     /// If the sink is the `follower`, waits for the other sinks.
     private func following(_ entries: [Entry], _ index: Int) async throws(EngineError) -> [Entry] {
-        guard let (own, amend) = follower.withLock({ $0 }), own == index,
+        guard let (own, amend) = follower.callback, own == index,
             let last = entries.last(where: { !$0.items.isEmpty })?.sequence
         else { return entries }
         let lagging = { (state: State) in
@@ -554,7 +554,7 @@ final class Outbox: Sendable {
                     return (state.position, old, state.undeleted)
                 }
                 batch.put(.meta, Self.key, position.bytes)
-                positionRows.withLock { $0 }?(&batch)
+                positionRows.callback?(&batch)
                 // Even an empty range would make a new run scan the table, with all other runs' tombstones.
                 if old.all < new.all {
                     batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))

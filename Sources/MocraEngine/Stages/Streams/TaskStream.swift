@@ -90,9 +90,9 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         where index != resultIndex {
             sink.sender.refused.observe { [refusals] in refusals.add(item: $0) }
         }
-        durable.outbox.positionRows.withLock { [refusals] in $0 = refusals.store }
+        durable.outbox.positionRows.callback = refusals.store
         if let resultIndex {
-            durable.outbox.follower.withLock { [refusals] in $0 = (resultIndex, refusals.amend) }
+            durable.outbox.follower.callback = (resultIndex, refusals.amend)
         }
     }
 
