@@ -65,10 +65,7 @@ final class BrokerTask: Sendable {
         if let slash = rest.firstIndex(of: 0x2F), rest[slash...].starts(with: "//".utf8) {
             rest = rest[slash...].dropFirst(2)
         }
-        var hasher = Hasher()
-        for byte in rest.prefix(while: { $0 != 0x2F && $0 != 0x3F && $0 != 0x23 }) {
-            hasher.combine(byte | 0x20)
-        }
-        return UInt64(truncatingIfNeeded: hasher.finalize())
+        let host = rest.prefix { $0 != 0x2F && $0 != 0x3F && $0 != 0x23 }
+        return URLFingerprint(host.span).low
     }
 }

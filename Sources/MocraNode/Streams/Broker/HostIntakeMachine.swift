@@ -21,6 +21,7 @@ struct HostIntakeMachine: Sendable {
     }
 
     static let postponeMsMax: Int = 900_000
+    private static let delayMsMin: Int = 1_000
     private static let windowMin: Int = 32
     private static let windowMs: Double = 10_000
     /// A fast host leaves room for the others, and for a node that joins.
@@ -39,6 +40,8 @@ struct HostIntakeMachine: Sendable {
     private var activeCount: Int = 0
     /// The tasks that have ended, with a roughly exponential decay over `windowMs`.
     private var recent: (count: Double, at: LoopInstant) = (0, LoopInstant(nanoseconds: 0))
+    /// When its first task went to the run.
+    private var startedAt: LoopInstant?
     private var restsUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Sorted.
     private(set) var batches: [Batch] = []
@@ -54,18 +57,28 @@ struct HostIntakeMachine: Sendable {
         kind == .scheduled ? BrokerTask.Order(priority: 0, timeMs: task.order.timeMs) : task.order
     }
 
-    private func window(at now: LoopInstant) -> Int { Self.windowMin + Int(recentCount(at: now)) }
+    /// For a host that has worked for less than `windowMs`, it is extrapolated from the time so far.
+    private func window(at now: LoopInstant) -> Int {
+        let observedMs = max(Self.patienceMs, (startedAt ?? now).milliseconds(to: now))
+        return Self.windowMin + Int(recentCount(at: now) / (1 - Self.decay(afterMs: observedMs)))
+    }
 
     private func recentCount(at now: LoopInstant) -> Double {
-        let age = Double(recent.at.milliseconds(to: now)) / Self.windowMs
-        return recent.count / (1 + age + age * age / 2)
+        recent.count * Self.decay(afterMs: recent.at.milliseconds(to: now))
+    }
+
+    private static func decay(afterMs ms: Int) -> Double {
+        let age = Double(ms) / windowMs
+        return 1 / (1 + age + age * age / 2)
     }
 
     // MARK: Tasks
 
     mutating func add(_ task: BrokerTask, at now: LoopInstant) {
         if waiting.isEmpty { waitingSince = now }
-        waiting.insert(task, at: count(upTo: order(of: task)))
+        let order = order(of: task)
+        let isLast = waiting.last.map { self.order(of: $0) <= order } ?? true
+        waiting.insert(task, at: isLast ? waiting.count : count(upTo: order))
     }
 
     /// The tasks that may go to the run now.
@@ -74,6 +87,7 @@ struct HostIntakeMachine: Sendable {
         let free = kind == .irregular ? limit : max(0, min(window(at: now), Self.activeMax) - activeCount)
         let taken = removeFirst(min(limit, free))
         activeCount += taken.count
+        if !taken.isEmpty { startedAt = startedAt ?? now }
         return taken
     }
 
@@ -147,7 +161,12 @@ struct HostIntakeMachine: Sendable {
     /// milliseconds. The oldest ones return most often, so they are used first, also by a node that joins.
     mutating func hold(_ batch: Batch, delayMsMax: Int, at now: LoopInstant) -> Int {
         let rank = rank(of: batch.order, batch.position)
-        let delayMs = min(Self.postponeMsMax, delayMsMax, (rank + 1) * Int(Self.windowMs) / 2)
+        var delayMs = min(Self.postponeMsMax, delayMsMax, (rank + 1) * Int(Self.windowMs) / 2)
+        if !kind.isMixed {
+            // A host that has become faster needs the batch sooner than its rank suggests.
+            let ahead = batches[..<rank].reduce(count(upTo: batch.order)) { $0 + $1.taskCount }
+            delayMs = min(delayMs, max(Self.delayMsMin, ahead * Int(Self.windowMs) / window(at: now)))
+        }
         var batch = batch
         if batch.parked == nil { batch.expiresAt = batch.expiresAt ?? now.advanced(byMs: delayMs + 2_000) }
         batches.insert(batch, at: rank)
