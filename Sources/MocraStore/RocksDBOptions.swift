@@ -22,6 +22,7 @@ import CRocksDB
     private static let lz4: Int32 = 4
     private static let zstd: Int32 = 7
     private static let binaryAndHash: Int32 = 1
+    private static let twoLevelIndex: Int32 = 2
 
     init(_ options: StoreOptions, recovery: Recovery = .tolerateTornTail, compresses: Bool = true) {
         unsafe cache = rocksdb_cache_create_lru(options.blockCacheBytes)
@@ -101,13 +102,13 @@ import CRocksDB
         defer { unsafe rocksdb_block_based_options_destroy(blocks) }
         unsafe rocksdb_block_based_options_set_block_cache(blocks, cache)
         unsafe rocksdb_block_based_options_set_format_version(blocks, 5)
-        // Keep filters and indexes out of the block cache. In a 128 MiB cache they evict each other above 6
-        // million keys: a miss took 7.5 µs instead of 0.4, and a hit 190 µs.
-        unsafe rocksdb_block_based_options_set_cache_index_and_filter_blocks(blocks, 0)
+        unsafe boundFilters(blocks)
         // The block options take ownership of the policy.
         unsafe rocksdb_block_based_options_set_filter_policy(
             blocks, rocksdb_filterpolicy_create_bloom_full(10))
         unsafe rocksdb_options_set_level_compaction_dynamic_level_bytes(result, 1)
+        // All files stay open, so deeper levels get larger ones: a terabyte then has about 2,000.
+        unsafe rocksdb_options_set_target_file_size_multiplier(result, 2)
         switch table {
         case .seen:
             // Small blocks with a hash index, for random point reads. The keys are fingerprints, which do not
@@ -138,5 +139,16 @@ import CRocksDB
         if let bufferBytesMax { unsafe rocksdb_options_set_write_buffer_size(result, bufferBytesMax) }
         unsafe rocksdb_options_set_block_based_table_factory(result, blocks)
         return unsafe result
+    }
+
+    /// Keeps filters and indexes in the block cache, since they grow with the keys. They are partitioned, so
+    /// that a miss reads 4 KiB. Whole ones evict each other above 6 million keys, and a hit then takes 190 µs.
+    private static func boundFilters(_ blocks: OpaquePointer) {
+        unsafe rocksdb_block_based_options_set_index_type(blocks, twoLevelIndex)
+        unsafe rocksdb_block_based_options_set_partition_filters(blocks, 1)
+        unsafe rocksdb_block_based_options_set_cache_index_and_filter_blocks(blocks, 1)
+        unsafe rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(blocks, 1)
+        unsafe rocksdb_block_based_options_set_pin_top_level_index_and_filter(blocks, 1)
+        unsafe rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(blocks, 1)
     }
 }
