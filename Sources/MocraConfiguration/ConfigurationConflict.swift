@@ -80,6 +80,9 @@ extension EngineConfiguration {
         where FilePaths.urlScheme(of: path) != nil {
             all.append(.init(key, Redaction.text(path), "a local path, not a URL"))
         }
+        if download.archivesLanguages, case .failure(let error) = LanguageDetector.shared {
+            all.append(.init("download_config.warc_languages", "true", "false, because \(error)"))
+        }
         all += channel.kafka.conflicts.map { $0.within("channel_config.kafka") }
         all += channel.nats.conflicts.map { $0.within("channel_config.nats") }
         if channel.kafka.isEnabled, channel.nats.isEnabled {

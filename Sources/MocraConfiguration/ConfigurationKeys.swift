@@ -78,6 +78,9 @@ extension EngineConfiguration {
             },
             "Whether WARC files store compressed bodies \"decoded\", or as \"received\", which is faster."),
         ConfigurationKey(
+            "download_config.warc_languages", .boolean(\.download.archivesLanguages),
+            "Whether WARC files record the detected language of each page."),
+        ConfigurationKey(
             "download_config.max_header_size",
             .number(\.download.fetch.maxHeaderSizeBytes, 1_024...(16 << 20), .bytes),
             "Maximum size of the response headers. Larger headers fail the fetch."),

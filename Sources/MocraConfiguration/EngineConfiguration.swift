@@ -60,6 +60,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var maxBandwidthBytesPerS: Int?
     /// Whether WARC files keep compressed bodies as they were received, instead of decoded.
     public var archivesReceivedBodies: Bool = false
+    /// Whether WARC files record each page's detected language.
+    public var archivesLanguages: Bool = false
     /// A URL or address under which the crawl's operator is reached; part of the default user agent.
     public var contact: String?
     /// Whether modules send cookies back to the servers that set them, unless a module overrides it.

@@ -114,6 +114,7 @@ extension CrawlPlan {
         var plan = CrawlPlan()
         (plan.content, plan.files, plan.sitemap, plan.followRel) = (content, files, sitemap, followRel)
         plan.select = (select ?? []).sorted()
+        plan.detectsLanguage = detectsLanguage
         let ignored = ChangePlan(
             ignoredSelectors: changes?.ignoredSelectors?.sorted(), ignoredPatterns: changes?.ignoredPatterns)
         if ignored != ChangePlan() { plan.changes = ignored }

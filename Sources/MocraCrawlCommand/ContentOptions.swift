@@ -20,13 +20,20 @@ package struct ContentOptions: ParsableArguments {
             "Also write each page to a .md file with front matter. Implies --content markdown.",
             valueName: "directory"))
     var markdownDir: String?
+    @Flag(help: "Detect each page's language from its text, for items and WARC files. Needs libcld2.")
+    var detectLanguage: Bool = false
 
     package init() {}
 
     package func validate() throws { try LocalPath.check(["--markdown-dir": markdownDir]) }
 
-    /// Nil if no option was given.
-    package var plan: ContentPlan? {
+    package func apply(to crawl: inout CrawlPlan) {
+        crawl.content = plan
+        crawl.detectsLanguage = detectLanguage ? true : nil
+    }
+
+    /// Nil if no option about content was given.
+    private var plan: ContentPlan? {
         let plan = ContentPlan(
             format: content ?? markdownDir.map { _ in ContentFormat.markdown.description },
             isWholePage: wholePage,

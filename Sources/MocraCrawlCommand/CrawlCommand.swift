@@ -174,7 +174,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         pages.apply(to: &plan)
         connection.apply(to: &plan)
         plan.cache = try cacheOptions.plan()
-        (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
+        contentOptions.apply(to: &plan)
+        plan.files = fileOptions.plan
         (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
         (plan.module, plan.spider) = (seeds.module ?? spiderOptions.common.spider, spiderOptions.plan)

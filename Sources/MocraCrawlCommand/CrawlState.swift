@@ -76,6 +76,7 @@ package struct CrawlPlan: Codable, Equatable {
     var saveMaxSize: String?
     var maxBandwidth: String?
     var warcBodies: String?
+    var detectsLanguage: Bool?
     var blockLists: [String]?
     var skipsNofollow: Bool?
     /// Those of `starts` that were bare domains; nil without any.
@@ -138,6 +139,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
         plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
         plan.warcBodies = warcBodies ?? earlier.warcBodies
+        plan.detectsLanguage = detectsLanguage ?? earlier.detectsLanguage
         // A list that was left out by mistake must not send requests to its domains.
         let known = earlier.blockLists ?? []
         let added = (blockLists ?? []).map { URL(fileURLWithPath: $0).path }.filter { !known.contains($0) }
@@ -170,6 +172,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--save-max-size", "download_config.max_file_size", saveMaxSize),
             ("--max-bandwidth", "download_config.max_bandwidth", maxBandwidth),
             ("--warc-bodies", "download_config.warc_bodies", warcBodies),
+            ("--detect-language", "download_config.warc_languages", detectsLanguage == true ? "true" : nil),
             ("--include", "frontier.include", include),
             ("--exclude", "frontier.exclude", exclude),
             ("--skip-nofollow", "frontier.follow_nofollow", skipsNofollow == true ? "false" : nil),

@@ -18,7 +18,8 @@ extension CrawlPlan {
         state: String?, canonicalization: URLCanonicalization = .default
     ) throws -> SiteFeatures? {
         let comparesBodies = changes != nil && ((select ?? []).isEmpty || content != nil)
-        guard content != nil || files != nil || comparesBodies else { return nil }
+        let languages = try languageDetector()
+        guard content != nil || files != nil || comparesBodies || languages != nil else { return nil }
         try makeOutputDirectories()
         let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
         return SiteFeatures(
@@ -26,7 +27,16 @@ extension CrawlPlan {
             assets: files?.assetKinds ?? [],
             links: checksLinks
                 ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil,
-            comparison: comparesBodies ? try changes?.tracking().rules : nil)
+            comparison: comparesBodies ? try changes?.tracking().rules : nil, languages: languages)
+    }
+
+    private func languageDetector() throws(Ending) -> LanguageDetector? {
+        guard detectsLanguage == true else { return nil }
+        do {
+            return try LanguageDetector.shared.get()
+        } catch {
+            throw Ending(Ending.wrongUse, "--detect-language: \(error)")
+        }
     }
 
     private func makeOutputDirectories() throws {
@@ -52,6 +62,12 @@ extension CrawlPlan {
 
     /// The fields that the options add to items. Refuses options that cannot be combined.
     func featureFields() throws -> [String] {
+        if try languageDetector() != nil, module != nil {
+            throw Ending(
+                Ending.wrongUse,
+                "the \(moduleFlag) file defines the items: omit --detect-language, and for an archive use"
+                    + " --set download_config.warc_languages=true")
+        }
         guard spider == nil || content == nil && files == nil else {
             throw Ending(
                 Ending.wrongUse, "the --spider file defines the items: omit the content and file options")
@@ -74,6 +90,7 @@ extension CrawlPlan {
         }
         let names =
             (try files?.saving() == nil ? [] : SavedFile.fieldNames)
+            + (detectsLanguage == true ? [SiteFeatures.languageField] : [])
             + (try content?.content(index: nil).fieldNames ?? [])
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: names.contains) {
             throw Ending(

@@ -28,6 +28,8 @@ package struct ArchivedFacts: Sendable, Equatable {
     package var wireBytes: Int?
     package var isTruncated = false
     package var failure: FetchFailure?
+    /// It is only written. A replay detects the language again.
+    package var language: String?
 
     package init() {}
 
@@ -49,6 +51,7 @@ package struct ArchivedFacts: Sendable, Equatable {
         for url in redirectChain { fields.append(("mocra-redirected-from", url)) }
         if let wireBytes { fields.append(("mocra-wire-bytes", String(wireBytes))) }
         if isTruncated { fields.append(("mocra-truncated", "length")) }
+        if let language { fields.append(("mocra-detected-language", language)) }
         if let failure { fields.append(("mocra-error", "\(failure.kind.rawValue) \(failure.message)")) }
         return fields
     }

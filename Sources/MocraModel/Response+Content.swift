@@ -77,6 +77,20 @@ extension Response {
         }
     }
 
+    /// The language of a page's text, or of a document after `convertDocument`. Nil if it is uncertain.
+    package func language(by detector: LanguageDetector) -> String? {
+        if let converted = facts.searched.withLock({ $0.converted }) {
+            // A document that cannot be read has no language, and its content reports the error.
+            let text = try? converted.get().content(as: .text, url: url).body
+            return text.flatMap { detector.language(of: Array($0.utf8), isHTML: false) }
+        }
+        guard documentFormat == nil, hasContent else { return nil }
+        if let known = facts.searched.withLock({ $0.language }) { return known }
+        let language = detector.language(of: utf8Text, isHTML: !isPlainText)
+        facts.searched.withLock { $0.language = .some(language) }
+        return language
+    }
+
     package func bodyCopy() -> [UInt8] {
         withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
     }

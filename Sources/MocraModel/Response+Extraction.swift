@@ -156,7 +156,7 @@ extension Response {
         }
     }
 
-    private var utf8Text: [UInt8] {
+    var utf8Text: [UInt8] {
         if let known = facts.searched.withLock({ $0.text }) { return known }
         let type = contentType
         let isMarkup = type.map { $0.isHTML || $0.isXML } ?? true

@@ -217,6 +217,8 @@ package final class FactsMemory: Sendable {
         var savedFormat: DocumentFormat?
         var converted: Result<ConvertedDocument, ContentError>?
         var faults: ExtractionFaults?
+        /// Set once the language has been detected, also if the result is nil.
+        var language: String??
     }
 
     private let memory = Mutex<PageFacts?>(nil)

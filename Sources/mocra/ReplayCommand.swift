@@ -54,7 +54,7 @@ struct ReplayCommand: AsyncParsableCommand {
             throw Ending(Ending.wrongUse, "no archive to read: name one with --warc FILE")
         }
         var plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields)
-        plan.content = contentOptions.plan
+        contentOptions.apply(to: &plan)
         let outputs = try CrawlOutputs(plan)
         guard !outputs.hasArchive else {
             throw Ending(Ending.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")

@@ -46,7 +46,7 @@ struct ConfigurationTests {
             ("frontier.max_url_length", "2048", "bytes"), ("crawler.request_max_retries", "3", nil),
             ("crawler.outage_max_secs", "900", "s"), ("download_config.max_file_size", "-", "bytes"),
             ("download_config.max_bandwidth", "-", "bytes/s"),
-            ("download_config.warc_bodies", "decoded", nil),
+            ("download_config.warc_bodies", "decoded", nil), ("download_config.warc_languages", "false", nil),
             ("frontier.block_lists", "-", nil), ("frontier.follow_nofollow", "true", nil),
             ("frontier.merge_mirrors", "true", nil),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
@@ -85,7 +85,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 188)
+        #expect(names.count == 189)
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])

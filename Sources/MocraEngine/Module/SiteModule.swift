@@ -63,7 +63,7 @@ public struct SiteModule: Module {
     public var options: ModuleOptions {
         // A nil session leaves the choice to the configuration.
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
-        options.media = fields.isEmpty && features?.content == nil && changes == nil ? .unread : .text
+        options.media = fields.isEmpty && features?.readsText != true && changes == nil ? .unread : .text
         options.listsPages = true
         (options.changes, options.definition) = (changes?.tracking, changes?.definition ?? "")
         options.selectedFields = fields.map(\.name)

@@ -33,7 +33,7 @@ package struct ListModule: Module {
         var scope = inputs.pipe == nil ? CrawlScope(seeds: []) : .any
         scope.seedIndex = inputs.index
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
-        options.media = page.fields.isEmpty && page.features?.content == nil ? .unread : .text
+        options.media = page.fields.isEmpty && page.features?.readsText != true ? .unread : .text
         (options.listsPages, options.selectedFields) = (true, page.fields.map(\.name))
         return options
     }

@@ -3,6 +3,7 @@ import MocraFastPath
 /// The optional work of a site crawl: content, files, assets and link checking.
 package final class SiteFeatures: Sendable {
     let content: SiteContent?
+    private let languages: LanguageDetector?
     let saving: FileSaving?
     /// The kinds of embedded files to fetch, from any host.
     private let assets: Set<PageAsset.Kind>
@@ -13,20 +14,29 @@ package final class SiteFeatures: Sendable {
     /// A link check fetches all assets.
     package init(
         content: SiteContent?, saving: FileSaving?, assets: Set<PageAsset.Kind>, links: LinkRecorder?,
-        comparison: ComparisonRules? = nil
+        comparison: ComparisonRules? = nil, languages: LanguageDetector? = nil
     ) {
+        self.languages = languages
         self.comparison = comparison
         (self.content, self.saving, self.links) = (content, saving, links)
         self.assets = links == nil ? assets : Set(PageAsset.Kind.allCases)
     }
 
+    package static let languageField: String = "detected_language"
+
+    /// Whether plain-text bodies must be downloaded.
+    var readsText: Bool { content != nil || languages != nil }
+
     /// What the features add to an item.
     struct Fields: Sendable {
         var file: SavedFile?
         var content: SiteContent.Fields?
+        /// Nil without language detection.
+        var language: String??
 
         func write(to writer: inout JSONWriter) {
             file?.writeFields(to: &writer)
+            if let language { writer.field(SiteFeatures.languageField, language) }
             content?.write(to: &writer)
         }
     }
@@ -42,6 +52,7 @@ package final class SiteFeatures: Sendable {
             fields.content = try await content?.fields(
                 of: response, tracksChanges: comparison != nil, &output)
         }
+        fields.language = languages.map { response.language(by: $0) }
         if let comparison, fields.file == nil {
             let converted = fields.content?.failure == nil ? fields.content?.content.body : nil
             output.reading = PageReading(

@@ -12,6 +12,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let usage: UsageGate?
     private let hold: OutputHold?
     private let isDurable: Bool
+    private let languages: LanguageDetector?
 
     init?(_ context: RunContext, _ usage: UsageGate?) {
         guard context.plan.recordsResponses else { return nil }
@@ -21,6 +22,8 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding
+        // The configuration's check has refused a missing library.
+        languages = configuration.download.archivesLanguages ? try? LanguageDetector.shared.get() : nil
         let facts = [
             ("robots", configuration.politeness.robots.rawValue), ("http-header-user-agent", userAgent),
         ]
@@ -37,6 +40,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         var facts = facts(of: attempt)
         (facts.turn, facts.isTruncated) = (Self.replayTurn(attempt), response.isTruncated)
         if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
+        if let languages, response.isSuccess { facts.language = response.language(by: languages) }
         var page = response.archived()
         page.isNotModified = response.status == 304 && modules[attempt.module].changes != nil
         if page.isNotModified { facts.turn = .parse }
