@@ -13,6 +13,14 @@ struct PlacedMiddleware: Middleware {
 
     func send(_ request: inout FetchRequest, _ place: MiddlewarePlace) { base.send(&request, place) }
 
+    func fetched(_ response: borrowing Response, _ attempt: FetchAttempt) async throws -> FetchVerdict {
+        try await base.fetched(response, attempt)
+    }
+
+    func failed(_ failure: FetchFailure, _ attempt: FetchAttempt) async throws -> FetchVerdict {
+        try await base.failed(failure, attempt)
+    }
+
     func response(
         _ response: borrowing Response, _ place: MiddlewarePlace
     ) async throws -> MiddlewareVerdict { try await base.response(response, place) }
