@@ -159,6 +159,15 @@ private struct Simulation {
         #expect(node.finished.count == 11_000)
     }
 
+    @Test func aSlowStartLeavesNoIdleTime() throws {
+        var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
+        for number in 0..<2_000 { node.publish { single("\(number)", host: "h\(number % 10).test", at: $0) } }
+        try node.advance(seconds: 4) { _ in 0 }
+        #expect(node.intake.deferredCount > 0)
+        try node.advance(seconds: 10) { _ in 40 }
+        #expect(node.finished.count == 2_000)
+    }
+
     @Test(arguments: [true, false]) func scheduledTasksStartInTime(canPostpone: Bool) throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: canPostpone))
         var random = SeededRandom(seed: 1)

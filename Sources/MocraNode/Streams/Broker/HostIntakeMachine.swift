@@ -22,6 +22,8 @@ struct HostIntakeMachine: Sendable {
 
     static let postponeMsMax: Int = 900_000
     private static let delayMsMin: Int = 1_000
+    /// The time that a fast host takes for a task.
+    private static let fastTaskMs: Int = 10
     private static let windowMin: Int = 32
     private static let windowMs: Double = 10_000
     /// A fast host leaves room for the others, and for a node that joins.
@@ -59,8 +61,11 @@ struct HostIntakeMachine: Sendable {
 
     /// For a host that has worked for less than `windowMs`, it is extrapolated from the time so far.
     private func window(at now: LoopInstant) -> Int {
-        let observedMs = max(Self.patienceMs, (startedAt ?? now).milliseconds(to: now))
-        return Self.windowMin + Int(recentCount(at: now) / (1 - Self.decay(afterMs: observedMs)))
+        Self.windowMin + Int(recentCount(at: now) / (1 - Self.decay(afterMs: observedMs(at: now))))
+    }
+
+    private func observedMs(at now: LoopInstant) -> Int {
+        max(Self.patienceMs, (startedAt ?? now).milliseconds(to: now))
     }
 
     private func recentCount(at now: LoopInstant) -> Double {
@@ -163,9 +168,11 @@ struct HostIntakeMachine: Sendable {
         let rank = rank(of: batch.order, batch.position)
         var delayMs = min(Self.postponeMsMax, delayMsMax, (rank + 1) * Int(Self.windowMs) / 2)
         if !kind.isMixed {
-            // A host that has become faster needs the batch sooner than its rank suggests.
             let ahead = batches[..<rank].reduce(count(upTo: batch.order)) { $0 + $1.taskCount }
+            // A host that has become faster needs the batch sooner than its rank suggests.
             delayMs = min(delayMs, max(Self.delayMsMin, ahead * Int(Self.windowMs) / window(at: now)))
+            // One that has only begun may still become fast, and the broker cannot end a delay early.
+            delayMs = min(delayMs, max(observedMs(at: now), ahead * Self.fastTaskMs))
         }
         var batch = batch
         if batch.parked == nil { batch.expiresAt = batch.expiresAt ?? now.advanced(byMs: delayMs + 2_000) }
