@@ -9,7 +9,7 @@ struct ShardCommand: AsyncParsableCommand {
         commandName: "shard",
         abstract: "Export, drop and import a part of a crawl's state.",
         discussion: """
-            A crawl's domains hash to 256 shards. While a shard is dropped, the crawl continues on the \
+            A crawl's domains hash to 256 store shards. While one is dropped, the crawl continues on the \
             others and stores new links to it. It completes only after the shard is imported again.
 
             Example:

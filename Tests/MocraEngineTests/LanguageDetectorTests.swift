@@ -1,0 +1,34 @@
+import MocraExtraction
+import TestSupport
+import Testing
+
+@Suite("Language detection")
+struct LanguageDetectorTests {
+    private let german = "Der Zug nach Hamburg fährt heute später ab, weil die Strecke noch gesperrt ist. "
+
+    private func language(_ bytes: some Sequence<UInt8>, isHTML: Bool = false) throws -> String? {
+        try LanguageDetector.shared.get().language(of: Array(bytes), isHTML: isHTML)
+    }
+
+    @Test func `the text decides, and not the markup or the declared language`() throws {
+        let script = String(repeating: "the quick function returns the value of this element; ", count: 20)
+        let page = "<html lang=en-US><script>\(script)</script><p>\(String(repeating: german, count: 5))"
+        #expect(try language(page.utf8, isHTML: true) == "de")
+        #expect(try language(page.utf8) == "en")
+    }
+
+    @Test func `codes are current, and an unknown language has none`() throws {
+        #expect(try language("הרכבת לחיפה תצא היום מאוחר יותר, כי המסילה עדיין סגורה לתנועה.".utf8) == "he")
+        for text in ["", "12 34 56", "<p>"] { #expect(try language(text.utf8, isHTML: true) == nil) }
+    }
+
+    @Test func `controls, noncharacters and broken bytes do not hide a text`() throws {
+        var random = SeededRandom(seed: 1)
+        let odd = "\u{0}\u{1}\u{7F}\u{85}\u{FDD0}\u{FFFE}\u{1FFFF}\u{10FFFF}".utf8
+        for _ in 0..<200 {
+            let noise = (0..<6).map { _ in UInt8.random(in: 0...255, using: &random) }
+            let text = Array(odd) + String(repeating: german, count: 5).utf8 + noise
+            #expect(try language(text, isHTML: random.next() % 2 == 0) == "de")
+        }
+    }
+}
