@@ -373,14 +373,40 @@ let package = Package(
                 "MocraClient", "MocraClientLifecycle", "MocraClientNIO",
                 .product(name: "Hummingbird", package: "hummingbird"),
             ], path: "examples/link-service/Sources/link-service", packageAccess: false),
+        // The engine's lower layers. None of these compiles the engine.
+        .target(
+            name: "LayerTestSupport", dependencies: ["MocraStore", "TestSupport"],
+            path: "Tests/LayerTestSupport", swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraSupportTests", dependencies: ["MocraSupport", "TestSupport"],
+            swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraStoreTests", dependencies: ["MocraStore", "LayerTestSupport", "TestSupport"],
+            swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraExtractionTests", dependencies: ["MocraExtraction", "TestSupport"],
+            exclude: ["support"],
+            swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraModelTests", dependencies: ["MocraModel", "TestSupport"],
+            swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraSinksTests", dependencies: ["MocraSinks", "TestSupport"],
+            swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraConfigurationTests",
+            dependencies: ["MocraConfiguration", "LayerTestSupport", "TestSupport"],
+            exclude: ["support"],
+            swiftSettings: swiftSettings),
         // A process with a store, for the tests that kill it.
         .executableTarget(
             name: "StoreChild", dependencies: ["MocraEngine", "MocraFastPath"], path: "Tests/StoreChild",
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraEngineTests",
-            dependencies: ["MocraEngine", "MocraBackup", "MocraWorkers", "TestSupport", "StoreChild"],
-            exclude: ["support"],
+            dependencies: [
+                "MocraEngine", "MocraBackup", "MocraWorkers", "LayerTestSupport", "TestSupport", "StoreChild",
+            ],
             swiftSettings: swiftSettings),
         .testTarget(name: "MocraRaftTests", dependencies: ["MocraRaft"], swiftSettings: swiftSettings),
         .testTarget(
@@ -420,7 +446,11 @@ let package = Package(
         .executableTarget(
             name: "BrowserEmbedder", dependencies: ["MocraBrowser", "MocraEngine", "MocraFastPath"],
             path: "Tests/BrowserEmbedder", packageAccess: false),
-        .testTarget(name: "TidyTests", dependencies: ["TestSupport"], swiftSettings: swiftSettings),
+        .testTarget(
+            name: "TidyTests", dependencies: ["TestSupport"],
+            // These tests scan every byte of the repository, which takes minutes without optimization.
+            // tidy: allow unsafe flags because embedders do not build tests
+            swiftSettings: swiftSettings + [.unsafeFlags(["-O"])]),
         // Built here for the integration tests. `make test-full` also builds it as its own package.
         .executableTarget(
             name: "EmbedExample", dependencies: ["MocraFastPath"],

@@ -1,4 +1,5 @@
 // Selection keeps the region that spans a page's content, however that is marked up.
+import TestSupport
 import Testing
 
 private let sentences = [
@@ -87,7 +88,7 @@ private struct RandomManual {
 
 struct RegionTests {
     @Test func noSpellingOfABodyLosesCodeTablesOrSections() {
-        for seed in UInt64(0)..<1_000 {
+        for seed in UInt64(0)..<TestSize.pick(200, full: 1_000) {
             let manual = RandomManual(seed: seed)
             let page = SelectedPage(manual.html)
             let found = page.markdown.split { !$0.isNumber }.compactMap { Int($0) }

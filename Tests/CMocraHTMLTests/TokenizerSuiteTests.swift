@@ -136,7 +136,8 @@ private let states: [String: mocra_html_state] = [
     @Test(.enabled(if: folder != nil, "there is no test data: MOCRA_TEST_DATA names its folder"))
     func cutAnywhere() throws {
         let guarded = GuardedBytes()
-        for item in try Self.cases() {
+        let step = TestSize.pick(8, full: 1)
+        for (index, item) in try Self.cases().enumerated() where index % step == 0 {
             guard let input = item.unescaped(item.input).map({ Array($0.utf8) }) else { continue }
             for name in item.initialStates ?? ["Data state"] {
                 for end in 0..<input.count {

@@ -67,7 +67,7 @@ private struct Simulation {
 
 @Suite("DNS window")
 struct DNSWindowTests {
-    @Test(arguments: [50.0, 100, 1_000], 1...3 as ClosedRange<UInt64>)
+    @Test(arguments: [50.0, 100, 1_000], TestSize.first(1, of: 1...3 as ClosedRange<UInt64>))
     func `settles at a rate limit`(limit: Double, seed: UInt64) {
         var simulation = Simulation(seed: seed)
         simulation.limitPerSecond = limit
@@ -88,7 +88,7 @@ struct DNSWindowTests {
         }
     }
 
-    @Test(arguments: [(0.25, 0.01), (0.01, 0.6)], 1...3 as ClosedRange<UInt64>)
+    @Test(arguments: [(0.25, 0.01), (0.01, 0.6)], TestSize.first(1, of: 1...3 as ClosedRange<UInt64>))
     func `stays open for steady loss and silent zones`(shares: (loss: Double, silent: Double), seed: UInt64) {
         var simulation = Simulation(seed: seed)
         (simulation.loss, simulation.silentShare) = shares

@@ -109,7 +109,7 @@ struct DecodeRowTests {
                     decoding.whole = true
                     let outcome = decoding.decode(cut)
                     #expect(outcome.status == "DECODE", "\(row) cut at \(count), \(way)")
-                    #expect(DecodeRow.page.starts(with: outcome.bytes))
+                    #expect(DecodeRow.page.hasPrefix(bytes: outcome.bytes))
                     // Cut by its receiver it is what it is.
                     decoding.whole = false
                     #expect(decoding.decode(cut) == Decoded(status: "OK", bytes: outcome.bytes))
@@ -211,7 +211,7 @@ struct DecodeRowTests {
                         bytes, pieces: pieces)
                     #expect(outcome.status == "BOMB", "\(row) of \(bytes.count) bytes, \(way)")
                     let allowed = max(1 << 20, bytes.count * 200) + 2 * 65_536
-                    #expect(outcome.bytes.count <= allowed && outcome.bytes.allSatisfy { $0 == 0 }, "\(row)")
+                    #expect(outcome.bytes.count <= allowed && zeros.hasPrefix(bytes: outcome.bytes), "\(row)")
                 }
             }
             // The same body is no bomb where the ratio allows it.
@@ -225,8 +225,8 @@ struct DecodeRowTests {
     @Test("the ratio holds for the whole row, where each coding keeps it")
     func ratioOfTheRow() throws {
         // Text that shrinks some 300 times, and what is left again.
-        let line = latin1("a line that comes again and again\n")
-        let plain = Array(repeatElement(line, count: 2_000_000 / line.count).joined())
+        let line = "a line that comes again and again\n"
+        let plain = Array(String(repeating: line, count: 2_000_000 / line.count).utf8)
         let row = [MOCRA_CODING_GZIP, MOCRA_CODING_BROTLI]
         let once = try Gzip.compress(plain)
         let twice = try Brotli.compress(once)
@@ -240,7 +240,8 @@ struct DecodeRowTests {
     @Test("what lies between two codings is bounded, too")
     func between() throws {
         let nothing = Deflate.gzip([3, 0], of: [])
-        let members = Array(repeatElement(nothing, count: 2_000_000 / nothing.count).joined())
+        var members: [UInt8] = []
+        for _ in 0..<2_000_000 / nothing.count { members += nothing }
         let bytes = try Gzip.compress(members)
         let row = [MOCRA_CODING_GZIP, MOCRA_CODING_GZIP]
         let bounded = Decoding(row: row, decodedMax: 1_000, ratioMax: 100_000)

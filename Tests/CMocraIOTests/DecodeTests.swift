@@ -1,6 +1,7 @@
+import CMocraIO
 // Content decoding: both codings and their variants, bounds, truncation, damage; split at every point and at
 // random. It must not know of connections.
-import CMocraIO
+import TestSupport
 import Testing
 
 /// A body that decodes to `plain`.
@@ -93,7 +94,7 @@ struct DecodeTests {
             for count in 1..<bytes.count {
                 let outcome = decoding.decode(Array(bytes[..<count]))
                 #expect(outcome.status == "DECODE", "\(coding) cut at \(count)")
-                #expect(Self.page.starts(with: outcome.bytes))
+                #expect(Self.page.hasPrefix(bytes: outcome.bytes))
             }
             let almost = decoding.decode(Array(bytes.dropLast()))
             #expect(almost.bytes.count > 3000)

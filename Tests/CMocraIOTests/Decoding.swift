@@ -10,6 +10,10 @@ struct Decoded: Equatable, Sendable, CustomStringConvertible {
     var bytes: [UInt8]
 
     var description: String { "\(status) with \(bytes.count) bytes" }
+
+    static func == (left: Decoded, right: Decoded) -> Bool {
+        left.status == right.status && left.bytes.equals(right.bytes)
+    }
 }
 
 /// Calls the C decoder with inputs between guard pages.

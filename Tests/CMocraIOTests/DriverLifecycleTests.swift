@@ -98,7 +98,7 @@ struct DriverLifecycleTests {
 
     // MARK: Waiting
 
-    @Test("a wait ends with its time", arguments: DriverChoice.allCases)
+    @Test("a wait ends with its time", .timeLimit(.minutes(1)), arguments: DriverChoice.allCases)
     func timeouts(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         for least in [1, 8] as [UInt32] {
@@ -108,12 +108,11 @@ struct DriverLifecycleTests {
                 driver.wait(least, ms: 30)
                 return (monotonicNanoseconds() - start) / 1_000_000
             }
-            #expect(waitedMs.contains { $0 >= 29 } && waitedMs.allSatisfy { $0 < 20_000 }, "\(waitedMs) ms")
+            #expect(waitedMs.contains { $0 >= 29 }, "\(waitedMs) ms")
             #expect(driver.reap().isEmpty)
         }
-        let start = monotonicNanoseconds()
+        // Nothing wakes this driver, so a wait that blocked would never return.
         for _ in 0..<100 { driver.wait(ms: 0) }
-        #expect(monotonicNanoseconds() - start < 20_000_000_000)
     }
 
     @Test("another thread wakes a wait without limit, again and again", arguments: DriverChoice.allCases)

@@ -66,7 +66,7 @@ struct DriverTests {
             return got.count >= bytes.count && sent >= bytes.count
         }
         #expect(sent == bytes.count)
-        let isSame = got == bytes
+        let isSame = got.equals(bytes)
         #expect(isSame)
     }
 
@@ -141,7 +141,7 @@ struct DriverTests {
             written += piece
             #expect(got.count == target)
         }
-        let isSame = got == written
+        let isSame = got.equals(written)
         #expect(isSame)
         #expect(driver.buffersFree == 64)
     }
@@ -212,7 +212,7 @@ struct DriverTests {
             }
             return got.count >= bytes.count
         }
-        let isSame = got == bytes
+        let isSame = got.equals(bytes)
         #expect(isSame)
         #expect(shortages > 0)
     }

@@ -48,7 +48,7 @@ struct HTTP1ScanTests {
         var random = SeededRandom(seed: 0x7363_616e)
         let guarded = GuardedBytes()
         for length in 0...200 {
-            for offset in 0..<32 {
+            for offset in 0..<32 where TestSize.isFull || offset % 8 == 0 || offset == length % 32 {
                 for kind in Kind.allCases {
                     let bytes = kind.bytes(length, &random)
                     compare(bytes, guarded, .behindGuard, offset)

@@ -1,5 +1,6 @@
-// The pool machine: what each call decides, and its bounds under a long random history.
 import CMocraIO
+// The pool machine: what each call decides, and its bounds under a long random history.
+import TestSupport
 import Testing
 
 @Suite struct PoolMachineTests {
@@ -316,7 +317,7 @@ import Testing
 
     /// 30,000 random calls against a plain model: limits hold, nobody waits beside a free place, nothing
     /// leaks.
-    @Test(arguments: [1, 2, 3] as [UInt64])
+    @Test(arguments: TestSize.first(1, of: [1, 2, 3] as [UInt64]))
     func holdsItsBoundsUnderARandomHistory(seed: UInt64) throws {
         var history = RandomHistory(
             pool: try Pool(connections: 6, perOrigin: 2), seed: seed, connectionsMax: 6, perOriginMax: 2)

@@ -1,8 +1,9 @@
 import CMocraIO
+import TestSupport
 import Testing
 
 @Suite struct WindowMachineTests {
-    private static let seeds: [UInt64] = [1, 2, 3]
+    private static let seeds = TestSize.first(1, of: [1, 2, 3] as [UInt64])
     private static let workers = 1_536
 
     /// A model after its start, and the results of the next 100 s.

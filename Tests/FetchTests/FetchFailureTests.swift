@@ -56,11 +56,14 @@ struct FetchFailureTests {
 
     // MARK: - Deadlines
 
-    /// Whether something that ends by a deadline took about as long as it says: never less.
+    /// Below the default first-byte and idle timeouts. A late deadline thus shows as `timeoutTotal`.
+    private static let totalMs = 9_000
+
+    /// A deadline must never end a fetch early.
     private func expectDeadline(
         _ deadlineMs: Int, _ took: Int, sourceLocation: SourceLocation = #_sourceLocation
     ) {
-        #expect((deadlineMs - 1...deadlineMs + 10_000).contains(took), sourceLocation: sourceLocation)
+        #expect(took >= deadlineMs - 1, sourceLocation: sourceLocation)
     }
 
     @Test("connecting")
@@ -70,7 +73,8 @@ struct FetchFailureTests {
             configuration.connectTimeoutMs = 300
         } _: { fetcher in
             let took = try await elapsedMs {
-                let error = try await fetcher.failure("http://127.0.0.1:\(port.port)/")
+                let error = try await fetcher.failure(
+                    "http://127.0.0.1:\(port.port)/", timeoutMs: Self.totalMs)
                 #expect(error?.kind == .timeoutConnect)
             }
             expectDeadline(300, took)
@@ -84,7 +88,8 @@ struct FetchFailureTests {
             configuration.connectTimeoutMs = 300
         } _: { fetcher in
             let took = try await elapsedMs {
-                let error = try await fetcher.failure("https://127.0.0.1:\(origin.port)/")
+                let error = try await fetcher.failure(
+                    "https://127.0.0.1:\(origin.port)/", timeoutMs: Self.totalMs)
                 #expect(error?.kind == .timeoutConnect)
             }
             expectDeadline(300, took)
@@ -98,7 +103,7 @@ struct FetchFailureTests {
             configuration.firstByteTimeoutMs = 200
         } _: { fetcher in
             let took = try await elapsedMs {
-                let error = try await fetcher.failure(origin.url("/"))
+                let error = try await fetcher.failure(origin.url("/"), timeoutMs: Self.totalMs)
                 #expect(error?.kind == .timeoutFirstByte)
             }
             expectDeadline(200, took)
@@ -115,7 +120,7 @@ struct FetchFailureTests {
             configuration.idleTimeoutMs = 200
         } _: { fetcher in
             let took = try await elapsedMs {
-                let error = try await fetcher.failure(origin.url("/"))
+                let error = try await fetcher.failure(origin.url("/"), timeoutMs: Self.totalMs)
                 #expect(error?.kind == .timeoutIdle)
             }
             expectDeadline(200, took)

@@ -241,20 +241,19 @@ struct FetchStreamTests {
     @Test("a stream that is cancelled on its loop before it starts sends nothing")
     func cancelledEarly() async throws {
         let origin = try ScriptedOrigin { _ in [.hold] }
-        try await withFetcher { fetcher in
+        try await withFetcher {
+            $0.disableDeadlines()
+        } _: { fetcher in
             let loop = fetcher.loops[0]
             let url = try WebURL(origin.url("/"))
-            let took = try await elapsedMs {
-                let task = Task { try await loop.stream(FetchRequest(url)).status }
-                loop.post { task.cancel() }
-                do {
-                    _ = try await task.value
-                    Issue.record("nothing was answered")
-                } catch let error as FetchError {
-                    #expect(error.kind == .cancelled)
-                }
+            let task = Task { try await loop.stream(FetchRequest(url)).status }
+            loop.post { task.cancel() }
+            do {
+                _ = try await task.value
+                Issue.record("nothing was answered")
+            } catch let error as FetchError {
+                #expect(error.kind == .cancelled)
             }
-            #expect(took < 10_000)
         }
     }
 

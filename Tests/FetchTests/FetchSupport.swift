@@ -103,7 +103,18 @@ func withFetcher(
     await fetcher.shutdown()
 }
 
-/// Milliseconds that an operation took.
+extension FetchConfiguration {
+    /// Moves the deadlines past the suite's time limit, so that no timeout ends a fetch in place of the event
+    /// under test.
+    mutating func disableDeadlines() {
+        timeoutMs = 900_000
+        connectTimeoutMs = timeoutMs
+        firstByteTimeoutMs = timeoutMs
+        idleTimeoutMs = timeoutMs
+    }
+}
+
+/// Milliseconds that an operation took. Tests set only lower bounds on it.
 func elapsedMs(_ operation: () async throws -> Void) async rethrows -> Int {
     let start = monotonicNanoseconds()
     try await operation()

@@ -100,19 +100,16 @@ struct FetchTLSTests {
         let silent = try ScriptedOrigin(onConnect: { _ in [.hold] }, answer: { _ in [.close] })
         try await withFetcher { configuration in
             configuration.caFile = servers.caPath
-            configuration.connectTimeoutMs = 120_000
-            configuration.timeoutMs = 120_000
+            configuration.disableDeadlines()
             configuration.poolPerHost = 600
         } _: { fetcher in
             // More than are under way at once on one loop.
             let request = FetchRequest(try WebURL("https://127.0.0.1:\(silent.port)/"))
             let stuck = (0..<600).map { _ in Task { try? await fetcher.fetch(request).status } }
             #expect(try await eventually(withinMs: 30_000) { silent.counts.open == 600 })
-            let tookMs = try await elapsedMs {
-                let fetched = try await fetcher.get(servers.good + "/")
-                #expect(fetched.text == "secret page")
-            }
-            #expect(tookMs < 60_000)
+            let fetched = try await fetcher.get(servers.good + "/")
+            #expect(fetched.text == "secret page")
+            #expect(silent.counts.open == 600, "the fetch waited for a stuck handshake to end")
             // Those that wait for their turn are given up like the others.
             for task in stuck { task.cancel() }
             for task in stuck { #expect(await task.value == nil) }

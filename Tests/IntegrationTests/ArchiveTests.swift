@@ -44,7 +44,9 @@ struct ArchiveTests {
         try readText(path).split(separator: "\n").map(String.init).sorted()
     }
 
-    @Test("of real documentation is read by others, and replayed to the same items", arguments: [nil, "1MB"])
+    @Test(
+        "of real documentation is read by others, and replayed to the same items",
+        arguments: TestSize.first(1, of: ["1MB", nil] as [String?]))
     func documentation(rotate: String?) async throws {
         // Compressed, so that bodies are stored otherwise than they came.
         let nginx = try await onThread { try NginxServer([NginxSite(.folder(Self.folder), gzip: true)]) }

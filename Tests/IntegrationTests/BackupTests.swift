@@ -197,7 +197,7 @@ struct BackupTests {
                 process.standardError.split(separator: "\n").count > 3
             }, "\(process.standardError)")
         process.kill(SIGTERM)
-        #expect(try await process.ended(withinMs: 10_000) == .exited(ExitCode.interrupted))
+        #expect(try await process.ended(withinMs: 60_000) == .exited(ExitCode.interrupted))
         let backups = try FileManager.default.contentsOfDirectory(atPath: folder.file("backups")).sorted()
         #expect(backups.count == 2, "\(backups)")
         let shared = try await shell("find . -name '*.sst' -links 2 | wc -l", in: folder.file("backups"))

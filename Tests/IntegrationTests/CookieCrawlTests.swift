@@ -7,7 +7,7 @@ import Testing
 @Suite("Cookies of a crawl", .sharesMachine)
 struct CookieCrawlTests {
     /// A site whose pages are there for who passed its gate, which gives each visitor a number.
-    private func guardedSite(_ pages: Int) throws -> ScriptedOrigin {
+    private func guardedSite(_ pages: Int, hold: OriginGate? = nil) throws -> ScriptedOrigin {
         try ScriptedOrigin { request in
             if request.target == "/gate" {
                 return .response(302, headers: [("Location", "/"), ("Set-Cookie", "sid=7; HttpOnly")])
@@ -16,7 +16,8 @@ struct CookieCrawlTests {
                 return .redirect(302, to: "/gate")
             }
             let links = (0..<pages).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
-            return .html(request.target == "/" ? links : "<title>inside</title>")
+            let held: Script = hold?.steps(for: request) ?? []
+            return held + .html(request.target == "/" ? links : "<title>inside</title>")
         }
     }
 
@@ -72,14 +73,16 @@ struct CookieCrawlTests {
 
     @Test("a crawl that is killed goes on with its cookies")
     func killed() async throws {
-        let origin = try guardedSite(60)
+        let hold = OriginGate(after: 50)
+        let origin = try guardedSite(60, hold: hold)
         let crawl = try KeptCrawl()
         let options = ["--cookies", "--robots", "ignore", "--concurrency", "1", "--delay", "20"]
         let process = try Mocra.start(crawl.begin([origin.url("/")], options))
         let isUnderWay = try await eventually { origin.requests.count > 15 }
         #expect(isUnderWay)
         process.kill(SIGKILL)
-        _ = try await process.ended(withinMs: 10_000)
+        _ = try await process.ended(withinMs: 60_000)
+        hold.open()
         expectEnded(try await Mocra.run(crawl.resume()), ExitCode.done)
         #expect(try crawl.items().count { $0.title == "inside" } == 60)
         #expect(origin.requests.count { $0.target == "/gate" } == 1, "it had to pass the gate again")

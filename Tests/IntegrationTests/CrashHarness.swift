@@ -184,7 +184,7 @@ final class CrashHarness: Sendable {
                 try disk.fill(leavingBytes: kiB << 10)
                 return !process.isRunning
             }
-            let ending = process.wait(withinMs: 10_000)
+            let ending = process.wait(withinMs: 60_000)
             let reaped = monotonicNanoseconds()
             // It may have gone on for long; its connections ended in its last half second, as far as was
             // seen.

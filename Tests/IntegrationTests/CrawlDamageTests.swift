@@ -82,7 +82,7 @@ struct CrawlDamageTests {
     @Test(
         "by being full ends with 5 and the way out, and with room again goes on to the truth",
         .enabled(if: mayMount, "mounting takes root and unshare(1)"),
-        arguments: [200, 900, 1_400])
+        arguments: TestSize.pick([200], full: [200, 900, 1_400]))
     func fullDisk(roomKiB: Int) async throws {
         let pages = 2_000
         let origin = try linkedPages(pages)

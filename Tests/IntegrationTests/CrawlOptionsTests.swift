@@ -234,9 +234,10 @@ struct CrawlOptionsTests {
         #expect(other.requests.contains { $0.target == "/" } == isWide)
     }
 
-    @Test("A page with 10,000 links is followed whole, with bounded threads and descriptors")
-    func tenThousandLinks() async throws {
-        let origin = try linkedPages(10_000)
+    @Test("A page with thousands of links is followed whole, with bounded threads and descriptors")
+    func thousandsOfLinks() async throws {
+        let count = TestSize.pick(2_000, full: 10_000)
+        let origin = try linkedPages(count)
         let directory = try TemporaryDirectory()
         let file = directory.file("items.jsonl")
         let process = try Mocra.start([
@@ -262,9 +263,9 @@ struct CrawlOptionsTests {
         #expect(hasEnded)
         #expect(try await process.ended(withinMs: 1_000) == .exited(ExitCode.done))
         let items = try Mocra.items(try readText(file))
-        #expect(items.count == 10_001)
-        #expect(items.first?.links == 10_000)
-        #expect(Set(items.map(\.url)).count == 10_001)
+        #expect(items.count == count + 1)
+        #expect(items.first?.links == count)
+        #expect(Set(items.map(\.url)).count == count + 1)
         #expect((2..<40).contains(threadsMax.value), "\(threadsMax.value) threads")
         #expect((3..<100).contains(descriptorsMax.value), "\(descriptorsMax.value) descriptors")
     }

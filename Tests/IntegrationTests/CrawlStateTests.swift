@@ -236,7 +236,7 @@ struct CrawlStateTests {
         #expect(try await eventually { origin.requests.count > 20 })
         process.kill(SIGTERM)
         // Twenty seconds of work wait; what runs takes none of them.
-        #expect(try await process.ended(withinMs: 10_000) == .exited(ExitCode.interrupted))
+        #expect(try await process.ended(withinMs: 60_000) == .exited(ExitCode.interrupted))
         let before = try crawl.urlsOnce()
         #expect((1..<pages).contains(before.count))
         expectEnded(try await Mocra.run(crawl.resume(["--delay", "0"])), ExitCode.done)

@@ -15,7 +15,8 @@ struct DashboardTests {
             if request.target == "/17", isBroken.value { return .html("<p>Nothing here") }
             if request.target.hasPrefix("/shop") {
                 let links = (1...9).map { "<a href=\(request.target)/\($0)>x</a>" }.joined()
-                return Script([.pause(ms: 5)] + Script.html("<h1>Shop</h1>" + links).steps)
+                // This crawl has no end. At full speed it would take a core from the browser.
+                return Script([.pause(ms: 100)] + Script.html("<h1>Shop</h1>" + links).steps)
             }
             let outOfScope = "<a href=http://127.0.0.2:1/catalogue>x</a>"
             let links = (1...60).map { "<a href=/\($0)>x</a>" }.joined() + outOfScope

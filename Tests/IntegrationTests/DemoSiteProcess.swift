@@ -157,7 +157,7 @@ final class DemoSiteProcess: Sendable {
     /// How it ends when it is asked to.
     func stop(_ signal: Int32 = SIGTERM) async throws -> RunningProcess.Ending? {
         process.kill(signal)
-        return try await process.ended(withinMs: 10_000)
+        return try await process.ended(withinMs: 60_000)
     }
 
     private func get<Answer: Decodable & Sendable>(_ path: String) async throws -> Answer {

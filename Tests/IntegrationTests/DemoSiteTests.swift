@@ -6,7 +6,8 @@ import Testing
 
 @Suite("A crawl of the demo site", .sharesMachine)
 struct DemoSiteTests {
-    @Test("reaches exactly the truth and asks for nothing else", arguments: [1, 2, 4])
+    @Test(
+        "reaches exactly the truth and asks for nothing else", arguments: TestSize.pick([2], full: [1, 2, 4]))
     func truthIsReached(loops: Int) async throws {
         let site = try await DemoSiteProcess(hosts: 5, pages: 120, seed: loops)
         let truth = try await site.truth()
@@ -51,7 +52,8 @@ struct DemoSiteTests {
     }
 
     @Test(
-        "with endless spaces of URLs ends by itself, with all that is beside them", arguments: [false, true])
+        "with endless spaces of URLs ends by itself, with all that is beside them",
+        arguments: TestSize.pick([true], full: [false, true]))
     func trapsEnd(isKept: Bool) async throws {
         let site = try await DemoSiteProcess(hosts: 3, pages: 60, scenario: "traps")
         let truth = try await site.truth()

@@ -23,11 +23,9 @@ struct DocumentationTests {
     ]
 
     /// `make test` crawls one site over TLS; `make test-full` crawls each with and without.
-    static let isFull = ProcessInfo.processInfo.environment["MOCRA_TEST_ALL_SITES"] != nil
-
     @Test(
         "finds exactly the reachable pages",
-        arguments: isFull ? sites : Array(sites.suffix(1)), isFull ? [false, true] : [true])
+        arguments: TestSize.pick(Array(sites.suffix(1)), full: sites), TestSize.first(1, of: [true, false]))
     func reachablePages(site: Site, isSecure: Bool) async throws {
         guard FileManager.default.fileExists(atPath: site.folder + site.start) else {
             throw TestSupportError(

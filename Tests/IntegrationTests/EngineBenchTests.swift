@@ -79,7 +79,7 @@ struct EngineBenchTests {
         #expect(abs(found.userUsPerPage + found.systemUsPerPage - found.cpuUsPerPage) < 0.01)
     }
 
-    @Test("Of large pages one link in ten is new", arguments: ["memory", "rocksdb"])
+    @Test("Of large pages one link in ten is new", arguments: TestSize.first(1, of: ["memory", "rocksdb"]))
     func crawlsLargePages(backend: String) async throws {
         let result = try await bench(
             ["engine", "--backend", backend, "--size", "32k", "--pages", "640", "--json"])

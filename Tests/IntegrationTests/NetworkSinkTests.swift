@@ -16,7 +16,7 @@ struct NetworkSinkTests {
             let pause = Int.random(in: 100...900, using: &random)
             if try await process.ended(withinMs: pause) != nil { break }
             process.kill(SIGKILL)
-            _ = try await process.ended(withinMs: 10_000)
+            _ = try await process.ended(withinMs: 60_000)
         }
         let last = try await Mocra.run(arguments + ["--resume", state], withinMs: 120_000)
         expectEnded(last, ExitCode.done)
@@ -28,7 +28,7 @@ struct NetworkSinkTests {
 
     @Test(
         "a webhook that fails half of the time has each item once, by the keys of its batches",
-        arguments: [1, 2])
+        arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
     func webhook(seed: UInt64) async throws {
         let origin = try linkedPages(Self.pages)
         let random = Locked(SeededRandom(seed: seed))

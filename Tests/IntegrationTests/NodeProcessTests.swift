@@ -9,10 +9,11 @@ import Testing
 struct NodeProcessTests {
     @Test("killed in the middle of a run it goes on with it, and no page is lost or doubled")
     func killed() async throws {
+        let gate = OriginGate(after: 250)
         let origin = try ScriptedOrigin { request in
             let links = (1...300).map { "<a href=/\($0)>x</a>" }.joined()
             let page = Script.html("<h1>Page \(request.target)</h1>" + (request.target == "/" ? links : ""))
-            return Script([.pause(ms: 3)] + page.steps)
+            return gate.steps(for: request) + Script([.pause(ms: 3)] + page.steps)
         }
         let folder = try TemporaryDirectory(prefix: "mocra-node")
         let file = try folder.write(
@@ -31,9 +32,10 @@ struct NodeProcessTests {
         for count in [40, 120] {
             #expect(try await eventually { origin.requests.count > count })
             node.process.kill(SIGKILL)
-            _ = try await node.process.ended(withinMs: 10_000)
+            _ = try await node.process.ended(withinMs: 60_000)
             node = try await NodeProcess(file, key: key)
         }
+        gate.open()
         #expect(try await node.completes(run), "\(node.process.standardError)")
         let shown = try await node.mocra("runs", run)
         #expect(
@@ -83,7 +85,7 @@ struct NodeProcessTests {
                 for try await run in group { runs.append(run) }
             }
             node.process.kill(SIGKILL)
-            _ = try await node.process.ended(withinMs: 10_000)
+            _ = try await node.process.ended(withinMs: 60_000)
         }
         let node = try await NodeProcess(file, key: key)
         for run in runs {

@@ -11,7 +11,8 @@ struct PolitenessTests {
 
     @Test(
         "Requests to a host leave no sooner than --delay after the one before",
-        arguments: [(loops: 1, concurrency: 1), (loops: 2, concurrency: 1), (loops: 2, concurrency: 4)])
+        arguments: TestSize.first(
+            1, of: [(loops: 2, concurrency: 4), (loops: 1, concurrency: 1), (loops: 2, concurrency: 1)]))
     func delayOnTheWire(loops: Int, concurrency: Int) async throws {
         // The kernel stamps what arrives, and on loopback that is when it was sent: how soon this process
         // gets to read it does not matter.

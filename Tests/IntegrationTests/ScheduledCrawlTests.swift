@@ -36,11 +36,14 @@ struct ScheduledCrawlTests {
 
     @Test("appends where the name is the same, and goes on with a run that was killed")
     func killed() async throws {
-        let isSlow = Locked(false)
+        let holdsLastPage = Locked(false)
+        let isHeld = Locked(false)
         let links = (0..<60).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
         let origin = try ScriptedOrigin { request in
             if request.target == "/" { return .html(links) }
-            return (isSlow.value ? [.pause(ms: 100)] : []) + .html("page")
+            guard request.target == "/page/59", holdsLastPage.value else { return .html("page") }
+            isHeld.set(true)
+            return [.hold]
         }
         let folder = try TemporaryDirectory()
         let output = folder.file("pages.jsonl")
@@ -52,15 +55,12 @@ struct ScheduledCrawlTests {
         }
         let first = try Mocra.start(arguments)
         #expect(try await eventually(withinMs: 60_000) { try lines().count >= 61 })
-        isSlow.set(true)
-        // In the middle of a run.
-        let begun = origin.requests.count { $0.target == "/" }
-        #expect(try await eventually(withinMs: 60_000) { origin.requests.count { $0.target == "/" } > begun })
-        let count = origin.requests.count
-        #expect(try await eventually(withinMs: 60_000) { origin.requests.count > count + 10 })
+        // A later run cannot end without its last page.
+        holdsLastPage.set(true)
+        #expect(try await eventually { isHeld.value })
         first.kill(SIGKILL)
-        _ = try await first.ended(withinMs: 10_000)
-        isSlow.set(false)
+        _ = try await first.ended(withinMs: 60_000)
+        holdsLastPage.set(false)
         let second = try Mocra.start(arguments)
         #expect(try await eventually(withinMs: 60_000) { second.standardError.contains(" resumes\n") })
         let runs = { @Sendable in
@@ -92,7 +92,7 @@ struct ScheduledCrawlTests {
         let folder = try TemporaryDirectory()
         let state = options.contains("--no-state") ? [] : ["--state", folder.file("state")]
         let result = try await Mocra.run(
-            ["crawl", "http://127.0.0.1:1/"] + options + state, withinMs: 10_000)
+            ["crawl", "http://127.0.0.1:1/"] + options + state)
         expectEnded(result, ExitCode.wrongUse)
         expectOneClearLine(result, mentions: words)
         #expect(!FileManager.default.fileExists(atPath: folder.file("state")))

@@ -91,9 +91,10 @@ struct StoppingTests {
     @Test("--max-time ends a crawl that would take longer")
     func timeLimit() async throws {
         let origin = try linkedPages(500)
-        let run = try await Mocra.crawl([origin.url("/")], ["--max-time", "2s", "--quiet"], delayMs: 100)
+        let run = try await Mocra.crawl([origin.url("/")], ["--max-time", "5s", "--quiet"], delayMs: 100)
         expectEnded(run.process, ExitCode.limited)
-        #expect((1_900..<15_000).contains(run.process.durationMs))
+        #expect(run.process.durationMs >= 4_900)
+        // The delay allows 100 pages only to a crawl that runs for twice its limit.
         #expect((5..<100).contains(run.pages.count), "\(run.pages.count)")
     }
 

@@ -26,14 +26,16 @@ struct TrapCrawlTests {
 
     @Test(
         "A finite site loses no page",
-        arguments: ["leaves", "neighbours", "variants", "rate chain", "Chinese chain"])
+        arguments: TestSize.first(2, of: ["leaves", "Chinese chain", "neighbours", "variants", "rate chain"]))
     func finiteSite(kind: String) async throws {
         let run = try await ResumableCrawl { Self.finite(kind, $0) }.start(["--concurrency", "8"])
         #expect(run.titles.count == 1 + Self.count * (kind == "variants" ? 2 : 1))
         #expect(run.codes == [])
     }
 
-    @Test("Identical list pages are followed while their entries differ", arguments: [true, false])
+    @Test(
+        "Identical list pages are followed while their entries differ",
+        arguments: TestSize.first(1, of: [true, false]))
     func pagedList(isNumeric: Bool) async throws {
         let crawl = try ResumableCrawl { request in
             if let page = request.number(after: "/list/") {

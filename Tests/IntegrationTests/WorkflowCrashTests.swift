@@ -8,9 +8,11 @@ import Testing
 /// A shop as an interface: lists of numbers, for each a product and its reviews.
 private struct Shop {
     static let products = 60
+    /// A whole crawl makes more requests than this.
+    static let requestsBeforeGate = 220
     let origin: ScriptedOrigin
 
-    init() throws {
+    init(gate: OriginGate) throws {
         origin = try ScriptedOrigin { request in
             let parts = request.target.split(separator: "/")
             let id = parts.count > 1 ? Int(parts[1]) ?? 0 : 0
@@ -25,7 +27,8 @@ private struct Shop {
                 case "robots.txt": ""
                 default: "{\"fine\":true}"
                 }
-            return .response(200, headers: [("Content-Type", "application/json")], body: Array(text.utf8))
+            let headers = [("Content-Type", "application/json")]
+            return gate.steps(for: request) + .response(200, headers: headers, body: Array(text.utf8))
         }
     }
 
@@ -96,7 +99,7 @@ private struct Shop {
     }
 }
 
-@Suite("A workflow that is killed", .serialized, .needsMachineAlone, .timeLimit(.minutes(10)))
+@Suite("A workflow that is killed", .sharesMachine, .timeLimit(.minutes(10)))
 struct WorkflowCrashTests {
     private struct Item: Decodable {
         var kind: String
@@ -134,28 +137,32 @@ struct WorkflowCrashTests {
         }.sorted()
     }
 
-    @Test("passes each gate once, and has the items of a run that nobody killed", arguments: [0, 15])
+    @Test(
+        "passes each gate once, and has the items of a run that nobody killed",
+        arguments: TestSize.pick([15], full: [0, 15]))
     func killed(kills: Int) async throws {
-        let shop = try Shop()
+        let gate = OriginGate(after: Shop.requestsBeforeGate)
+        let shop = try Shop(gate: gate)
         let folder = try TemporaryDirectory(prefix: "mocra-workflow")
         let arguments = [
             "crawl", "--module", try folder.write("shop.toml", shop.module), "-o", folder.file("items.jsonl"),
             "--resume", folder.file("state"), "--allow-private", "--delay", "3", "--quiet",
         ]
-        var random = SeededRandom(seed: UInt64.random(in: 1...1_000_000))
-        let seed = random
-        var met = 0
-        for _ in 0..<kills {
+        let seed = TestSize.pick(1, full: UInt64.random(in: 1...1_000_000))
+        var random = SeededRandom(seed: seed)
+        for number in 0..<kills {
             let process = try Mocra.start(arguments)
-            // The moment itself is what time decides here.
-            _ = poll(nil, 0, Int32.random(in: 0...300, using: &random))
+            // Every third kill falls into the start of the process. The others are spread over the crawl.
+            let isEarly = number % 3 == 0
+            let requests = isEarly ? 0 : Shop.requestsBeforeGate * number / kills
+            #expect(try await eventually { shop.origin.requests.count >= requests })
+            _ = try await process.ended(withinMs: Int.random(in: 0...(isEarly ? 300 : 20), using: &random))
             process.kill(SIGKILL)
-            let ending = try await onThread { process.wait(withinMs: 60_000) }
-            if ending == .signalled(SIGKILL) { met += 1 }
+            #expect(try await process.ended(withinMs: 60_000) == .signalled(SIGKILL), "kill \(number)")
         }
+        gate.open()
         let result = try await Mocra.run(arguments, withinMs: 120_000)
         expectEnded(result, ExitCode.done)
-        #expect(try items(folder.file("items.jsonl")) == Shop.expected, "\(seed)")
-        #expect(met * 2 >= kills, "only \(met) kills met a running process")
+        #expect(try items(folder.file("items.jsonl")) == Shop.expected, "seed \(seed)")
     }
 }

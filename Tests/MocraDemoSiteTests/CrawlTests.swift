@@ -33,7 +33,7 @@ import Testing
         #expect(found.disallowed == Set(truth.disallowed))
     }
 
-    @Test(arguments: [Scenario.plain, .mixed], [1, 2, 8])
+    @Test(arguments: [Scenario.plain, .mixed], TestSize.pick([2], full: [1, 2, 8]))
     func aCorrectCrawlReachesExactlyTheTruth(_ scenario: Scenario, _ hosts: Int) async throws {
         let site = try await start(scenario, hosts: hosts)
         let truth = site.truth

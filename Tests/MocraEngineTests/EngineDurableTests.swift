@@ -129,7 +129,7 @@ struct EngineDurableTests {
     }
 
     /// More links than the smallest budget has room for, of few hosts or of many.
-    @Test(arguments: [1, 2], [2, 600])
+    @Test(arguments: TestSize.pick([2], full: [1, 2]), [2, 600])
     func `what does not fit into memory waits on the disk`(lanes: Int, hosts: Int) async throws {
         let site = FakeSite()
         var urls: Set<String> = []

@@ -156,7 +156,8 @@ struct EngineKeptWorkTests {
 
     @Test(arguments: [false, true])
     func `requests that are sent one by one wait for room`(isKept: Bool) async throws {
-        let many = Many(count: 8_000, sent: Locked(0), seen: Locked(0), most: Locked(0))
+        let count = TestSize.pick(4_500, full: 8_000)
+        let many = Many(count: count, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {
                 $0.politeness.robots = .ignore
@@ -166,7 +167,7 @@ struct EngineKeptWorkTests {
         let site = FunctionDownloader { _ in OwnedAnswer(status: 200) }
         let summary = try await engine.run(
             RunOptions(), downloader: site, store: isKept ? MemoryStore() : nil)
-        #expect(summary.ledger.done == 8_000 && summary.outcome == .completed && many.seen.value == 8_000)
+        #expect(summary.ledger.done == count && summary.outcome == .completed && many.seen.value == count)
         // A mebibyte of queued URLs, a batch on its way and one that is being gathered.
         #expect(many.most.value < 1_024 + 2 * 1_000 + 100, "\(many.most.value)")
     }

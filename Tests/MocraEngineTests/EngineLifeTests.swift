@@ -74,13 +74,12 @@ struct EngineLifeTests {
     }
 
     @Test func `max_pages ends a crawl whose hosts all wait`() async throws {
-        let begin = LoopInstant.now()
+        // The delay is longer than the suite's time limit.
         let (summary, _) = try await endless(lanes: 2) {
             $0.frontier.maxPages = 3
             $0.politeness.delayMs = 3_600_000
         }
         #expect(summary.pages == 3 && summary.outcome == .limited(.maxPages))
-        #expect(begin.milliseconds(to: .now()) < 60_000)
     }
 
     @Test func `a budget that suffices is no limit`() async throws {

@@ -60,7 +60,8 @@ struct EngineNeighboursTests {
 
     private func run(
         _ left: Left, _ right: Right? = Right(), _ site: FakeSite, lanes: Int = 1, store: MemoryStore? = nil,
-        _ options: RunOptions = RunOptions(), _ change: (inout EngineConfiguration) -> Void = { _ in }
+        _ options: RunOptions = RunOptions(), _ change: (inout EngineConfiguration) -> Void = { _ in },
+        stopsWhen isDone: (@Sendable () -> Bool)? = nil
     ) async throws -> (summary: RunSummary, left: Int, right: Int) {
         let engine = try Engine(configuration: quickConfiguration(change))
         try engine.register(left)
@@ -68,6 +69,10 @@ struct EngineNeighboursTests {
         let sink = KeepingSink()
         try engine.add(sink)
         let downloader = FakeDownloader(site, lanes: lanes)
+        let stopper = Task {
+            if let isDone, try await eventually(isDone) { engine.stop() }
+        }
+        defer { stopper.cancel() }
         let summary =
             if let store {
                 try await engine.run(options, downloader: downloader, store: Reopened(store))
@@ -109,23 +114,29 @@ struct EngineNeighboursTests {
         #expect(mended.left == 40 - failed && mended.summary.outcome == .completed)
     }
 
-    @Test func `a slow one holds up neither the other nor the end`() async throws {
-        let slow = Left(options: ModuleOptions(rateLimit: 0.5))
-        var result = try await run(slow, Right(), site(), options(seconds: 3)) {
-            $0.politeness.perHostConcurrency = 1
-        }
-        // By itself it would take 80 s. On a busy machine, the other needs more than 3 s too.
-        if result.right < 40 {
-            result = try await run(slow, Right(), site(), options(seconds: 30)) {
-                $0.politeness.perHostConcurrency = 1
-            }
-        }
+    @Test func `a slow one does not hold up the other`() async throws {
+        let site = site()
+        // By itself, the slow one would take 80 s.
+        let result = try await run(
+            Left(options: ModuleOptions(rateLimit: 0.5)), Right(), site,
+            RunOptions(), { $0.politeness.perHostConcurrency = 1 },
+            stopsWhen: {
+                site.urls.count { $0.contains("/right/") } == 40
+                    && site.urls.contains { $0.contains("/left/") }
+            })
         #expect(result.right == 40 && (1..<20).contains(result.left), "\(result.left)")
-        #expect(result.summary.outcome == .limited(.maxTime))
+        #expect(result.summary.outcome == .stopped)
         #expect(result.summary.ledger.queued == 40 - result.left && result.summary.ledger.isBalanced)
     }
 
-    private func options(seconds: Int) -> RunOptions { RunOptions(maxTimeMs: seconds * 1_000) }
+    @Test func `a slow one does not hold up the end`() async throws {
+        let slow = Left(options: ModuleOptions(rateLimit: 0.5))
+        let result = try await run(slow, Right(), site(), RunOptions(maxTimeMs: 1_000)) {
+            $0.politeness.perHostConcurrency = 1
+        }
+        #expect(result.summary.outcome == .limited(.maxTime) && result.left < 20, "\(result.left)")
+        #expect(result.summary.ledger.isBalanced)
+    }
 
     @Test func `a rate is kept where many pages wait for their turn`() async throws {
         let started = LoopInstant.now()

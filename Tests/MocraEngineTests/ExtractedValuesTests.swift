@@ -172,4 +172,19 @@ struct ExtractedValuesTests {
         let cookies = try CookieFile.cookies(in: "a.test\tFALSE\t/\tFALSE\t\(text)\tsid\tabc")
         #expect(cookies.map(\.expiresAt?.milliseconds) == [2_000_000_000_000])
     }
+
+    /// Work that grows with the square of the rows would exceed the limits on steps.
+    @Test func declaredFieldsOfEachRow() async throws {
+        let rows = 20_000
+        let table =
+            "<h1>Teas</h1><table><tr><th>Id"
+            + String(repeating: "<tr><td>1<td><a href=x>more</a>", count: rows)
+        let step = """
+            each = 'css:tr:has(a)'
+            fields.next = 'xpath:following-sibling::tr/td'
+            fields.head = { xpath = '//table', match = '^\\w+' }
+            """
+        let items = try await parseDeclared(step, table).items
+        #expect(items.count == rows && items.first == #"{"next":"1","head":"Id"}"#)
+    }
 }

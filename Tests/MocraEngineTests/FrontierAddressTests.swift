@@ -1,6 +1,7 @@
 // Fetches at one address are limited over all hosts and lanes that share it, and nobody is forgotten.
 
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
@@ -135,8 +136,8 @@ struct FrontierAddressTests {
         #expect(begun == ["a.test": 0, "b.test": 100, "c.test": 200, "free.test": 0])
     }
 
-    @Test(arguments: 0..<40) func `never too many at an address, and every page is fetched`(seed: Int) throws
-    {
+    @Test(arguments: TestSize.first(12, of: 0..<40))
+    func `never too many at an address, and every page is fetched`(seed: Int) throws {
         var random = RandomSource(seed: UInt64(seed))
         func number(_ below: Int) -> Int { Int(random.next() % UInt64(below)) }
         let (laneCount, addressCount, fetchesMax) = (1 + number(3), 1 + number(4), 1 + number(3))

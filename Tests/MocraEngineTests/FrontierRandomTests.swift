@@ -2,6 +2,7 @@
 // often.
 
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
@@ -217,7 +218,8 @@ private struct RandomDrive {
 
 @Suite("Frontier machine, random events")
 struct FrontierRandomTests {
-    @Test(arguments: 1...20) func `the ledger balances and no host is asked before its time`(round: Int)
+    @Test(arguments: TestSize.first(3, of: 1...20))
+    func `the ledger balances and no host is asked before its time`(round: Int)
         throws
     {
         // One seed is fixed: a host with a delay as long as its robots.txt may be kept.

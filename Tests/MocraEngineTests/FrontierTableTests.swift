@@ -1,4 +1,5 @@
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
@@ -29,7 +30,7 @@ import Testing
         return rows
     }
 
-    @Test(arguments: [KeyLayout.flat, .sharded], [UInt64(1), 2, 3])
+    @Test(arguments: [KeyLayout.flat, .sharded], TestSize.first(1, of: [UInt64(1), 2, 3]))
     func `behaves like a map with one row per URL`(layout: KeyLayout, seed: UInt64) throws {
         let store = MemoryStore()
         var (table, batch, random) = (FrontierTable(store, layout), StoreBatch(), RandomSource(seed: seed))

@@ -114,7 +114,7 @@ struct FrontierWindowTests {
         #expect(readings.allSatisfy { $0.from.sequence == $0.host * 100 && $0.count == 16 })
     }
 
-    @Test(arguments: 1...20, [3, 200]) func `against a model`(seed: Int, hosts: Int) {
+    @Test(arguments: TestSize.first(2, of: 1...20), [3, 200]) func `against a model`(seed: Int, hosts: Int) {
         var model = Model(seed: UInt64(seed), hosts: hosts)
         for step in 0..<20_000 {
             switch model.draw(step < 12_000 ? 5 : 4) {

@@ -112,8 +112,8 @@ private struct PagingModel {
 
 @Suite("Frontier: hosts on disk", .timeLimit(.minutes(10)))
 struct HostPagingTests {
-    @Test(arguments: 1...4) func `the cursor finds every URL once, with a bounded number of hosts`(seed: Int)
-    {
+    @Test(arguments: TestSize.first(1, of: 1...4))
+    func `the cursor finds every URL once, with a bounded number of hosts`(seed: Int) {
         var model = PagingModel(seed: seed)
         for host in 0..<PagingModel.hosts { model.find(on: host) }
         var hostsMax = 0
@@ -245,7 +245,8 @@ struct HostPagingTests {
         return (summary, await watch.value)
     }
 
-    @Test(arguments: [1, 2]) func `a resumed crawl of many hosts fetches each URL once`(lanes: Int)
+    @Test(arguments: TestSize.pick([2], full: [1, 2]))
+    func `a resumed crawl of many hosts fetches each URL once`(lanes: Int)
         async throws
     {
         let (site, store) = (web(), MemoryStore())

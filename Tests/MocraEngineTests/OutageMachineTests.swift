@@ -103,7 +103,7 @@ private func witness(_ host: String, _ address: String? = nil) -> OutageMachine.
 struct OutageMachineTests {
     @Test(arguments: [0, 3_000], [false, true])
     func `an outage charges no live host`(startMs: Int, rejects: Bool) {
-        for seed: UInt64 in 1...3 {
+        for seed in TestSize.first(1, of: 1...3 as ClosedRange<UInt64>) {
             var simulation = Simulation(seed: seed, deadShare: 0.1, rejects: rejects) {
                 (startMs..<startMs + 60_000).contains($0)
             }
@@ -116,7 +116,7 @@ struct OutageMachineTests {
 
     @Test(arguments: [1_500, 7_000, 20_000], [false, true])
     func `a flapping link loses no live host`(periodMs: Int, rejects: Bool) {
-        for seed: UInt64 in 1...3 {
+        for seed in TestSize.first(1, of: 1...3 as ClosedRange<UInt64>) {
             var simulation = Simulation(seed: seed, deadShare: 0.1, rejects: rejects) {
                 $0 < 120_000 && ($0 + 700 * Int(seed)) / periodMs % 2 == 1
             }

@@ -160,7 +160,7 @@ struct SchedulerMachineTests {
 
     /// Random schedules, ends, jumps and restarts: no time runs twice, none of a schedule beside another,
     /// never more than allowed, and what is remembered names what runs.
-    @Test(arguments: 0..<20 as Range<UInt64>)
+    @Test(arguments: TestSize.first(6, of: 0..<20 as Range<UInt64>))
     func randomLives(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var scheduler = try VirtualScheduler("2026-03-28T22:00:00Z", concurrency: 3)

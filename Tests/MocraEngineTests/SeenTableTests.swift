@@ -50,7 +50,7 @@ import Testing
         var (batch, random) = (StoreBatch(), RandomSource(seed: UInt64(bytesMax + 1)))
         var model: [URLFingerprint: SeenRow] = [:]
         var sequence: UInt64 = 0
-        for page in 0..<300 {
+        for page in 0..<TestSize.pick(130, full: 300) {
             table.bytesMax = bytesMax
             let host = random.next() % 6 + 1
             let keys = (0..<random.next() % 50).map { _ in key(random.next() % 400, host: host) }

@@ -5,9 +5,41 @@ import MocraEngine
 import TestSupport
 import Testing
 
+/// The program that opens stores in another process: it lies beside the test bundle, which a helper of the
+/// toolchain may have loaded.
+private let storeChild: String = {
+    let bundle = CommandLine.arguments.first { $0.hasSuffix(".xctest") }
+    let products = bundle.map { URL(fileURLWithPath: $0).deletingLastPathComponent() }
+    return (products ?? Bundle.main.bundleURL).appendingPathComponent("StoreChild").path
+}()
+
+/// Lines that a process has written so far, whole ones only.
+private func lines(of process: RunningProcess) -> [Substring] {
+    let text = process.standardOutput
+    guard let end = text.lastIndex(of: "\n") else { return [] }
+    return text[..<end].split(separator: "\n")
+}
+
 @Suite struct StoreProcessTests {
+    @Test func refusesASecondOpeningOfAnotherProcess() async throws {
+        let place = try StorePlace()
+        var ends: [Int32] = [-1, -1]
+        try #require(unsafe pipe(&ends) == 0)
+        let child = try RunningProcess(storeChild, ["hold", place.path], input: .descriptor(ends[0]))
+        close(ends[0])
+        #expect(try await eventually { lines(of: child) == ["open"] }, "\(child.standardOutput)")
+        #expect(throws: StoreError.locked(path: place.path)) { try place.open() }
+        let second = try await run(storeChild, ["hold", place.path])
+        #expect(second.standardOutput.contains("in use by another mocra"))
+        // The end of the process is the end of its lock, whatever it was doing.
+        child.kill(SIGKILL)
+        _ = try await child.ended(withinMs: 60_000)
+        close(ends[1])
+        try place.open().close()
+    }
+
     /// Kills a process that commits, again and again; each number it told of has to be there, with both rows.
-    @Test(arguments: [1, 2] as [UInt64])
+    @Test(arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
     func nothingAcknowledgedIsLostByKill(seed: UInt64) async throws {
         var random = SeededRandom(seed: seed)
         let place = try StorePlace()

@@ -169,7 +169,8 @@ struct SuspensionTests {
     }
 
     /// The engine is cancelled at random moments, as if the process had ended; someone decides at random.
-    @Test(arguments: 1...4) func `each input goes on once, through crashes`(seed: UInt64) async throws {
+    @Test(arguments: TestSize.first(2, of: 1...4 as ClosedRange<UInt64>))
+    func `each input goes on once, through crashes`(seed: UInt64) async throws {
         let store = MemoryStore()
         let site = Orders.site(0..<40)
         var random = RandomSource(seed: seed)

@@ -1,4 +1,5 @@
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
@@ -9,7 +10,7 @@ import Testing
 struct UsageReaderMutationTests {
     /// The text itself, and then copies with bytes replaced, removed or repeated.
     private func variants(of text: String) -> [[UInt8]] {
-        var random = SeededBytes(seed: 69)
+        var random = SeededRandom(seed: 69)
         var all = [Array(text.utf8)]
         for _ in 0..<500 {
             var bytes = all[0]

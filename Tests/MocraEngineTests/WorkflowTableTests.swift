@@ -1,6 +1,7 @@
 // What workflows remember: joins against a plain model, in memory and in a store that is killed at times.
 
 import MocraFastPath
+import TestSupport
 import Testing
 
 @testable import MocraEngine
@@ -68,7 +69,8 @@ struct WorkflowTableTests {
 
     /// Parts in random order to random joins. The store forgets at random all that was not written; whoever
     /// sent it sends it again, as an engine fetches a page again whose commit was lost.
-    @Test(arguments: 1...20) func `every part is in one input or late, through crashes`(seed: UInt64) throws {
+    @Test(arguments: TestSize.first(5, of: 1...20 as ClosedRange<UInt64>))
+    func `every part is in one input or late, through crashes`(seed: UInt64) throws {
         var random = RandomSource(seed: seed)
         let store = MemoryStore()
         var workflow = StoredWorkflow(store)

@@ -47,7 +47,7 @@ private let created: Pair = (15, { $0.write(5) })
     func anyEnvelopeComesBack(_ codec: EnvelopeCodec) throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
-        for round in 0..<2000 {
+        for round in 0..<TestSize.pick(400, full: 2_000) {
             let envelope = randomEnvelope(&random)
             let bytes = envelope.encoded(codec)
             let back = try Envelope(bytes.span)
@@ -63,7 +63,7 @@ private let created: Pair = (15, { $0.write(5) })
     @Test(arguments: EnvelopeCodec.allCases)
     func anyCutFailsCleanly(_ codec: EnvelopeCodec) throws {
         var random = SeededRandom(seed: 4)
-        for _ in 0..<60 {
+        for _ in 0..<TestSize.pick(12, full: 60) {
             var envelope = randomEnvelope(&random)
             envelope.namespace = String(envelope.namespace.prefix(40))
             envelope.payload = .inline([1, 2, 3])

@@ -25,7 +25,7 @@ struct URLHostileHostTests {
         }
     }
 
-    @Test(arguments: pieces) func longRunsEnd(_ piece: String) {
+    @Test(arguments: TestSize.first(4, of: pieces)) func longRunsEnd(_ piece: String) {
         let room = WebURL.lengthBytesMax - 20
         let run = String(repeating: piece, count: room / piece.utf8.count)
         for text in ["http://\(run)/", "http://a\(run)", "http://é.\(run)/", "http://\(run)é/"] { end(text) }
@@ -88,7 +88,7 @@ struct URLParserTwinTests {
         "http://xn--mnchen-3ya.ü/",
     ]
 
-    @Test(arguments: [UInt64(31), 32, 33]) func agree(_ seed: UInt64) throws {
+    @Test(arguments: TestSize.first(1, of: [UInt64(31), 32, 33])) func agree(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let place = "https://u:p@base.example:8443/x/y/z?q#f"
         let (fastBase, plainBase) = (try WebURL(place), try URLRecord(place))

@@ -71,7 +71,9 @@ struct URLRobustnessTests {
         }
     }
 
-    @Test(arguments: ["/", "\\", "@", ":", "%", ".", "[", "?", "#", "../", "%2e/", "0.", "::", "\t", "é"])
+    @Test(
+        arguments: TestSize.first(
+            5, of: ["../", "%", "@", "0.", "é", "/", "\\", ":", ".", "[", "?", "#", "%2e/", "::", "\t"]))
     func longRunsAreRefusedOrStable(_ piece: String) throws {
         let filler = String(repeating: piece, count: 60_000 / piece.utf8.count)
         for prefix in ["", "http://", "http://h", "http://h/", "http://[", "http://h/?", "http://a@"] {

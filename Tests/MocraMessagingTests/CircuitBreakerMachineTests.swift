@@ -102,7 +102,8 @@ struct CircuitBreakerMachineTests {
     }
 
     @Test(
-        "whatever happens, probes are bounded and no call waits for ever", arguments: 0..<20 as Range<UInt64>)
+        "whatever happens, probes are bounded and no call waits for ever",
+        arguments: TestSize.first(4, of: 0..<20 as Range<UInt64>))
     func promises(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let probesMax = Int.random(in: 1...4, using: &random)

@@ -32,7 +32,7 @@ private func skipped(_ input: [UInt8]) -> MessagePackError? {
 struct MessagePackReaderTests {
     @Test(
         "a value that is cut anywhere is truncated, and one that is not reads back",
-        arguments: 0..<60 as Range<UInt64>)
+        arguments: TestSize.first(15, of: 0..<60 as Range<UInt64>))
     func everyCut(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let value = randomValue(&random, depth: 4)
@@ -55,7 +55,7 @@ struct MessagePackReaderTests {
 
     @Test(
         "random bytes end in a value or an error, and skipping agrees with reading",
-        arguments: 0..<20 as Range<UInt64>)
+        arguments: TestSize.first(5, of: 0..<20 as Range<UInt64>))
     func randomInput(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         for _ in 0..<500 {

@@ -15,7 +15,7 @@ private struct Token: ~Copyable {
 struct QueueModelTests {
     private static let steps = 100_000
 
-    @Test("both answer the same", arguments: 0..<10 as Range<UInt64>)
+    @Test("both answer the same", arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func agrees(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var steps = 0

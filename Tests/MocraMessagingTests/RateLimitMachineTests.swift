@@ -75,7 +75,7 @@ struct RateLimitMachineTests {
 
     @Test(
         "no span of time holds more than its rate and one burst; whoever waits goes then",
-        arguments: 0..<10 as Range<UInt64>)
+        arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let perSecond = Double(Int.random(in: 1...200, using: &random))

@@ -175,7 +175,9 @@ struct RetryBudgetTests {
         #expect(large.remaining(at: at(1)) > 1_000_000)
     }
 
-    @Test("never below 0, never beyond what the window allows", arguments: 0..<10 as Range<UInt64>)
+    @Test(
+        "never below 0, never beyond what the window allows",
+        arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let ratio = Double.random(in: 0...1, using: &random)

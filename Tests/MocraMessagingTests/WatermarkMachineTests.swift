@@ -35,7 +35,9 @@ struct WatermarkMachineTests {
         #expect(one.level(messages: 0, bytes: 0) == .relieved)
     }
 
-    @Test("actions alternate, and come where they must", arguments: 0..<10 as Range<UInt64>)
+    @Test(
+        "actions alternate, and come where they must",
+        arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let messagesHigh = Int.random(in: 2...50, using: &random)

@@ -8,6 +8,9 @@ import Testing
 @Suite("The API beside its description")
 struct APIContractTests {
     private static let python = TestData.packageRoot + "/.build/python/bin/"
+    private static let effort = TestSize.pick(
+        ["--phases", "fuzzing", "--max-examples", "5", "--seed", "1"],
+        full: ["--phases", "coverage,fuzzing", "--max-examples", "30"])
 
     @Test("answers nothing that its description lacks, and never with a fault of its own")
     func contract() async throws {
@@ -32,9 +35,9 @@ struct APIContractTests {
                 "--config-file", TestData.packageRoot + "/Tests/MocraNodeTests/support/schemathesis.toml",
                 "run", node.base + "/openapi.json", "--header", "Authorization: Bearer \(TestNode.key)",
                 // Its answer has no end.
-                "--exclude-path", "/events", "--phases", "coverage,fuzzing", "--max-examples", "30",
-                "--warnings", "off", "--continue-on-failure", "--request-timeout", "30",
-            ], withinMs: 600_000)
+                "--exclude-path", "/events", "--warnings", "off", "--continue-on-failure",
+                "--request-timeout", "30",
+            ] + Self.effort, withinMs: 600_000)
         #expect(result.ending == .exited(0), "\(result.standardOutput.suffix(6_000))")
         #expect(result.standardOutput.contains("No issues found"))
         #expect(try await node.ask("/live", key: nil).status == 200)

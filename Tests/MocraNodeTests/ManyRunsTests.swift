@@ -22,7 +22,7 @@ struct ManyRunsTests {
         TestNode.titles(origin.url()).replacing("titles", with: name)
     }
 
-    @Test func `a huge run and 1,000 small ones all progress, and a cancellation costs only its run`()
+    @Test func `a huge run and many small ones all progress, and a cancellation costs only its run`()
         async throws
     {
         // Every page links to two new ones, so the run wants more than all connections for ever.
@@ -49,13 +49,14 @@ struct ManyRunsTests {
                 endless.requests.count > 30 && stuck.requests.count == 1
             })
         let before = endless.requests.count
+        let runsPerCaller = TestSize.pick(20, full: 100)
         let ids = try await withThrowingTaskGroup(of: [String].self) { group in
             for caller in 0..<10 {
                 group.addTask {
                     var ids: [String] = []
-                    for index in 0..<100 {
+                    for index in 0..<runsPerCaller {
                         ids.append(try await node.dispatch("{\"module\": \"titles\"}"))
-                        if caller == 0, index == 50 {
+                        if caller == 0, index == runsPerCaller / 2 {
                             _ = try await node.ask("/runs/\(cancelled)/cancel", method: "POST")
                         }
                     }
@@ -65,12 +66,12 @@ struct ManyRunsTests {
             return try await group.reduce([], +)
         }
         _ = try await node.run(cancelled, reaches: .cancelled)
-        try #require(try await eventually(withinMs: 300_000) { small.requests.count >= 1_000 })
+        try #require(try await eventually(withinMs: 300_000) { small.requests.count >= ids.count })
         try #require(
             try await eventually(withinMs: 120_000) {
                 try await node.ask("/status").value(Status.self).running == 1
             })
-        #expect(small.requests.count == 1_000 && endless.requests.count > before + 30)
+        #expect(small.requests.count == 10 * runsPerCaller && endless.requests.count > before + 30)
         #expect(try ids.allSatisfy { try node.items($0) == ["{\"title\":\"Small\"}"] })
         #expect(try await node.run(huge).state == .running)
 

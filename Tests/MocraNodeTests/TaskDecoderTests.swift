@@ -120,7 +120,7 @@ struct TaskDecoderTests {
         #expect(decoder.decode(message(letter.message.envelope)).error.contains("over the limit"))
     }
 
-    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
     func mutationsYieldATaskOrAReadableDeadLetter(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var (valid, invalid) = (0, 0)

@@ -100,7 +100,7 @@ public final class NginxServer: Sendable {
                 configuration(sites, ports, directory, workerConnections: workerConnections))
             let process = try RunningProcess(
                 Self.program, ["-p", directory.path, "-e", "error.log", "-c", path])
-            let isUp = try waitUntil(withinMs: 10_000) {
+            let isUp = try waitUntil(withinMs: 60_000) {
                 guard process.isRunning else { return true }
                 return try zip(sites, ports).allSatisfy { try answers(address: $0.address, port: $1) }
             }

@@ -9,7 +9,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("MocraFastPathTests.URL", ["MocraFastPathTests"]), ("XPathTests", ["MocraEngineTests"]),
+        ("MocraFastPathTests.URL", ["MocraFastPathTests"]), ("XPathTests", ["MocraExtractionTests"]),
         (#"^(Tidy|MocraRaft)Tests\."#, ["MocraRaftTests", "TidyTests"]),
         ("findsItsOwnFiles|URLIDNATests", ["MocraFastPathTests", "TidyTests"]),
     ])

@@ -1,0 +1,99 @@
+// XPath on the tree that CSS sees too.
+import MocraExtraction
+import MocraFastPath
+import TestSupport
+import Testing
+
+@Suite struct XPathTests {
+    private static let page = """
+        <title>Shop</title><ul id=list><li class=a><a href="/1?a&amp;b">One</a>
+        <li><a href=/2 HREF=/3>Two</a> &lt;new&gt;</ul>
+        <table><tr><td>1<td>2</table><svg><Path d=M0 /></svg>
+        <template><li>none</template><p>x<!-- -->y<p title="">z
+        """
+
+    private func document(_ html: String = page) throws -> HTMLDocument {
+        HTMLDocument(html, url: try WebURL("http://a.test/"))
+    }
+
+    @Test(arguments: [
+        ("//li/a/@href", ["/1?a&b", "/2"]), ("//li[@class='a']/a", ["One"]), ("//li[2]/text()", [" <new>"]),
+        ("//title", ["Shop"]), ("//table/tbody/tr/td[last()]", ["2"]), ("//svg/path/@d", ["M0"]),
+        ("//li", ["One", "Two <new>"]),
+        ("count(//li)", ["2"]), ("string(//li/a/@href)", ["/1?a&b"]), ("//li[1]/a = 'One'", ["true"]),
+        ("1 div 4", ["0.25"]),
+        ("//a[contains(., 'Tw')]/../@class", []), ("//td | //title", ["Shop", "1", "2"]),
+        ("id('list')/li[1]", ["One"]),
+        ("//p/text()", ["x", "y", "z"]), ("//p/@title", [""]), ("/html/body/ul/@id", ["list"]),
+        ("//none", []),
+        ("//a[@href='/2']/ancestor::ul/@id", ["list"]), ("//td/following-sibling::td", ["2"]),
+        ("normalize-space(//li[2])", ["Two <new>"]),
+    ])
+    func finds(_ expression: String, _ expected: [String]) throws {
+        let document = try document()
+        #expect(document.xpath(expression).texts == expected)
+        #expect(document.fault == nil)
+    }
+
+    @Test func cssAndXPathGoOnFromEachOther() throws {
+        let document = try document()
+        #expect(document.css("li").xpath("./a/@href").texts == ["/1?a&b", "/2"])
+        #expect(document.xpath("//ul").css("a::attr(href)").texts == ["/1?a&b", "/2"])
+        #expect(
+            document.css("li")[1].xpath("a").texts == ["Two"]
+                && document.css("li")[1].xpath("//title").texts == ["Shop"])
+        #expect(
+            document.css("li").xpath("..").count == 1
+                && document.css("li").xpath("count(a)").texts == ["1", "1"])
+        #expect(
+            document.xpath("count(//a)")[0].css("a").isEmpty
+                && document.xpath("//a/@href")[0].xpath("..").isEmpty)
+        #expect(try document.xpath("//a/@href").first() == "/1?a&b")
+        #expect(document.xpath("//a")[0]["href"] == "/1?a&b" && document.xpath("//a")[0].name == "a")
+    }
+
+    @Test(arguments: [
+        ("//li[", 5, "invalid"), ("//li/@", 6, ""), ("//é[@class=]", 11, "invalid expression"),
+        ("//a[lenght(.)]", 4, "unknown function lenght"),
+        ("//a[$x]", 4, "variables"), ("//a[re:test(.)]", 4, "unknown function re:test"), ("", 0, ""),
+        ("//a[contains(.)]", 4, ""),
+    ])
+    func refuses(_ expression: String, _ offset: Int, _ reason: String) throws {
+        let refusal = refusal { _ = try XPathExpression(expression) }
+        #expect(
+            refusal?.offset == offset && refusal?.reason.contains(reason) == true,
+            "\(String(describing: refusal))")
+    }
+
+    /// A wide page, one tag with many attributes that is opened again and again, and many texts in a row.
+    private static func costlyPage(for expression: String) -> String {
+        switch expression {
+        case "//b":
+            "<p><b" + (0..<20_000).map { " a\($0)" }.joined() + ">" + String(repeating: "<p>x", count: 50_000)
+        case "//@*": "<p " + (0..<200_000).map { "a\($0) " }.joined() + ">"
+        case "//text()": String(repeating: "x<!---->", count: 200_000)
+        default: String(repeating: "<a>x</a>", count: 100_000)
+        }
+    }
+
+    @Test(
+        .timeLimit(.minutes(5)),
+        arguments: TestSize.first(
+            2, of: ["//a[count(preceding::a) = 1]", "//@*", "//a[following::a = 'y']", "//b", "//text()"]))
+    func aPageCannotMakeASearchTakeForever(_ expression: String) throws {
+        let document = try document(Self.costlyPage(for: expression))
+        #expect(document.xpath(expression).isEmpty)
+        #expect(document.fault == .tooCostly(selector: expression))
+    }
+
+    @Test func anyPageCanBeAsked() throws {
+        let page =
+            "<table><b>x\0<tr><td><select><option a='1' A=2 =x ''>&amp;<svg><desc><p></svg></table><x-y><é>"
+        for end in 0...page.utf8.count {
+            let document = HTMLDocument(
+                unsafe Array(page.utf8.prefix(end)).span.bytes, url: try WebURL("http://a.test/"))
+            #expect(document.xpath("//*").count == document.css("*").count && document.fault == nil)
+            #expect(document.xpath("//@*").count >= 0)
+        }
+    }
+}

@@ -1,0 +1,224 @@
+// The writer: order, group commit, errors, its end.
+import LayerTestSupport
+import MocraStore
+import Synchronization
+import TestSupport
+import Testing
+
+/// A store in memory that can wait and fail, and that counts.
+private final class GatedStore: StoreWrapper {
+    struct State {
+        var batches: [(changes: Int, durably: Bool)] = []
+        var failsFrom = Int.max
+    }
+
+    let memory = MemoryStore()
+    let state = Mutex(State())
+    let isHeld = Atomic<Bool>(false)
+
+    var path: String { "(gated)" }
+    var inner: any Store { memory }
+
+    func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
+        let fails = state.withLock { state in
+            state.batches.append((batch.count, durably))
+            return state.batches.count > state.failsFrom
+        }
+        _ = waitUntil(withinMs: 60_000) { !isHeld.load(ordering: .acquiring) }
+        if fails { throw .full(path: path, reason: "test") }
+        try memory.write(batch, durably: durably)
+    }
+
+    var batches: [Int] { state.withLock { $0.batches.map(\.changes) } }
+}
+
+@Suite struct StoreWriterTests {
+    private static let broken = StoreError.full(path: "(gated)", reason: "test")
+
+    private func put(_ number: Int) -> StoreWriter.Apply {
+        { (batch: inout StoreBatch) throws(StoreError) in batch.put(.queue, [UInt8](number: number), [1]) }
+    }
+
+    @Test func gathersWhileABatchIsWritten() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: .fsync)
+        let order = Locked<[Int]>([])
+        store.isHeld.store(true, ordering: .releasing)
+        writer.submit(put(0)) { error in order.update { $0.append(error == nil ? 0 : -1) } }
+        #expect(try await eventually { store.batches.count == 1 })
+        for number in 1...200 {
+            writer.submit(put(number)) { error in order.update { $0.append(error == nil ? number : -1) } }
+        }
+        #expect(order.value == [], "told of before it was written")
+        store.isHeld.store(false, ordering: .releasing)
+        await writer.stop()
+        #expect(order.value == Array(0...200))
+        #expect(store.batches == [1, 200])
+        #expect(try store.memory.rows(.queue).count == 201)
+        let statistics = writer.statistics
+        #expect(statistics.submissions == 201 && statistics.failures == 0)
+        #expect(statistics.writes == 2 && statistics.syncs == 2)
+        #expect(statistics.largestBatchSubmissions == 200)
+        #expect(statistics.bytes == 201 * (12 + 8 + 1))
+    }
+
+    @Test(arguments: StoreSyncMode.allCases)
+    func syncsAsItIsTold(mode: StoreSyncMode) async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: mode)
+        try await writer.commit(put(1))
+        await writer.stop()
+        // The end makes durable what was not.
+        #expect(
+            store.state.withLock { $0.batches.map(\.durably) } == (mode == .fsync ? [true] : [false, true]))
+        #expect(writer.statistics.syncs == 1)
+    }
+
+    @Test func aBatchIsBounded() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: .async, batchBytesMax: 100)
+        store.isHeld.store(true, ordering: .releasing)
+        writer.submit(put(0)) { _ in }
+        #expect(try await eventually { store.batches.count == 1 })
+        for number in 1...20 { writer.submit(put(number)) { _ in } }
+        store.isHeld.store(false, ordering: .releasing)
+        try await writer.commit(put(21))
+        // 21 bytes a change: the fifth makes 100.
+        #expect(store.batches == [1, 5, 5, 5, 5, 1])
+        await writer.stop()
+    }
+
+    @Test func aFailingPartIsTakenBackAlone() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: .fsync)
+        store.isHeld.store(true, ordering: .releasing)
+        writer.submit(put(0)) { _ in }
+        #expect(try await eventually { store.batches.count == 1 })
+        let outcomes = Locked<[StoreError?]>([])
+        for number in 1...3 {
+            let put = put(number)
+            writer.submit { (batch: inout StoreBatch) throws(StoreError) in
+                try put(&batch)
+                batch.deleteRange(.queue, from: [], below: [0xff])
+                if number == 2 { throw StoreError.corrupt(path: "here", reason: "there") }
+                batch.put(.log, [1], [2])
+            } then: { error in
+                outcomes.update { $0.append(error) }
+            }
+        }
+        writer.submit(put(4)) { error in outcomes.update { $0.append(error) } }
+        store.isHeld.store(false, ordering: .releasing)
+        await writer.stop()
+        #expect(outcomes.value == [nil, .corrupt(path: "here", reason: "there"), nil, nil])
+        #expect(store.batches == [1, 3 + 3 + 1])
+        #expect(try store.memory.rows(.queue).map(\.key.number) == [4])
+        #expect(writer.statistics.failures == 1)
+    }
+
+    @Test func afterAFailedWriteEverythingFails() async throws {
+        let store = GatedStore()
+        store.state.withLock { $0.failsFrom = 1 }
+        let writer = StoreWriter(store, syncMode: .fsync)
+        try await writer.commit(put(0))
+        for _ in 0..<3 {
+            await #expect(throws: Self.broken) { try await writer.commit(put(1)) }
+        }
+        let applied = Locked(false)
+        writer.submit { (_: inout StoreBatch) throws(StoreError) in
+            applied.set(true)
+        } then: { _ in
+        }
+        let performed = Locked(false)
+        #expect(writer.perform { performed.set(true) })
+        await writer.stop()
+        #expect(store.batches == [1, 1], "written to a store that failed")
+        #expect(!applied.value && performed.value)
+        #expect(try store.memory.rows(.queue).count == 1)
+        #expect(writer.statistics.failures == 4 && writer.statistics.writes == 1)
+    }
+
+    @Test func performsAfterWhatWasSubmittedBefore() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: .fsync)
+        let seen = Locked<[Int]>([])
+        for number in 0..<20 {
+            writer.submit(put(number)) { _ in }
+            if number % 5 == 4 {
+                writer.perform { seen.update { $0.append((try? store.memory.rows(.queue).count) ?? -1) } }
+            }
+        }
+        await writer.stop()
+        #expect(seen.value == [5, 10, 15, 20])
+        #expect(store.batches.reduce(0, +) == 20)
+    }
+
+    @Test func aSubmissionWithoutChangesWritesNothing() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: .fsync)
+        try await writer.commit { (_: inout StoreBatch) throws(StoreError) in }
+        await writer.stop()
+        #expect(store.batches == [] && writer.statistics.submissions == 1)
+    }
+
+    @Test func stopWritesWhatWasSubmittedAndRefusesTheRest() async throws {
+        let store = GatedStore()
+        let writer = StoreWriter(store, syncMode: .fsync)
+        let outcomes = Locked<[StoreError?]>([])
+        store.isHeld.store(true, ordering: .releasing)
+        writer.submit(put(0)) { _ in
+            // A chain that would go on for ever ends with the writer.
+            writer.submit(put(100)) { error in outcomes.update { $0.append(error) } }
+        }
+        #expect(try await eventually { store.batches.count == 1 })
+        for number in 1...50 { writer.submit(put(number)) { _ in } }
+        async let first: Void = writer.stop()
+        async let second: Void = writer.stop()
+        store.isHeld.store(false, ordering: .releasing)
+        _ = await (first, second)
+        await writer.stop()
+        #expect(try store.memory.rows(.queue).count >= 51)
+        await #expect(throws: StoreError.closed(path: "(gated)")) { try await writer.commit(put(200)) }
+        #expect(!writer.perform { Issue.record("performed by a thread that has ended") })
+        #expect(try store.memory.rows(.queue).last?.key.number != 200)
+        #expect(outcomes.value.count == 1)
+    }
+
+    /// Many threads, random shapes, a real store: each commit that was told of is there, none is half there.
+    @Test(arguments: [1, 2] as [UInt64])
+    func manySubmitters(seed: UInt64) async throws {
+        let place = try StorePlace()
+        let store = try place.open()
+        let writer = StoreWriter(store, syncMode: .fsync, batchBytesMax: 2_000)
+        try await withThrowingTaskGroup { group in
+            for lane in 0..<16 {
+                group.addTask {
+                    var random = SeededRandom(seed: seed &* 100 &+ UInt64(lane))
+                    for step in 0..<40 {
+                        let number = lane * 1_000 + step
+                        let bytes = Int.random(in: 0...900, using: &random)
+                        let fails = Int.random(in: 0..<5, using: &random) == 0
+                        do {
+                            try await writer.commit { (batch: inout StoreBatch) throws(StoreError) in
+                                batch.put(
+                                    .queue, [UInt8](number: number), [UInt8](repeating: 1, count: bytes))
+                                if fails { throw StoreError.closed(path: "mine") }
+                                batch.put(.log, [UInt8](number: number), [])
+                            }
+                            #expect(!fails)
+                            #expect(try store.value(.queue, [UInt8](number: number))?.count == bytes)
+                        } catch StoreError.closed(path: "mine") {
+                            #expect(fails)
+                        }
+                    }
+                }
+            }
+            try await group.waitForAll()
+        }
+        await writer.stop()
+        let keys = try store.rows(.queue).map(\.key)
+        #expect(try store.rows(.log).map(\.key) == keys)
+        let statistics = writer.statistics
+        #expect(statistics.submissions == 640 && statistics.submissions - statistics.failures == keys.count)
+        #expect(statistics.writes <= keys.count && statistics.largestBatchBytes < 2_000 + 1_000)
+    }
+}
