@@ -21,8 +21,8 @@ from typing import Any, NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
 # The tests' servers. They need the tests' module `origin`, not the one beside this file.
-sys.path[:0] = [str(ROOT / "Tests/Process/Sinks"), str(ROOT / "Tests/Process/Harness")]
-servers = importlib.import_module("servers")
+sys.path[:0] = [str(ROOT / "Tests/Process"), str(ROOT / "Tests/Process/Harness")]
+servers = importlib.import_module("Sinks.servers")
 
 TARGET_RATIO = 0.8
 PAGE_ITEMS = 1_000

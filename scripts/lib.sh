@@ -284,34 +284,29 @@ run_tests() {
         || fail "no test ran in $targets (the whole output: $log)"
 }
 
-# The tests that start processes, on the binary $mocra. scripts/test and the release tests share them.
-process_test() { .build/python/bin/python "Tests/Process/$1" "$mocra" "${@:2}"; }
-start_suite() { start_step "$1" process_test "$@"; }
+# The tests that start processes, on the binary $mocra. pytest.ini describes the markers of the Python ones.
+process_test() { MOCRA_TEST_BINARY=$mocra "${test_python:-.build/python/bin/python}" -m pytest "$@"; }
 integration_tests() { MOCRA_TEST_BINARY=$mocra run_tests integration IntegrationTests; }
-# Returns while the last suites are still running.
-start_process_tests() {
-    local suite
-    step "integration tests" integration_tests
-    for suite in Cluster/{quick,shards,shard_modules,shard_redirects,operator_tools,history,domains} \
-        Queues/{quick,streams,mixed_streams,intake,shard_streams} \
-        Reachability/{outages,lists,certificates,links,resolvers,connections,frontier,steering} \
-        Commands/{alike,formats,outputs} Browser/quick Recrawl/{recrawls,readings} \
-        Restores/{restores,tables} Scraping/quick \
-        Sinks/{contract,parquet,s3,s3_services,bad_input} Encryption/{encryption,backups} \
-        Python/{commands,parity,failures,debugging} ScrapeAPI/{quick,reports} \
-        Accounts/{quick,isolation,regions} Bench/{capacity,fetch,results} \
-        Content/{archives,content,bodies,documents,links,files,modules}; do
-        start_suite "$suite.py"
+
+# each_suite RUNNER MARKERS [OPTION…]: gives each Python file with matching tests to `step` or `start_step`.
+# Each gets a process of its own, because some tests change their process's environment or network.
+each_suite() {
+    local found suites index name
+    if ! found=$(process_test --collect-only --verbosity=-2 -m "$2" "${@:3}" 2>&1); then
+        step "collection of \"$2\"" fail "$found"
+        return
+    fi
+    mapfile -t suites < <(sed -n 's/^\(Tests.*\.py\): [0-9]*$/\1/p' <<<"$found")
+    [ "${#suites[@]}" -gt 0 ] || step "collection of \"$2\"" fail "no suite in: $found"
+    for index in "${!suites[@]}"; do
+        name="${suites[index]#Tests/} [$((index + 1))/${#suites[@]}]"
+        "$1" "${name#Process/}" process_test "${suites[index]}" -m "$2" "${@:3}"
     done
-    start_suite Python/projects.py --only under_both_engines
-    start_suite Cluster/node_faults.py --only lost_the_broker
-    start_suite Cluster/lost_tails.py --only running_owners
-    start_suite Publishers/identity.py --only 'every_request|unused_features'
-    start_suite Publishers/usage.py --only 'reaches_no_item|callers_of_a_node'
-    start_suite Browser/guards.py --only test_without_the_namespace
-    start_suite Sinks/routing.py --only '^(?!.*(sharded|kills))'
-    start_step "data stored by released versions" Tests/Compatibility/stored_data.py check "$mocra"
-    start_step "clusters of released versions" \
-        .build/python/bin/python Tests/Compatibility/cluster_data.py "$mocra"
+}
+
+# start_process_tests MARKERS [OPTION…]: returns while the last suites are still running.
+start_process_tests() {
+    step "integration tests" integration_tests
+    each_suite start_step "$@"
     start_step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

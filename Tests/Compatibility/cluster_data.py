@@ -1,29 +1,24 @@
 """Checks that a cluster member finishes the work that released versions left in Raft, journals and the cache.
 
-cluster_data.py MOCRA                     resumes the data of every release here that had clusters
-cluster_data.py MOCRA --record VERSION    writes VERSION/cluster.tar.xz; MOCRA must be that release's build
-
 The data is a killed one-member cluster with its NATS server. Its Raft state is a snapshot and later entries.
 """
 
-import argparse
 import fcntl
 import json
 import os
 import shutil
 import subprocess
-import sys
 import tarfile
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+from harness import RAFT_CONFIG, Lab, Node, merged, site_module, wait_until
+from origin import Origin
+from Queues.brokers import NATS, items, wait_for_urls
+
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "Process/Queues"))
-
-from brokers import NATS, items, wait_for_urls  # noqa: E402
-from harness import RAFT_CONFIG, Lab, Node, main, merged, site_module, wait_until  # noqa: E402
-from origin import Origin  # noqa: E402
-
 # URLs, the member list and the sink's name include their addresses, so these are fixed.
 NETWORK, ORIGIN_PORT, RAFT_PORT, NATS_PORT = "127.77.2", 9480, 9470, 9422
 HOSTS, PAGES = range(1, 7), 7
@@ -59,7 +54,20 @@ class Site:
         return node
 
 
-def record(lab: Lab) -> None:
+@pytest.fixture(scope="module", autouse=True)
+def fixed_addresses() -> Iterator[None]:
+    """Two checkouts take turns at the fixed addresses."""
+    with open(os.open(tempfile.gettempdir() + "/mocra-cluster-data.lock", os.O_CREAT, 0o644)) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+@pytest.mark.slow
+@pytest.mark.record
+def test_record(lab: Lab) -> None:
+    """Writes VERSION/cluster.tar.xz. The binary must be that release's build."""
+    if not lab.options.record:
+        pytest.skip("it needs --record=VERSION")
     site, broker = Site(lab), NATS(lab, NATS_PORT)
     node = site.member(lab, broker)
     site.origin.broken.add(site.done[2])
@@ -85,7 +93,9 @@ def record(lab: Lab) -> None:
             tar.add(lab.directory / name, name)
 
 
-def resume(lab: Lab, archive: Path, has_local_copies: bool) -> None:
+@pytest.mark.parametrize("has_local_copies", [True, False], ids=["disk", "journals"])
+@pytest.mark.parametrize("archive", sorted(HERE.glob("*/cluster.tar.xz")), ids=lambda path: path.parent.name)
+def test_resume(lab: Lab, archive: Path, has_local_copies: bool) -> None:
     subprocess.run(["tar", "--no-same-owner", "-xf", archive, "-C", lab.directory], check=True)
     if not has_local_copies:
         shutil.rmtree(lab.directory / "data/shard-cache")
@@ -106,21 +116,3 @@ def resume(lab: Lab, archive: Path, has_local_copies: bool) -> None:
     fetched = {request.url for request in site.origin.log}
     assert not fetched & {*site.done[:2], *site.seeds}, "a finished page was fetched again"
     assert len({item["_mocra_id"] for item in items(broker)}) == len(site.done) + len(site.half) + 1
-
-
-def resumption(archive: Path, has_local_copies: bool):
-    def test(lab: Lab) -> None:
-        resume(lab, archive, has_local_copies)
-
-    test.__name__ = f"{archive.parent.name}, from {'its disk' if has_local_copies else 'the journals'}"
-    return test
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--record", metavar="VERSION")
-    # Two checkouts take turns at the fixed addresses.
-    fcntl.flock(os.open(tempfile.gettempdir() + "/mocra-cluster-data.lock", os.O_CREAT, 0o644), fcntl.LOCK_EX)
-    archives = sorted(HERE.glob("*/cluster.tar.xz"))
-    tests = [resumption(archive, has_copies) for archive in archives for has_copies in (True, False)]
-    main([record] if parser.parse_known_args()[0].record else tests, parser)

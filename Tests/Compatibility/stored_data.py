@@ -1,8 +1,4 @@
-#!/usr/bin/python3
 """Checks that mocra finishes the work that released versions left on disk.
-
-stored_data.py check MOCRA             resumes the data of every release in this directory
-stored_data.py record MOCRA VERSION    writes VERSION/data.tar.xz; MOCRA must be that release's build
 
 The data is a crawl and a node that were killed halfway, and a backup of the node. It includes queued URLs,
 a session cookie, a dead letter, and partly written JSON Lines, CSV and WARC files. From store format 3 on,
@@ -20,13 +16,16 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tarfile
 import tempfile
 import threading
 import time
 from pathlib import Path
 
+import pytest
+from harness import MOCRA
+
+HERE = Path(__file__).resolve().parent
 # Stored URLs include the address, so it is fixed, and one that nothing else is likely to use.
 ADDRESS = "127.77.1.1"
 SITE = f"http://{ADDRESS}:18000"
@@ -50,7 +49,6 @@ start = ["{SITE}{PAGES[0]}"]
 nodes = [{{ key = "item", follow = ["css:a"], fields.title = {{ css = "title", required = true }} }}]
 """
 
-mode, binary = sys.argv[1], Path(sys.argv[2]).resolve()
 cookies_by_path = {}
 
 
@@ -58,7 +56,7 @@ class Shop(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         cookies_by_path[self.path] = self.headers["Cookie"]
         page = "".join(f"<a href={path}>item</a>" for path in PAGES)
-        if mode == "check" or self.path != BROKEN or not Path("node").exists():
+        if not self.server.is_recording or self.path != BROKEN or not Path("node").exists():
             page = f"<title>={self.path}</title>{page}"
         cookie = "Set-Cookie: cart=7; Path=/\r\n" if self.path == PAGES[0] else ""
         status = "200 OK" if self.path in PAGES else "404 Not Found"
@@ -67,7 +65,7 @@ class Shop(http.server.BaseHTTPRequestHandler):
 
 
 def mocra(command, check=True):
-    done = subprocess.run([binary, *command.split()], env=ENVIRONMENT, capture_output=True, timeout=120)
+    done = subprocess.run([MOCRA, *command.split()], env=ENVIRONMENT, capture_output=True, timeout=120)
     assert done.returncode == 0 or not check, f"mocra {command}: exit {done.returncode}: {done.stderr}"
     return done.stdout.decode()
 
@@ -76,7 +74,7 @@ def mocra(command, check=True):
 def killed_afterwards(command):
     cookies_by_path.clear()
     with open("log", "w") as log:
-        process = subprocess.Popen([binary, *command.split()], env=ENVIRONMENT, stderr=log)
+        process = subprocess.Popen([MOCRA, *command.split()], env=ENVIRONMENT, stderr=log)
     try:
         yield
     finally:
@@ -106,7 +104,27 @@ def is_format_2():
     return not Path("site.shard").exists()
 
 
-def record(archive):
+@pytest.fixture(autouse=True)
+def shop(lab):
+    """Serves the site, and enters the test's directory. Two checkouts take turns at the fixed address."""
+    with open(os.open(tempfile.gettempdir() + "/mocra-stored-data.lock", os.O_CREAT, 0o644)) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        server = http.server.ThreadingHTTPServer((ADDRESS, 18000), Shop)
+        with server, contextlib.chdir(lab.directory):
+            server.is_recording = False
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            yield server
+            server.shutdown()
+
+
+@pytest.mark.slow
+@pytest.mark.record
+def test_record(lab, shop):
+    """Writes VERSION/data.tar.xz. The binary must be that release's build."""
+    if not lab.options.record:
+        pytest.skip("it needs --record=VERSION")
+    archive = HERE / lab.options.record / "data.tar.xz"
+    shop.is_recording = True
     # Output paths are stored as absolute paths; these stay valid wherever the data is unpacked.
     Path("crawl").mkdir()
     outputs = " ".join(f"-o /proc/self/cwd/crawl/items.{kind}" for kind in ("jsonl", "csv", "warc.gz"))
@@ -175,14 +193,15 @@ def check_migration():
     assert "runs moved: 0" in mocra("migrate migrated")
     assert store.is_symlink() and not store.with_suffix(".dropped").exists()
     for state in ["migrated/shared", store.parent]:
-        command = [binary, "crawl", SITE, "--allow-private", "--fresh", "--state", state]
+        command = [MOCRA, "crawl", SITE, "--allow-private", "--fresh", "--state", state]
         refused = subprocess.run(command, env=ENVIRONMENT, capture_output=True, timeout=120)
         assert refused.returncode == 2 and b"belongs to a node" in refused.stderr, refused
     assert "200" in mocra(f"why {SITE}{FINISHED} --state {store.parent}")
     check_node("migrated")
 
 
-def check(archive):
+@pytest.mark.parametrize("archive", sorted(HERE.glob("*/data.tar.xz")), ids=lambda path: path.parent.name)
+def test_resume(archive):
     subprocess.run(["tar", "--no-same-owner", "-xf", archive], check=True)
     check_crawl()
     check_node("node")
@@ -190,16 +209,3 @@ def check(archive):
     check_node("restored")
     if is_format_2():
         check_migration()
-
-
-# Two checkouts take turns at the fixed address.
-fcntl.flock(os.open(tempfile.gettempdir() + "/mocra-stored-data.lock", os.O_CREAT, 0o644), fcntl.LOCK_EX)
-server = http.server.ThreadingHTTPServer((ADDRESS, 18000), Shop)
-threading.Thread(target=server.serve_forever, daemon=True).start()
-here = Path(__file__).resolve().parent
-archives = [here / sys.argv[3] / "data.tar.xz"] if mode == "record" else sorted(here.glob("*/data.tar.xz"))
-assert archives, "no recorded release"
-for each in archives:
-    with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
-        {"record": record, "check": check}[mode](each)
-    print(f"{each.parent.name}: ok")

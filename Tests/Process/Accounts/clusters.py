@@ -1,11 +1,11 @@
-"""Accounts in clusters, on brokers and in the dashboard: clusters.py PATH_OF_MOCRA [--only REGEX]."""
+"""Accounts in clusters, on brokers and in the dashboard."""
 
 import os
 import shutil
 import subprocess
 from pathlib import Path
 
-from support import (  # isort: skip
+from Accounts.support import (  # isort: skip
     KEY,
     Client,
     Cluster,
@@ -14,7 +14,6 @@ from support import (  # isort: skip
     Node,
     Skip,
     base_config,
-    main,
     merged,
     refusal,
     site_module,
@@ -23,10 +22,13 @@ from support import (  # isort: skip
     write_directory,
 )
 
-import sharing
-from brokers import NATS, task
+import pytest
+from Accounts import sharing
+from Accounts.walk import Victim, walk
+from Queues.brokers import NATS, task
 from sharding import sharded, wait_balanced
-from walk import Victim, walk
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 # A node would refuse this variable.
 PICTURES = os.environ.pop("MOCRA_PICTURES", "")
@@ -267,7 +269,3 @@ def test_run_page(lab: Lab) -> None:
     environment = os.environ | {"RUN": run, "URL": origin.url(1, "shop", 7, 6)}
     command = ["/usr/bin/python3", script, node.api, KEY, *([PICTURES] if PICTURES else [])]
     subprocess.run(command, check=True, timeout=180, env=environment)
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,4 +1,4 @@
-"""The resources that accounts share on a node: isolation.py PATH_OF_MOCRA [--only REGEX].
+"""The resources that accounts share on a node.
 
 `sharing.py` has the checks that clusters repeat.
 """
@@ -9,14 +9,13 @@ import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from support import (  # isort: skip
+from Accounts.support import (  # isort: skip
     Client,
     Config,
     Lab,
     Node,
     Response,
     base_config,
-    main,
     merged,
     refusal,
     site_module,
@@ -24,7 +23,7 @@ from support import (  # isort: skip
     wait_until,
 )
 
-import sharing
+from Accounts import sharing
 from namespaces import Namespace, run
 
 
@@ -237,7 +236,3 @@ def test_probes_report_a_full_disk(lab: Lab) -> None:
     ballast.unlink()
     assert node.get("/health")["status"] == "up"
     node.wait_for_run(node.dispatch("pages", seeds=[lab.origin().url(1)]))
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,10 +1,10 @@
-"""Accounts on a standalone node: quick.py PATH_OF_MOCRA [--only REGEX]."""
+"""Accounts on a standalone node."""
 
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from support import KEY, Client, Config, Lab, Node, base_config, main, merged, refusal, start, start_error
-from walk import Victim, check_events, walk
+from Accounts.support import KEY, Client, Config, Lab, Node, base_config, merged, refusal, start, start_error
+from Accounts.walk import Victim, check_events, walk
 
 
 def node_with(lab: Lab, config: Config | None = None) -> Node:
@@ -128,7 +128,3 @@ def test_erasing_an_account(lab: Lab) -> None:
     assert node.call("DELETE", "/accounts/unknown") == {"runs": 0, "task_dead_letters": 0}
     node.stop()
     lab.mocra("verify", node.data)
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

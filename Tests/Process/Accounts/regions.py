@@ -1,4 +1,4 @@
-"""Two regions of one node each: regions.py PATH_OF_MOCRA [--only REGEX]."""
+"""Two regions of one node each."""
 
 import http.server
 import json
@@ -6,14 +6,13 @@ import socket
 import threading
 from typing import Any
 
-from support import (
+from Accounts.support import (
     Client,
     Cluster,
     Config,
     Lab,
     Node,
     base_config,
-    main,
     refusal,
     start,
     start_error,
@@ -225,7 +224,3 @@ def test_a_node_of_another_region_cannot_join(lab: Lab) -> None:
     second.start()
     cluster.wait_healthy()
     assert second.get("/regions/local")["live_nodes"] == 2
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

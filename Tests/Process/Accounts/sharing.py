@@ -5,7 +5,7 @@ import json
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-from support import Client, Config, Lab, Node, base_config, refusal, site_module, wait_until
+from Accounts.support import Client, Config, Lab, Node, base_config, refusal, site_module, wait_until
 
 TWO_SLOTS = {"crawler": {"task_concurrency": 2}}
 SHEDDING = {"limits": {"max_queue_depth": 2, "overflow_policy": "shed"}}

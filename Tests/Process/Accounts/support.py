@@ -1,13 +1,10 @@
 """What the tests of accounts and regions share."""
 
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("Harness", "Queues")]
-
-from harness import (  # noqa: E402
+from harness import (
     KEY,
     Cluster,
     Config,
@@ -15,7 +12,6 @@ from harness import (  # noqa: E402
     Node,
     Response,
     Skip,
-    main,
     merged,
     site_module,
     toml,
@@ -30,7 +26,6 @@ __all__ = [
     "Node",
     "Response",
     "Skip",
-    "main",
     "merged",
     "site_module",
     "wait_until",

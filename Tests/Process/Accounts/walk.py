@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from support import Client, Lab, Node, refusal, wait_until
+from Accounts.support import Client, Lab, Node, refusal, wait_until
 
 SHARED = re.compile(
     r"GET /v2/team/credit-usage|GET /\.well-known/http-message-signatures-directory|"

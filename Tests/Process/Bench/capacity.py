@@ -1,4 +1,4 @@
-"""The default run of mocra-bench, and its origin: capacity.py PATH_OF_MOCRA [--only REGEX]."""
+"""The default run of mocra-bench, and its origin."""
 
 import gzip
 import http.client
@@ -12,7 +12,7 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from support import Lab, bench, free_port, main, measures, program, saved, wait_until
+from Bench.support import Lab, bench, free_port, measures, program, saved, wait_until
 
 SHORT = ("--loops", 1, "--rounds", 1, "--directory", ".")
 
@@ -148,7 +148,3 @@ def test_the_crawler_is_confined_and_a_signal_leaves_nothing_behind(lab: Lab) ->
     run.send_signal(signal.SIGTERM)
     assert run.wait(60) == 143
     assert not list(lab.directory.iterdir()) and not os.path.exists(f"/proc/{crawler}")
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

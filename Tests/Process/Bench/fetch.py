@@ -1,4 +1,4 @@
-"""mocra-bench fetch against a user's server: fetch.py PATH_OF_MOCRA [--only REGEX]."""
+"""mocra-bench fetch against a user's server."""
 
 import itertools
 import json
@@ -12,7 +12,7 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
-from support import Lab, Skip, bench, free_port, main, measures, saved, wait_until
+from Bench.support import Lab, Skip, bench, free_port, measures, saved, wait_until
 
 SHORT = ("--connections", 2, "--seconds", 0.4, "--warmup", 0, "--json")
 
@@ -193,7 +193,3 @@ def test_counts_agree_with_the_log_of_nginx(lab: Lab) -> None:
     server.terminate()
     server.wait()
     assert counted == Counter((lab.directory / "log").read_text().split())
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,4 +1,4 @@
-"""Saved results, compare and report: results.py PATH_OF_MOCRA [--only REGEX]."""
+"""Saved results, compare and report."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 from typing import Any
 
-from support import Json, Lab, Skip, bench, main, program, saved
+from Bench.support import Json, Lab, Skip, bench, program, saved
 
 HEADLINE = Path(__file__).resolve().parents[3] / "perf/headline.py"
 MACHINE = {
@@ -256,7 +256,3 @@ def test_headline_figures_come_from_saved_results(lab: Lab) -> None:
     assert "out of date" in headline(*places, "--check").stderr
     assert headline(*places).returncode == 0
     assert "| Titles | 1,100 (1,000–1,200) |" in page.read_text() and "old" not in page.read_text()
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -2,15 +2,12 @@
 
 import json
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
+from harness import Lab, Skip, free_port, wait_until
 
-from harness import Lab, Skip, free_port, main, wait_until  # noqa: E402
-
-__all__ = ["Lab", "Skip", "free_port", "main", "wait_until"]
+__all__ = ["Lab", "Skip", "free_port", "wait_until"]
 
 Json = dict[str, Any]
 

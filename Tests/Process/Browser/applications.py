@@ -1,9 +1,9 @@
-#!/usr/bin/env python3
 """Steps see what the browser shows, applications can be crawled, and actions act like a person."""
 
 import os
 
-from scripted import (
+import pytest
+from Browser.scripted import (
     FAST,
     FULL,
     HEADING,
@@ -16,13 +16,14 @@ from scripted import (
     browser,
     crawl,
     data,
-    main,
     module,
     page,
     read_items,
     run,
     warnings,
 )
+
+pytestmark = [pytest.mark.slow, pytest.mark.browser]
 
 MARKDOWN = "--content=markdown"
 MENU = "<nav>" + "Menu " * 100 + "</nav>"
@@ -324,7 +325,3 @@ def test_fonts(lab: Lab) -> None:
     site = Site(lab, {"/": page(script)})
     [item], summary = crawl(lab, site.url, "--render=always", HEADING)
     assert item["h"] == "Set" and not site.seen("/own.woff2") and not warnings(summary), (item, summary)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Rendering as an ordinary user, under the system call filters of the shipped profiles and systemd units."""
 
 import ctypes
@@ -9,7 +8,10 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from scripted import Lab, Site, Skip, main, page, run
+import pytest
+from Browser.scripted import Lab, Site, Skip, page, run
+
+pytestmark = [pytest.mark.slow, pytest.mark.browser]
 
 DEPLOY = Path(__file__).resolve().parents[3] / "deploy"
 ALLOW, ERRNO, MASKED_EQ = 0x7FFF0000, 0x50000, 7
@@ -104,7 +106,3 @@ def test_without_the_sandbox(lab: Lab) -> None:
     assert "MOCRA_DOWNLOADERS__BROWSER__SANDBOX=false" in scrape(lab, Filter(calls, errno.ENOSYS), code=1)
     message = scrape(lab, Filter(calls, errno.ENOSYS), MOCRA_DOWNLOADERS__BROWSER__SANDBOX="false")
     assert "browser_protection sandbox" in message and "browser_protection network" in message, message
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,7 +1,5 @@
-#!/usr/bin/env python3
 """Rendered crawls survive hostile pages, and kills of mocra and of the browser."""
 
-import argparse
 import contextlib
 import json
 import os
@@ -10,7 +8,8 @@ import signal
 import subprocess
 import time
 
-from scripted import (
+import pytest
+from Browser.scripted import (
     FAST,
     Lab,
     Reply,
@@ -20,7 +19,6 @@ from scripted import (
     browsers_of,
     crawl,
     data,
-    main,
     module,
     page,
     read_items,
@@ -30,6 +28,8 @@ from scripted import (
     warnings,
 )
 from sharding import NATS, sharded, wait_balanced
+
+pytestmark = [pytest.mark.slow, pytest.mark.browser]
 
 SCRIPT = "app.innerHTML = await (await fetch('/api?' + location.pathname.slice(1))).json()"
 STEP = {"key": "page", "render": "always", "follow": ["css:a"], "fields": {"h": "css:h1::text"}}
@@ -54,7 +54,7 @@ def test_hostile_pages(lab: Lab) -> None:
 
 
 def test_kills(lab: Lab) -> None:
-    kills, chance = lab.options.kills, random.Random(lab.options.seed)
+    kills, chance = lab.options.kills, random.Random(lab.options.seed or 1)
     count = 12 * kills
 
     def api(seen: Seen) -> Reply:
@@ -137,10 +137,3 @@ def test_routes_wait_for_the_command_version(lab: Lab) -> None:
     node.configure({"raft": {"max_command_version": None}})
     node.start()
     assert (found := views(4)) == (["#/home", "#/next"], set()), found
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--kills", type=int, default=20, help="of mocra, and as many of the browser")
-    parser.add_argument("--seed", type=int, default=1)
-    main([test_hostile_pages, test_kills, test_sharded_run, test_routes_wait_for_the_command_version], parser)

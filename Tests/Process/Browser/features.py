@@ -1,11 +1,11 @@
-#!/usr/bin/env python3
 """Rendering keeps the crawler's rules, and reports what it may have missed."""
 
 import json
 import threading
 import time
 
-from scripted import (
+import pytest
+from Browser.scripted import (
     FAST,
     HEADING,
     Item,
@@ -18,7 +18,6 @@ from scripted import (
     browsers_of,
     crawl,
     data,
-    main,
     module,
     page,
     read_items,
@@ -28,6 +27,8 @@ from scripted import (
     wait_until_gone,
     warnings,
 )
+
+pytestmark = [pytest.mark.slow, pytest.mark.browser]
 
 
 def test_inputs_reach_scripts_as_data(lab: Lab) -> None:
@@ -282,7 +283,3 @@ def test_proxy_and_size_limit(lab: Lab) -> None:
     flags = [f"--proxy={proxy.url}", "--set=download_config.max_response_size=100000"]
     [item], summary = crawl(lab, "http://app.invalid/", "--render=always", HEADING, *flags)
     assert item["h"] == "1000 refused" and warnings(summary) == {"render_request_failed"}, (item, summary)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,11 +1,13 @@
-#!/usr/bin/env python3
 """Real front ends give all their pages, rows or operations."""
 
 import os
 import re
 from pathlib import Path
 
-from scripted import Item, Lab, Reply, Seen, Site, Skip, crawl, data, main, module, warnings
+import pytest
+from Browser.scripted import Item, Lab, Reply, Seen, Site, Skip, crawl, data, module, warnings
+
+pytestmark = [pytest.mark.slow, pytest.mark.browser]
 
 DEBIAN = Path("/usr/share/javascript")
 SIDECAR = (
@@ -144,7 +146,3 @@ def test_datatables(lab: Lab) -> None:
     ]:
         items, summary = crawl(lab, module(lab, site.url, step | {"render": {"actions": [action]}}))
         assert [item["name"] for item in items] == expected and not warnings(summary), (items, summary)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """A page cannot reach a server that the address policy forbids, or read a file.
 
-The test runs in its own network namespace, so no packet can leave. There, the page's site has a public
+Each test runs in its own network namespace, so no packet can leave. There, the page's site has a public
 address on the loopback interface, and the forbidden server a loopback address.
 """
 
@@ -10,10 +9,10 @@ import os
 import select
 import socket
 import subprocess
-import sys
 from urllib.parse import unquote
 
-from scripted import (
+import pytest
+from Browser.scripted import (
     FULL,
     SHELL,
     Lab,
@@ -22,13 +21,16 @@ from scripted import (
     Site,
     Skip,
     browser,
-    main,
     module,
     page,
     read_items,
     run,
     warnings,
 )
+from harness import IS_UNSHARED
+
+USER_OPTIONS = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
+pytestmark = [pytest.mark.browser, pytest.mark.unshare("--net", *USER_OPTIONS)]
 
 PUBLIC, FORBIDDEN = "11.0.0.1", "127.0.0.2"
 
@@ -96,8 +98,6 @@ class Forbidden:
 
 def contacts(lab: Lab, **keys: object) -> set[str]:
     """What reached the forbidden server while a page tried every route."""
-    if "MOCRA_TEST_NAMESPACE" not in os.environ:
-        raise Skip("cannot create a network namespace")
     forbidden, secret = Forbidden(lab), lab.directory / "local.js"
     secret.write_text("document.querySelector('h1').textContent = 'Read the file'")
     site = Site(
@@ -135,10 +135,9 @@ def contacts(lab: Lab, **keys: object) -> set[str]:
     return forbidden.contacts()
 
 
+@pytest.mark.slow
 def test_new_tabs_and_frames(lab: Lab) -> None:
     """mocra follows an action's new tab and reads frames, within the address policy."""
-    if "MOCRA_TEST_NAMESPACE" not in os.environ:
-        raise Skip("cannot create a network namespace")
     forbidden, secret = Forbidden(lab), lab.directory / "local.html"
     secret.write_text("<p>Read the file")
     http, file = f"http://{forbidden.address}", f"file://{secret}"
@@ -178,6 +177,7 @@ def without_flags(lab: Lab) -> str:
     return str(path)
 
 
+@pytest.mark.slow
 def test_all_guards(lab: Lab) -> None:
     assert not contacts(lab)
 
@@ -186,24 +186,28 @@ def test_without_the_namespace(lab: Lab) -> None:
     assert not contacts(lab, network_namespace=False)
 
 
+@pytest.mark.slow
 def test_full_chromium_without_the_namespace(lab: Lab) -> None:
     if not os.path.exists(FULL):
         raise Skip("chromium is not installed: run scripts/bootstrap --test")
     assert not contacts(lab, network_namespace=False, executable=FULL)
 
 
+@pytest.mark.slow
 def test_namespace_alone(lab: Lab) -> None:
     assert not contacts(lab, executable=without_flags(lab))
 
 
+@pytest.mark.slow
 def test_page_escapes_without_guards(lab: Lab) -> None:
     """Shows that the other tests can fail."""
     found = contacts(lab, network_namespace=False, executable=without_flags(lab))
     assert found == {"tcp", "udp"}, found
 
 
-def enter_namespace() -> None:
-    if "MOCRA_TEST_NAMESPACE" in os.environ:
+@pytest.fixture(autouse=True)
+def interfaces() -> None:
+    if IS_UNSHARED:
         # WebRTC ignores the loopback interface, and needs a default route.
         commands = f"""
             link set lo up
@@ -215,14 +219,3 @@ def enter_namespace() -> None:
             route add default via 10.9.0.2
         """
         subprocess.run(["ip", "-batch", "-"], input=commands.rstrip(), text=True, check=True)
-        return
-    unshare = ["unshare", "--net"] + ([] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"])
-    if subprocess.run([*unshare, "true"]).returncode == 0:
-        os.execvpe(
-            "unshare", [*unshare, sys.executable, *sys.argv], os.environ | {"MOCRA_TEST_NAMESPACE": "1"}
-        )
-
-
-if __name__ == "__main__":
-    enter_namespace()
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Rendered crawls give exact items."""
 
 import gzip
@@ -7,7 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from scripted import (
+from Browser.scripted import (
     FAST,
     HEADING,
     Lab,
@@ -18,7 +17,6 @@ from scripted import (
     browser,
     crawl,
     data,
-    main,
     module,
     page,
     read_items,
@@ -200,7 +198,3 @@ def test_swift_requests_and_a_registered_downloader(lab: Lab) -> None:
     }, found
     first, second = site.seen("/slow")
     assert second.at - first.at >= 0.2 and not site.seen("/private")
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -13,11 +13,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
+from harness import Lab, Skip, site_module, toml, wait_until
 
-from harness import Lab, Skip, main, site_module, toml, wait_until  # noqa: E402
-
-__all__ = ["Lab", "Skip", "main", "site_module", "wait_until"]
+__all__ = ["Lab", "Skip", "site_module", "wait_until"]
 
 SHELL = "/usr/lib/chromium/chromium-headless-shell"
 FULL = "/usr/lib/chromium/chromium"

@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Misconfigured nodes, damaged disks and wrong clocks get a clear error, and lose nothing acknowledged.
-
-usage: bad_input.py MOCRA
-"""
+"""Misconfigured nodes, damaged disks and wrong clocks get a clear error, and lose nothing acknowledged."""
 
 import base64
 import contextlib
@@ -10,13 +6,14 @@ import os
 import random
 import re
 import socket
-import sys
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, Skip, main, site_module, wait_until
+import pytest
+from harness import Cluster, Config, Lab, Node, Skip, site_module, wait_until
 from namespaces import Namespace, run
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 
 def modules(lab: Lab) -> Config:
@@ -240,17 +237,3 @@ def test_clock_jumps_on_the_leader(lab: Lab) -> None:
         wait_until("the schedule to continue", lambda wanted=wanted: len(origin.requests("tick")) >= wanted)
     runs = other.runs("module=tick")
     assert len({run["idempotency_key"] for run in runs}) == len(runs) <= (time.time() - started) / 2 + 1
-
-
-if __name__ == "__main__":
-    main(
-        [
-            test_wrong_name_certificate_or_node_id,
-            test_member_of_another_cluster,
-            test_garbage_frames_and_oversized_values,
-            test_wiped_founder_rejoins_as_a_new_member,
-            test_corrupt_disk,
-            test_full_disk,
-            test_clock_jumps_on_the_leader,
-        ]
-    )

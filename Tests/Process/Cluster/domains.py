@@ -1,14 +1,10 @@
-"""`mocra domains` on a node and on a sharded run: domains.py PATH_OF_MOCRA [--only REGEX]."""
+"""`mocra domains` on a node and on a sharded run."""
 
 import json
-import sys
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Queues"))
-
-from brokers import NATS  # noqa: E402
-from harness import main, site_module, wait_until  # noqa: E402
-from sharding import sharded, wait_balanced  # noqa: E402
+from harness import site_module, wait_until
+from Queues.brokers import NATS
+from sharding import sharded, wait_balanced
 
 HOSTS, PAGES = range(1, 7), 31
 
@@ -77,7 +73,3 @@ def test_a_sharded_run_whose_shards_move(lab):
         wait_balanced(cluster, cluster.others(cluster.nodes[1]))
 
     check_steering(origin, cluster.nodes[0], lose_a_node)
-
-
-if __name__ == "__main__":
-    main([test_a_node_through_a_kill, test_a_sharded_run_whose_shards_move])

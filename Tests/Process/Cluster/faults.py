@@ -1,22 +1,17 @@
-#!/usr/bin/env python3
-"""Partitions, kills and freezes the nodes of a loaded cluster, each in its own network namespace.
+"""Partitions, kills and freezes the nodes of a loaded cluster, each in its own network namespace."""
 
-usage: faults.py MOCRA [--rounds 100] [--nodes 3] [--seed N]
-"""
-
-import argparse
 import collections
 import random
 import signal
-import sys
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, main, merged, site_module, wait_until
+import pytest
+from harness import Cluster, Config, Lab, Node, merged, site_module, wait_until
 from linearizability import UNKNOWN, Operation, is_linearizable
 from namespaces import Network
 from workload import Workload, perform
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 # About a third of the faults outlast the lease and the grace period, so that runs move.
 TIMEOUTS = {"raft": {"election_timeout_ms": 400, "lease_ms": 1600, "grace_ms": 300}}
@@ -25,7 +20,7 @@ FAULTS = ["isolate", "deafen", "mute", "cut one link", "kill", "freeze", "isolat
 WEIGHTS = [4, 2, 2, 2, 4, 4, 1, 1]
 
 
-def test_checker_rejects_planted_histories(_: Lab) -> None:
+def test_checker_rejects_planted_histories() -> None:
     def history(*rows: tuple) -> bool:
         return is_linearizable([Operation(*row) for row in rows])
 
@@ -107,9 +102,10 @@ def repair(cluster: Cluster, network: Network) -> None:
 
 def test_rounds_of_faults(lab: Lab) -> None:
     options, network = lab.options, Network(lab)
-    print(f"  seed {options.seed}", flush=True)
-    chance, counts = random.Random(options.seed), collections.Counter()
-    workload = Workload(lab, lab.origin(Network.SUBNET), options.seed)
+    seed = options.seed or random.randrange(1_000_000)
+    print(f"  seed {seed}", flush=True)
+    chance, counts = random.Random(seed), collections.Counter()
+    workload = Workload(lab, lab.origin(Network.SUBNET), seed)
     cluster = start_cluster(lab, network, workload.config, options.nodes)
     workload.start(cluster)
     for number in range(1, options.rounds + 1):
@@ -134,12 +130,3 @@ def test_rounds_of_faults(lab: Lab) -> None:
     cluster.wait_healthy()
     print(f"  faults: {dict(counts)}; term {cluster.leader().status()['term']}")
     workload.verify()
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--rounds", type=int, default=100)
-    parser.add_argument("--nodes", type=int, default=3, choices=[3, 5, 7])
-    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
-    tests = [test_checker_rejects_planted_histories, test_isolated_owner_stops_before_its_successor_starts]
-    main([*tests, test_rounds_of_faults], parser)

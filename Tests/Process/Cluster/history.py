@@ -1,14 +1,13 @@
-"""Finished runs that have left a node's memory: history.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""Finished runs that have left a node's memory."""
 
-import argparse
 import json
-import sys
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, main, site_module, wait_until
+import pytest
+from harness import Cluster, site_module, wait_until
+
+pytestmark = pytest.mark.cluster
 
 # More than a node keeps in memory.
 LATER_RUNS = 270
@@ -93,6 +92,7 @@ def test_archived_runs_behave_like_recent_ones(lab):
     assert node.runs() == [] and node.get("/accounts") == {"accounts": []}
 
 
+@pytest.mark.slow
 def test_a_cluster_adopts_archived_runs_and_reopens_them(lab):
     origin = lab.origin()
     node = lab.node("n1", {"modules": modules(origin)}).start()
@@ -112,10 +112,3 @@ def test_a_cluster_adopts_archived_runs_and_reopens_them(lab):
     (letter,) = node.get("/dlq/messages")["messages"]
     node.post(f"/dlq/messages/{letter['id']}/requeue")
     wait_until("the requeued page", lambda: node.run(bad["id"])["figures"]["items"] == 1)
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="also in a cluster")
-    tests = [test for name, test in globals().items() if name.startswith("test_")]
-    main(tests if parser.parse_known_args()[0].full else tests[:1], parser)

@@ -1,19 +1,15 @@
-#!/usr/bin/env python3
-"""A power cut costs the broker the ends of its journals.
-
-usage: lost_tails.py MOCRA
-"""
+"""A power cut costs the broker the ends of its journals."""
 
 import shutil
-import sys
-from pathlib import Path
 from typing import NamedTuple
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, main, wait_until
+import pytest
+from harness import Cluster, Config, Lab, Node, wait_until
 from postgres import Postgres
 from sharding import NATS, check_exact, sharded, wait_balanced
 from web import Web
+
+pytestmark = pytest.mark.cluster
 
 SHARDS = 4
 
@@ -79,6 +75,7 @@ def test_running_owners_repair_their_journals(lab: Lab) -> None:
     assert not finished["figures"].get("warnings")
 
 
+@pytest.mark.slow
 def test_a_returning_node_repairs_the_shards_that_it_had(lab: Lab) -> None:
     crawl = start(lab, 3)
     first, _, third = crawl.cluster.nodes
@@ -90,6 +87,7 @@ def test_a_returning_node_repairs_the_shards_that_it_had(lab: Lab) -> None:
     assert "nothing is missing" in third.log
 
 
+@pytest.mark.slow
 def test_an_operator_continues_without_an_intact_copy(lab: Lab) -> None:
     crawl = start(lab, 1)
     [node] = crawl.cluster.nodes
@@ -113,6 +111,7 @@ def test_an_operator_continues_without_an_intact_copy(lab: Lab) -> None:
     assert node.wait_for_run(node.dispatch("pages"))["figures"]["items"] == len(crawl.web.urls())
 
 
+@pytest.mark.slow
 def test_a_deleted_journal_returns_from_an_intact_copy(lab: Lab) -> None:
     crawl = start(lab, 1)
     [node] = crawl.cluster.nodes
@@ -125,7 +124,3 @@ def test_a_deleted_journal_returns_from_an_intact_copy(lab: Lab) -> None:
     finished = crawl.finish(node)
     check_exact(finished, crawl.web, crawl.postgres)
     assert not finished["figures"].get("warnings")
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

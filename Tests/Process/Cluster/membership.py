@@ -1,16 +1,12 @@
-#!/usr/bin/env python3
-"""The life of a cluster: founding, growing, shrinking, restarts, recovery and backups.
-
-usage: membership.py MOCRA
-"""
+"""The life of a cluster: founding, growing, shrinking, restarts, recovery and backups."""
 
 import re
-import sys
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Lab, Node, main, merged, site_module, wait_until
+import pytest
+from harness import Cluster, Lab, Node, merged, site_module, wait_until
 from workload import Workload
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 
 def test_single_node_becomes_the_first_member(lab: Lab) -> None:
@@ -262,20 +258,3 @@ def test_backup_and_restore(lab: Lab) -> None:
     assert [joined.run(run)["state"] for run in (done, queued)] == ["completed", "queued"]
     joined.post("/control/resume", {"scope": "namespace"})
     joined.wait_for_run(queued)
-
-
-if __name__ == "__main__":
-    main(
-        [
-            test_single_node_becomes_the_first_member,
-            test_grow_shrink_restart_and_recover_under_load,
-            test_stopping_leader_hands_over,
-            test_replacement_at_another_address,
-            test_runs_go_to_nodes_with_their_module_version,
-            test_command_version_waits_for_every_member,
-            test_runs_leave_a_node_that_cannot_start_them,
-            test_forgotten_run_stays_cancelled,
-            test_join_and_add_commands,
-            test_backup_and_restore,
-        ]
-    )

@@ -1,21 +1,17 @@
-#!/usr/bin/env python3
-"""A node that loses its broker, its disk or a module version gives its work to the others.
-
-usage: node_faults.py MOCRA
-"""
+"""A node that loses its broker, its disk or a module version gives its work to the others."""
 
 import json
 import signal
 import subprocess
-import sys
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, main, wait_until
+import pytest
+from harness import Cluster, Config, Lab, Node, wait_until
 from relay import Relay
 from sharding import NATS, check_exact, sharded, wait_balanced
 from web import Web
+
+pytestmark = pytest.mark.cluster
 
 SHARDS = 6
 FULL_DISK = {"store": {"disk_reserve": 1 << 40}}
@@ -68,6 +64,7 @@ def test_a_crawl_finishes_without_a_node_that_lost_the_broker(lab: Lab) -> None:
     wait_balanced(cluster)
 
 
+@pytest.mark.slow
 def test_a_crawl_finishes_without_a_node_that_may_not_write(lab: Lab) -> None:
     web, broker, postgres = Web(lab, hosts=20, pages=7), NATS(lab), lab.postgres()
     denied = {"publish": {"deny": ["test.journal.>"]}}
@@ -89,6 +86,7 @@ def test_a_crawl_finishes_without_a_node_that_may_not_write(lab: Lab) -> None:
     assert member(first, second.name)["fault"] == "broker"
 
 
+@pytest.mark.slow
 def test_nothing_moves_while_all_nodes_lack_the_broker(lab: Lab) -> None:
     web, broker, postgres = Web(lab, hosts=20, pages=7), NATS(lab), lab.postgres()
     config = {"modules": [web.module()], "sinks": [postgres.sink()], "politeness": {"delay_ms": 400}}
@@ -108,6 +106,7 @@ def test_nothing_moves_while_all_nodes_lack_the_broker(lab: Lab) -> None:
     assert first.status()["handovers"] == handovers
 
 
+@pytest.mark.slow
 def test_a_run_leaves_a_node_that_lost_its_broker_sink(lab: Lab) -> None:
     web, broker = Web(lab, hosts=1, pages=30), NATS(lab)
     config = broker.config | {"modules": [web.module()], "politeness": {"delay_ms": 100}}
@@ -121,6 +120,7 @@ def test_a_run_leaves_a_node_that_lost_its_broker_sink(lab: Lab) -> None:
     assert "begins again on another node" in lost.log and not web.early_requests(100)
 
 
+@pytest.mark.slow
 def test_a_node_without_disk_space_gives_up_its_runs(lab: Lab) -> None:
     web = Web(lab, hosts=1, pages=30)
     cluster = lab.cluster(3, {"modules": [web.module()], "politeness": {"delay_ms": 200}})
@@ -137,6 +137,7 @@ def test_a_node_without_disk_space_gives_up_its_runs(lab: Lab) -> None:
     assert other.wait_for_run(run)["figures"]["items"] == web.pages
 
 
+@pytest.mark.slow
 def test_a_rolling_module_upgrade_does_not_stall_a_run(lab: Lab) -> None:
     web, postgres = Web(lab, hosts=20, pages=15), lab.postgres()
     config = {"modules": [web.module()], "sinks": [postgres.sink()], "politeness": {"delay_ms": 300}}
@@ -170,7 +171,3 @@ def reload(node: Node, config: Config) -> None:
     node.configure(config)
     node.write_config()
     node.signal(signal.SIGHUP)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Configuration checks, certificates, probes, counters, logs and traces, as an operator meets them.
-
-usage: operator_tools.py MOCRA
-"""
+"""Configuration checks, certificates, probes, counters, logs and traces, as an operator meets them."""
 
 import contextlib
 import http.client
@@ -13,14 +9,11 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 import threading
 import time
 from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Queues")]
-from brokers import NATS
 from harness import (
     KEY,
     RAFT_CONFIG,
@@ -29,12 +22,12 @@ from harness import (
     Lab,
     Node,
     free_port,
-    main,
     merged,
     site_module,
     toml,
     wait_until,
 )
+from Queues.brokers import NATS
 
 WRONG_USE = 2
 EXPIRY = "mocra_certificate_expiry_timestamp_seconds"
@@ -319,7 +312,3 @@ def test_traces(lab: Lab) -> None:
     assert 0 < len(urls(spans, "fetch")) < 60
     assert not trace(1, 1, {}, OTEL_ENABLED="false")
     assert not trace(1, 1, {}, OTEL_ENABLED="true", OTEL_SDK_DISABLED="TRUE")
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

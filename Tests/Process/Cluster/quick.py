@@ -1,16 +1,9 @@
-#!/usr/bin/env python3
-"""Three nodes with mutual TLS act as one service.
-
-usage: quick.py MOCRA
-"""
+"""Three nodes with mutual TLS act as one service."""
 
 import json
-import sys
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Lab, main, site_module, wait_until
+from harness import Cluster, Lab, site_module, wait_until
 from origin import Origin
 
 
@@ -173,13 +166,3 @@ def test_leader_failure_and_loss_of_quorum(lab: Lab) -> None:
     wait_until("/ready to fail", lambda: survivor.request("GET", "/ready").status == 503)
     owner.start()
     assert wait_until("the quorum", lambda: owner.get("/cache/kept"))["value"] == "1"
-
-
-if __name__ == "__main__":
-    main(
-        [
-            test_every_route_works_through_any_node,
-            test_cron_lock_and_rate_limit_hold_across_nodes,
-            test_leader_failure_and_loss_of_quorum,
-        ]
-    )

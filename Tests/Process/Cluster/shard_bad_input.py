@@ -1,19 +1,15 @@
-#!/usr/bin/env python3
-"""A sharded cluster stops the affected work when its journals or its configuration are wrong.
-
-usage: shard_bad_input.py MOCRA
-"""
+"""A sharded cluster stops the affected work when its journals or its configuration are wrong."""
 
 import itertools
 import shutil
 import signal
-import sys
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, main, site_module, wait_until
+import pytest
+from harness import Cluster, Config, Lab, Node, site_module, wait_until
 from sharding import NATS, NATSClient, check_exact, sharded, wait_balanced
 from web import Web
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 SHARDS = 4
 KEEP_DEAD_LETTERS = {"policy": {"overrides": [{"kind": "parse", "dlq": "always"}]}}
@@ -262,7 +258,3 @@ def test_a_crawl_waits_for_its_broker(lab: Lab) -> None:
     broker.start()
     check_exact(node.wait_for_run(run), web, postgres)
     assert not web.early_requests(500)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

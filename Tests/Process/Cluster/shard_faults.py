@@ -1,29 +1,25 @@
-#!/usr/bin/env python3
 """One sharded crawl through many faults, while the cluster grows from 1 node to 5 and shrinks to 3.
 
 One of those three then loses the broker for good.
-
-usage: shard_faults.py MOCRA [--broker nats|kafka] [--hosts 100] [--pages 150] [--faults 20] [--seed N]
 
 Each node has its own network namespace. With NATS there are three servers. Kafka is the single broker at
 MOCRA_TEST_KAFKA, whose loopback address is relayed into each namespace.
 """
 
-import argparse
 import collections
 import contextlib
 import random
 import shutil
 import signal
-import sys
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Lab, Node, main, wait_until
+import pytest
+from harness import Cluster, Lab, Node, wait_until
 from namespaces import Network
 from sharding import STOPPED, Kafka, NATSCluster, check_exact, sharded, wait_balanced
 from web import Hit, Web
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 LEASE_SECONDS = 3
 # A process that was frozen after its lease check sends the request as soon as it continues.
@@ -32,7 +28,9 @@ THAW_SECONDS = 1
 
 class Faults:
     def __init__(self, lab: Lab) -> None:
-        self.options, self.chance = lab.options, random.Random(lab.options.seed)
+        seed = lab.options.seed or random.randrange(1_000_000)
+        print(f"  seed {seed}", flush=True)
+        self.options, self.chance = lab.options, random.Random(seed)
         kafka = Kafka(lab) if lab.options.broker == "kafka" else None
         self.network = Network(lab, relayed=kafka and kafka.address)
         self.broker = kafka or NATSCluster(lab, f"{Network.SUBNET}.101")
@@ -136,7 +134,6 @@ class Faults:
 
 def test_crawl_through_faults(lab: Lab) -> None:
     test, options = Faults(lab), lab.options
-    print(f"  seed {options.seed}", flush=True)
     cluster, web, total = test.cluster, test.web, options.hosts * options.pages
     run = test.add_node().dispatch("pages")
     wait_until("the first fetches", lambda: web.log)
@@ -165,12 +162,3 @@ def test_crawl_through_faults(lab: Lab) -> None:
     assert not unexplained, f"{len(unexplained)} early requests: {unexplained[:5]}"
     print(f"  faults: {dict(test.counts)}; {cluster.nodes[0].status()['handovers']} handovers")
     print(f"  {total} pages, {len(web.log)} requests, {len(early)} early ones from a frozen process")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--broker", choices=["nats", "kafka"], default="nats")
-    for name, default in {"hosts": 100, "pages": 150, "faults": 20, "shards": 8, "delay-ms": 2000}.items():
-        parser.add_argument(f"--{name}", type=int, default=default)
-    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
-    main([test_crawl_through_faults], parser)

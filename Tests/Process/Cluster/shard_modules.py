@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
 """Modules written in Swift give the same results on one node and on the shards of three.
-
-usage: shard_modules.py MOCRA
 
 The nodes are the program ModuleNode, which must be beside MOCRA.
 """
@@ -11,13 +8,11 @@ import json
 import re
 import shutil
 import signal
-import sys
 import threading
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, Skip, free_port, main, wait_until
+from harness import Cluster, Config, Lab, Node, Skip, free_port, wait_until
 from sharding import NATS, sharded, wait_balanced
 
 HOSTS, PAGES = 12, 6
@@ -295,7 +290,3 @@ def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
     assert (letter["url"], letter["kind"]) == (shop.url(0, f"/public/{PAGES - 1}"), "poison"), letter
     expected = page_headings() + [str(host) for host in range(HOSTS)]
     assert sorted(postgres.query("SELECT item->>'text' FROM items")) == sorted(expected)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

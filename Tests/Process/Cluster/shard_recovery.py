@@ -1,18 +1,14 @@
-#!/usr/bin/env python3
-"""What must hold when shards move to a new node, or a cluster is restored from a backup.
-
-usage: shard_recovery.py MOCRA
-"""
+"""What must hold when shards move to a new node, or a cluster is restored from a backup."""
 
 import csv
 import shutil
-import sys
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Lab, main, wait_until
+import pytest
+from harness import Lab, wait_until
 from sharding import NATS, NATSClient, NATSCluster, sharded, wait_balanced
 from web import Web
+
+pytestmark = [pytest.mark.slow, pytest.mark.cluster]
 
 
 def test_blocks_and_overrides_follow_their_shards(lab: Lab) -> None:
@@ -100,7 +96,3 @@ def test_a_replicated_journal_survives_a_snapshot_and_broker_restarts(lab: Lab) 
     node.start()
     wait_balanced(cluster)
     assert node.get(f"/why?url={web.url(99, 99)}")["runs"][0]["histories"][0]["fate"] == "done"
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,19 +1,12 @@
-#!/usr/bin/env python3
-"""Sitemaps, and redirects of seed URLs and of robots.txt, work across shards.
-
-usage: shard_redirects.py MOCRA
-"""
+"""Sitemaps, and redirects of seed URLs and of robots.txt, work across shards."""
 
 import http.server
 import itertools
 import json
-import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Lab, Node, main, site_module
+from harness import Lab, Node, site_module
 from sharding import NATS, sharded, wait_balanced
 
 DELAY_MS = 300
@@ -106,7 +99,3 @@ def test_redirects_across_shards(lab: Lab) -> None:
     assert run["figures"]["skipped"] == {"robots": len(BLOGS)}, run
     gaps = [later - earlier for earlier, later in itertools.pairwise(sites.rules_times)]
     assert len(gaps) == len(BLOGS) - 1 and min(gaps) > DELAY_MS / 2000, gaps
-
-
-if __name__ == "__main__":
-    main([test_sitemaps_across_shards, test_redirects_across_shards])

@@ -1,16 +1,9 @@
-#!/usr/bin/env python3
-"""One run is spread over the shards of three nodes.
-
-usage: shards.py MOCRA
-"""
+"""One run is spread over the shards of three nodes."""
 
 import json
-import sys
-from pathlib import Path
 from urllib.parse import urlsplit
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Config, Lab, Node, main, merged, site_module, wait_until
+from harness import Config, Lab, Node, merged, site_module, wait_until
 from sharding import NATS, STOPPED, Kafka, check_exact, sharded, wait_balanced
 from web import Web
 
@@ -239,7 +232,3 @@ def test_nodes_divide_the_delay_of_an_address(lab: Lab) -> None:
     # After that, a separate delay on each node would take less than half the time.
     times = [request.time for request in origin.log[130:]]
     assert max(times) - min(times) > 0.8 * (len(times) - 1) * delay_ms / 1000, times
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

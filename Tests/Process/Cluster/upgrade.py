@@ -1,23 +1,19 @@
-#!/usr/bin/env python3
-"""A cluster of the last release is upgraded node by node during a sharded run.
+"""A cluster of the last release is upgraded node by node during a sharded run."""
 
-usage: upgrade.py MOCRA --released MOCRA
-"""
-
-import argparse
 import os
-import sys
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Lab, main, wait_until
+import pytest
+from harness import Cluster, Lab, wait_until
 from sharding import NATS, STOPPED, check_exact, sharded, wait_balanced
 from web import Web
+
+pytestmark = [pytest.mark.slow, pytest.mark.upgrade]
 
 DELAY_MS = 1000
 
 
 def test_rolling_upgrade(lab: Lab) -> None:
+    assert lab.options.released, "it needs --released"
     web, postgres = Web(lab, hosts=60, pages=63), lab.postgres()
     config = {"modules": [web.module()], "sinks": [postgres.sink()], "politeness": {"delay_ms": DELAY_MS}}
     cluster = Cluster(lab, sharded(NATS(lab), 8, config), tls=True)
@@ -46,9 +42,3 @@ def test_rolling_upgrade(lab: Lab) -> None:
     finished = cluster.nodes[0].wait_for_run(run, timeout=300)
     check_exact(finished, web, postgres)
     assert not finished["figures"].get("warnings") and not web.early_requests(DELAY_MS)
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--released", required=True, help="path of the released mocra binary")
-    main([test_rolling_upgrade], parser)

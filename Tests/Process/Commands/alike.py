@@ -1,4 +1,4 @@
-"""Every command that fetches, the scrape API and MCP behave alike: alike.py PATH_OF_MOCRA [--only REGEX]."""
+"""Every command that fetches, the scrape API and MCP behave alike."""
 
 import contextlib
 import http.client
@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from support import (
+from Commands.support import (
     FAST,
     NO_RETRIES,
     Lab,
@@ -23,7 +23,6 @@ from support import (
     record_headers,
     redirect,
     run,
-    run_tests,
     site_on_port,
     sites,
     write,
@@ -321,7 +320,3 @@ def test_one_page_may_have_a_long_url(lab: Lab) -> None:
     site = Site(lab, {path: sites.article("bees"), "/": redirect(path)})
     for url in (site.url + path, site.url):
         assert "bees" in run(lab, "scrape", url, "--allow-private", env=CLEAN).stdout
-
-
-if __name__ == "__main__":
-    run_tests(globals())

@@ -1,4 +1,4 @@
-"""The formats that `--from` reads: formats.py PATH_OF_MOCRA [--only REGEX]."""
+"""The formats that `--from` reads."""
 
 import csv
 import gzip
@@ -10,7 +10,7 @@ import zipfile
 from typing import Any
 
 import pyarrow.parquet
-from support import FAST, Lab, Reply, Site, lines, run, run_tests, write
+from Commands.support import FAST, Lab, Reply, Site, lines, run, write
 
 LIST = (*FAST, "--list", "--no-state", "--robots=ignore")
 
@@ -209,7 +209,3 @@ def test_a_records_other_urls_do_not_stand_in_for_its_own(lab: Lab) -> None:
         assert [row["input"] for row in found] == expected, records
     name = write(lab, "page.json", json.dumps({"next_page_url": first, "data": [{"url": second}]}))
     assert "those in data are not read" in run(lab, "crawl", "--from", name, *LIST).stderr
-
-
-if __name__ == "__main__":
-    run_tests(globals())

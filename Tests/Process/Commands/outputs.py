@@ -1,4 +1,4 @@
-"""No command destroys a user's file, and losses are reported: outputs.py PATH_OF_MOCRA [--only REGEX]."""
+"""No command destroys a user's file, and losses are reported."""
 
 import gzip
 import json
@@ -6,7 +6,7 @@ import os
 import threading
 from collections.abc import Iterator
 
-from support import (
+from Commands.support import (
     DEAD,
     FAST,
     NO_RETRIES,
@@ -16,7 +16,6 @@ from support import (
     Site,
     read_items,
     run,
-    run_tests,
     sites,
     wait_until,
     write,
@@ -151,7 +150,3 @@ def test_robots_txt_and_a_refusal_are_no_success(lab: Lab) -> None:
         flags = (*FAST, *NO_RETRIES, flag, f"--state=state{flag}", "-o", "a.jsonl")
         assert "output_kept" in run(lab, "crawl", site.url + path, *flags, code=1).stderr
         assert (lab.directory / "a.jsonl").read_text() == "yesterday\n", flag
-
-
-if __name__ == "__main__":
-    run_tests(globals())

@@ -1,19 +1,14 @@
 """What the tests of the commands' options, inputs and outputs share."""
 
 import json
-import sys
-from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Reachability"))
-
-from network import (  # noqa: E402
+from Reachability.network import (
     FAST,
     Lab,
     Reply,
     Resolver,
     Site,
-    main,
     read_items,
     record_headers,
     redirect,
@@ -40,7 +35,3 @@ def write(lab: Lab, name: str, content: str | bytes) -> str:
 
 def lines(text: str) -> list[Any]:
     return [json.loads(line) for line in text.split("\n")[:-1]]
-
-
-def run_tests(names: dict[str, Any]) -> None:
-    main([test for name, test in names.items() if name.startswith("test_")])

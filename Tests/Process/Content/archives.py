@@ -1,9 +1,9 @@
-"""Both forms of WARC bodies, and replays: archives.py PATH_OF_MOCRA [--only REGEX]."""
+"""Both forms of WARC bodies, and replays."""
 
 import gzip
 import random
 
-from sites import Lab, Reply, Site, crawl, links, main, read_items, run
+from Content.sites import Lab, Reply, Site, crawl, links, read_items, run
 from warcio.archiveiterator import ArchiveIterator
 
 
@@ -31,7 +31,3 @@ def test_bodies_as_received_read_and_replay_like_decoded_ones(lab: Lab) -> None:
         run(lab, "replay", "--warc", name, "-o", "again.jsonl")
         again = read_items(lab.directory / "again.jsonl")
         assert {item["url"].removeprefix(site.url): item for item in again} == items
-
-
-if __name__ == "__main__":
-    main([test_bodies_as_received_read_and_replay_like_decoded_ones])

@@ -1,9 +1,9 @@
-"""What is in a page's body reaches its Markdown unchanged: bodies.py PATH_OF_MOCRA [--only REGEX]."""
+"""What is in a page's body reaches its Markdown unchanged."""
 
 import random
 import re
 
-from sites import Lab, Reply, Site, crawl, links, main
+from Content.sites import Lab, Reply, Site, crawl, links
 
 PROSE = """
 <p>The ferry leaves the north quay at dawn, and it calls at both islands before it turns for home.</p>
@@ -190,7 +190,3 @@ def test_products_in_a_box_named_like_a_menu_stay(lab: Lab) -> None:
     top = "<title>Oars</title><h1>Oars</h1><a href=#all>Show all boats and their parts for sale</a>"
     markdown = convert_page(lab, f"{top}<div class=nav-grid>{cards}</div>")
     assert "model 41" in markdown and "model 62" in markdown, markdown
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,4 +1,4 @@
-"""Main content, metadata and PDF text: content.py PATH_OF_MOCRA [--only REGEX]."""
+"""Main content, metadata and PDF text."""
 
 import csv
 import hashlib
@@ -9,7 +9,7 @@ import threading
 from collections.abc import Iterable
 
 import yaml
-from sites import (
+from Content.sites import (
     FAST,
     Lab,
     Reply,
@@ -19,7 +19,6 @@ from sites import (
     crawl,
     files_in,
     links,
-    main,
     read_items,
     redirect,
     run,
@@ -241,7 +240,3 @@ def test_wrong_options_are_refused(lab: Lab) -> None:
     ):
         assert message in run(lab, "crawl", url, *flags, code=2).stderr, flags
     assert not any(lab.directory.iterdir())
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,10 +1,13 @@
-"""A dense page within the size limit takes bounded memory: dense.py PATH_OF_MOCRA [--only REGEX]."""
+"""A dense page within the size limit takes bounded memory."""
 
 import re
 import time
 from pathlib import Path
 
-from sites import FAST, Item, Lab, Reply, Site, main, read_items, start
+import pytest
+from Content.sites import FAST, Item, Lab, Reply, Site, read_items, start
+
+pytestmark = [pytest.mark.slow, pytest.mark.release]
 
 PEAK_MIB_MAX = 300
 SCRIPT = "<title>Dense</title><script>" + "S=[1];" * 1_600_000 + "</script>"
@@ -36,7 +39,3 @@ def test_a_search_for_all_script_literals_names_its_limit(lab: Lab) -> None:
 def test_a_table_of_many_rows(lab: Lab) -> None:
     page = "<title>Dense</title><table>" + "<tr><td>ab<td>cd" * 600_000 + "</table>"
     assert crawl_in_bounds(lab, page, "--content", "markdown")["markdown"].count("cd") == 600_000
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,10 +1,10 @@
-"""Office documents, mislabelled files and Markdown as input: documents.py PATH_OF_MOCRA [--only REGEX]."""
+"""Office documents, mislabelled files and Markdown as input."""
 
 import shutil
 import subprocess
 
-from content import pdf
-from sites import Lab, Reply, Site, Skip, article, crawl, links, main, warnings
+from Content.content import pdf
+from Content.sites import Lab, Reply, Site, Skip, article, crawl, links, warnings
 
 DOCX = "application/vnd.openxmlformats-officedocument.wordprocessingml.document"
 SOURCE = "% Hive guide\n\n# Spring\n\nFeed *10-15* ml.\n\n| Hive | Frames |\n|---|---|\n| North | 12 |\n"
@@ -75,7 +75,3 @@ def test_the_images_of_markdown_are_saved(lab: Lab) -> None:
     flags = ("--content", "markdown", "--assets", "--save", "files")
     items, _ = crawl(lab, Site(lab, images | {"/": page}), *flags)
     assert all(path in items["/"]["markdown"] and items[path]["path"] for path in images), items
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

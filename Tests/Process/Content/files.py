@@ -1,6 +1,5 @@
-"""Saving files: files.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""Saving files."""
 
-import argparse
 import gzip
 import hashlib
 import os
@@ -12,7 +11,7 @@ import time
 from collections.abc import Callable, Iterable
 from urllib.parse import quote
 
-from sites import (
+from Content.sites import (
     FAST,
     Item,
     Lab,
@@ -21,7 +20,6 @@ from sites import (
     crawl,
     files_in,
     links,
-    main,
     read_items,
     redirect,
     run,
@@ -337,11 +335,3 @@ def test_files_survive_kills(lab: Lab) -> None:
     assert len(items) == count + 1
     assert saved(lab, items) == {site.url + path: body for path, body in bodies.items()}
     print(f"{count} files, {kills} kills, {len(site.requests)} requests")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument(
-        "--full", action="store_true", help="a file of 2 GiB, and 1,000 files through 50 kills"
-    )
-    main([test for name, test in globals().items() if name.startswith("test_")], parser)

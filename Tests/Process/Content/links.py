@@ -1,11 +1,11 @@
-"""Link checking: links.py PATH_OF_MOCRA [--only REGEX]."""
+"""Link checking."""
 
 import json
 import socket
 import threading
 from collections.abc import Iterable
 
-from sites import FAST, Item, Lab, Reply, Site, links, main, redirect, run, start, wait_until
+from Content.sites import FAST, Item, Lab, Reply, Site, links, redirect, run, start, wait_until
 
 CHECK = (*FAST, "--check-links", "--set", "crawler.request_max_retries=0")
 
@@ -149,7 +149,3 @@ def test_referrers_survive_a_kill_and_a_backup(lab: Lab) -> None:
     }
     run(lab, "crawl", site.url, *FAST, "--state", "plain", "--max-pages", "1", code=4)
     assert "--fresh" in run(lab, "crawl", "--resume", "plain", "--check-links", code=2).stderr
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,4 +1,4 @@
-"""Content and file fields of declared modules: modules.py PATH_OF_MOCRA [--only REGEX]."""
+"""Content and file fields of declared modules."""
 
 import hashlib
 import json
@@ -7,7 +7,7 @@ import threading
 from collections.abc import Iterable
 from pathlib import Path
 
-from sites import (
+from Content.sites import (
     FAST,
     Item,
     Lab,
@@ -15,7 +15,6 @@ from sites import (
     Site,
     article,
     files_in,
-    main,
     read_items,
     redirect,
     run,
@@ -145,7 +144,3 @@ def test_a_node_runs_them(lab: Lab) -> None:
     (item,) = [item for path in node.data.rglob("items.jsonl") for item in read_items(path)]
     assert item["body"].startswith("# About bees") and item["photo"] == file(site, "/a.png", "a"), item
     assert files_in(node.directory / "files") == {item["photo"]["path"]}
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

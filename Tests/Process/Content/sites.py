@@ -10,11 +10,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
+from harness import Lab, Skip, wait_until
 
-from harness import Lab, Skip, main, wait_until  # noqa: E402
-
-__all__ = ["Lab", "Skip", "main", "wait_until"]
+__all__ = ["Lab", "Skip", "wait_until"]
 
 FAST = ("--allow-private", "--delay", "0", "--disk-reserve", "0", "--loops", "2")
 Item = dict[str, Any]

@@ -4,7 +4,7 @@ import contextlib
 import socket
 import threading
 
-from control_plane import GATEWAY
+from Deploy.control_plane import GATEWAY
 
 
 def resolver_configuration(namespace: str) -> str:

@@ -7,14 +7,11 @@ import secrets
 import shutil
 import ssl
 import subprocess
-import sys
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-
-from harness import Skip, wait_until  # noqa: E402
+from harness import Skip, wait_until
 
 SUBNET = "10.79.0"
 GATEWAY = f"{SUBNET}.1"
@@ -32,13 +29,6 @@ def run(*command: Any, input: str | None = None) -> str:
     return done.stdout
 
 
-def isolate() -> None:
-    """Restarts this program as process 1 of new namespaces, so that no process or interface outlives it."""
-    unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    if os.getpid() != 1 and subprocess.run([*unshare, "true"], capture_output=True).returncode == 0:
-        os.execvp("unshare", [*unshare, sys.executable, *sys.argv])
-
-
 class ControlPlane:
     """`request` acts as the cluster's administrator. Helm and kubectl act as the user `operator`."""
 
@@ -46,7 +36,7 @@ class ControlPlane:
         if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
             raise Skip(f"there is no {', '.join(missing)}")
         if os.getpid() != 1:
-            raise Skip("network namespaces are unavailable")
+            raise Skip("it needs namespaces of its own, which scripts/check-deploy creates")
         self.directory, self.stack = directory, stack
         self.tokens = {user: secrets.token_hex(16) for user in ("admin", "operator")}
         self.certificate = directory / "apiserver.crt"

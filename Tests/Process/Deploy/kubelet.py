@@ -21,8 +21,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from cluster_dns import ClusterDNS, resolver_configuration
-from control_plane import BRIDGE, SUBNET, ControlPlane, run
+from Deploy.cluster_dns import ClusterDNS, resolver_configuration
+from Deploy.control_plane import BRIDGE, SUBNET, ControlPlane, run
 
 PROBE_INTERVAL = 2
 # What deploy/Dockerfile sets.

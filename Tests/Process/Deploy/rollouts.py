@@ -1,40 +1,45 @@
 """Installs, converts, upgrades and scales the Helm chart against a real control plane.
 
-rollouts.py MOCRA [--released MOCRA]    --released is the binary in the released chart's image
-
 Needs root, and helm, kubectl, etcd and the Kubernetes servers in PATH. scripts/check-deploy installs them.
+--released names the binary in the released chart's image.
 """
 
-import argparse
 import contextlib
 import functools
 import json
 import os
 import subprocess
-import sys
 import tempfile
 import urllib.request
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-SUITES = Path(__file__).resolve().parents[1]
-sys.path += [str(SUITES / "Harness"), str(SUITES / "Queues")]
+import pytest
+import yaml
+from Deploy.cluster_dns import ClusterDNS
+from Deploy.control_plane import GATEWAY, ControlPlane, run
+from Deploy.kubelet import Kubelet, Pod
+from harness import BASE_CONFIG, ROOT, Lab, merged, site_module, toml, wait_until
+from Queues.brokers import program
 
-import yaml  # noqa: E402
-from brokers import program  # noqa: E402
-from cluster_dns import ClusterDNS  # noqa: E402
-from control_plane import GATEWAY, ControlPlane, isolate, run  # noqa: E402
-from harness import BASE_CONFIG, Lab, main, merged, site_module, toml, wait_until  # noqa: E402
-from kubelet import Kubelet, Pod  # noqa: E402
+pytestmark = [pytest.mark.slow, pytest.mark.deploy]
 
-CHART = SUITES.parents[1] / "deploy/helm/mocra"
-RELEASED_CHART = SUITES.parent / "Compatibility/0.1.0-format3/chart.tgz"
+CHART = ROOT / "deploy/helm/mocra"
+RELEASED_CHART = ROOT / "Tests/Compatibility/0.1.0-format3/chart.tgz"
 NAME = "crawl-mocra"
 PODS = [f"{NAME}-{ordinal}" for ordinal in range(3)]
 RAFT = {"replicas": 3, "raft": {"enabled": True, "tlsSecret": "tls"}}
 MISSING_IMAGE = {"image": {"tag": "missing"}}
 TIMEOUT = 180
 shared = contextlib.ExitStack()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def shared_servers() -> Iterator[None]:
+    os.environ["no_proxy"] = "*"
+    with shared:
+        yield
 
 
 @functools.cache
@@ -280,12 +285,3 @@ def test_stateless_workers_on_nats(lab: Lab) -> None:
     release.helm("upgrade", workers, {"autoscaling": {"enabled": True}})
     target = release.kubectl("get", "hpa", NAME, "--output=jsonpath={.spec.scaleTargetRef.kind}")
     assert release.kubectl("get", target, NAME)
-
-
-if __name__ == "__main__":
-    isolate()
-    os.environ["no_proxy"] = "*"
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--released", metavar="MOCRA")
-    with shared:
-        main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

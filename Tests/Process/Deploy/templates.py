@@ -3,13 +3,15 @@
 import json
 import re
 import subprocess
-import sys
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
+
+pytestmark = [pytest.mark.slow, pytest.mark.deploy]
 
 CHART = Path(__file__).resolve().parents[3] / "deploy/helm/mocra"
 Values = dict[str, Any]
@@ -174,10 +176,3 @@ def test_refused_values() -> None:
     ]:
         done = helm_template(values)
         assert done.returncode != 0 and message in done.stderr, f"{values}: {done.stderr}"
-
-
-if __name__ == "__main__":
-    for name, test in list(globals().items()):
-        if name.startswith("test_"):
-            test()
-            print("passed", name, file=sys.stderr)

@@ -1,12 +1,5 @@
-#!/usr/bin/env python3
-"""Backups go to S3 and to directories, are authenticated, and restore a node to a chosen point.
+"""Backups go to S3 and to directories, are authenticated, and restore a node to a chosen point."""
 
-usage: backups.py MOCRA [--full] [--only REGEX]
-
-Without --full, the tests that need an S3 server or a cluster are left out.
-"""
-
-import argparse
 import hashlib
 import json
 import os
@@ -17,7 +10,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from marked import (
+import pytest
+from Encryption.marked import (
     ITEM_MARK,
     MARKS,
     USAGE,
@@ -32,7 +26,6 @@ from marked import (
     environment,
     flip,
     items,
-    main,
     marks_in,
     members,
     merged,
@@ -45,10 +38,10 @@ from marked import (
     variables,
     wait_until,
 )
-
-# isort: split
 from harness import Cluster
 from sharding import NATS, sharded, wait_balanced
+
+pytestmark = pytest.mark.encryption
 
 
 def points(lab: Lab, destination: Any, env: dict[str, str] | None = None) -> list[Config]:
@@ -144,6 +137,7 @@ def test_a_node_backs_up_on_its_schedule(lab: Lab) -> None:
     assert node.metric("mocra_backup_interval_seconds") == 86_400
 
 
+@pytest.mark.slow
 def test_s3_restores_a_wiped_node_to_any_point(lab: Lab) -> None:
     minio = MinIO(lab)
     aws = environment(minio.endpoint)
@@ -177,6 +171,7 @@ def test_s3_restores_a_wiped_node_to_any_point(lab: Lab) -> None:
         assert not contents(temporary(lab))
 
 
+@pytest.mark.slow
 def test_s3_streams_upload_only_what_is_new_and_keep_what_is_used(lab: Lab) -> None:
     minio = MinIO(lab)
     aws, bucket = environment(minio.endpoint), minio.bucket()
@@ -258,6 +253,7 @@ def test_s3_streams_upload_only_what_is_new_and_keep_what_is_used(lab: Lab) -> N
     refused(lab, f"s3://{bucket}/crawl", *add, destination, env=aws)
 
 
+@pytest.mark.slow
 def test_s3_sinks_encrypt_their_spools(lab: Lab) -> None:
     store, key = moto(), variables(new_key(lab))
     web, bucket = MarkedWeb(lab, hosts=2, pages=40), store.bucket()
@@ -347,17 +343,11 @@ def check_recovery(lab: Lab, node: Node, destination: str, aws: dict[str, str]) 
     wait_until("a leader", lambda: node.status().get("leader") == node.name)
 
 
+@pytest.mark.slow
 def test_s3_backs_up_an_encrypted_sharded_cluster(lab: Lab) -> None:
     check_cluster(lab, new_key(lab))
 
 
+@pytest.mark.slow
 def test_s3_backs_up_a_plain_sharded_cluster(lab: Lab) -> None:
     check_cluster(lab, None)
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="also the tests with S3 servers")
-    is_full = parser.parse_known_args()[0].full
-    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
-    main([test for test in tests if is_full or not test.__name__.startswith("test_s3_")], parser)

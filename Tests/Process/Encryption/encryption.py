@@ -1,10 +1,5 @@
-#!/usr/bin/env python3
-"""Encrypted directories hide their content, survive kills, convert both ways, and refuse bad keys.
+"""Encrypted directories hide their content, survive kills, convert both ways, and refuse bad keys."""
 
-usage: encryption.py MOCRA [--full] [--only REGEX]
-"""
-
-import argparse
 import http.server
 import json
 import os
@@ -15,7 +10,8 @@ import threading
 import time
 from pathlib import Path
 
-from marked import (
+import pytest
+from Encryption.marked import (
     ITEM_MARK,
     MAGICS,
     MARKS,
@@ -31,7 +27,6 @@ from marked import (
     contents,
     flip,
     items,
-    main,
     marks_in,
     merged,
     new_key,
@@ -43,6 +38,8 @@ from marked import (
     variables,
     wait_until,
 )
+
+pytestmark = pytest.mark.encryption
 
 
 def marked_node(
@@ -394,9 +391,3 @@ def test_a_key_command_may_fail(lab: Lab) -> None:
     rotate = ["encryption", "rotate", "--data-dir", node.data, "--to", "wrap_command=echo x"]
     refused(lab, "cannot be wrapped", *rotate, env=variables(key))
     assert items(lab, item_file, variables(key)) == web.urls()
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="100 kills, and more damage")
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

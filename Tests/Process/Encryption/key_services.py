@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Data keys are wrapped by AWS KMS (moto) and by Vault.
-
-usage: key_services.py MOCRA [--only REGEX]
-"""
+"""Data keys are wrapped by AWS KMS (moto) and by Vault."""
 
 import base64
 import json
@@ -11,14 +7,14 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from marked import (
+import pytest
+from Encryption.marked import (
     Lab,
     MarkedWeb,
     check_encrypted,
     check_run,
     environment,
     items,
-    main,
     merged,
     moto,
     new_key,
@@ -29,9 +25,9 @@ from marked import (
     variables,
     wait_until,
 )
-
-# isort: split
 from harness import Skip, free_port
+
+pytestmark = [pytest.mark.slow, pytest.mark.encryption]
 
 
 def test_aws_kms(lab: Lab) -> None:
@@ -132,7 +128,3 @@ def test_vault(lab: Lab) -> None:
     node.environment = env
     vault("operator", "seal")
     refused_node(node, "sealed")
-
-
-if __name__ == "__main__":
-    main([test_aws_kms, test_vault])

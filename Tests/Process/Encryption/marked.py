@@ -6,18 +6,15 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tarfile
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Sinks")]
-
-from harness import Config, Lab, Node, main, merged, wait_until  # noqa: E402
-from s3_servers import MinIO, environment, moto, responds  # noqa: E402
-from web import Web  # noqa: E402
+from harness import Config, Lab, Node, merged, wait_until
+from Sinks.s3_servers import MinIO, environment, moto, responds
+from web import Web
 
 __all__ = [
     "Config",
@@ -25,7 +22,6 @@ __all__ = [
     "MinIO",
     "Node",
     "environment",
-    "main",
     "merged",
     "moto",
     "responds",

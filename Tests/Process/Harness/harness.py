@@ -6,9 +6,6 @@
         run = cluster.nodes[0].dispatch("pages")
         cluster.nodes[1].wait_for_run(run)
 
-    if __name__ == "__main__":
-        main([test_example])
-
 A `Lab` owns every process and file of one test. `lab.node` makes a node without Raft.
 """
 
@@ -22,10 +19,9 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
-import traceback
+import unittest
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -33,6 +29,10 @@ from typing import Any, NamedTuple
 from origin import Origin
 from postgres import Postgres
 
+ROOT = Path(__file__).resolve().parents[3]
+MOCRA = os.path.abspath(os.environ.get("MOCRA_TEST_BINARY") or ROOT / ".build/debug/mocra")
+# True in the process that runs a test with the marker `unshare`.
+IS_UNSHARED = "MOCRA_TEST_UNSHARED" in os.environ
 KEY = "cluster-tests-0123456789abcdef0123456789"
 Config = dict[str, Any]
 
@@ -51,7 +51,7 @@ RAFT_CONFIG: Config = {
 }
 
 
-class Skip(Exception):
+class Skip(unittest.SkipTest):
     """The machine lacks something that the test needs."""
 
 
@@ -382,7 +382,7 @@ class Lab(contextlib.ExitStack):
 
     def __init__(self, options: argparse.Namespace) -> None:
         super().__init__()
-        self.options, self.binary = options, os.path.abspath(options.mocra)
+        self.options, self.binary = options, MOCRA
         self.directory = Path(tempfile.mkdtemp(prefix="mocra-cluster-"))
         # Postgres runs as another user.
         self.directory.chmod(0o755)
@@ -419,39 +419,3 @@ class Lab(contextlib.ExitStack):
         self.callback(postgres.stop)
         postgres.start()
         return postgres
-
-
-def run_test(test: Callable[[Lab], None], options: argparse.Namespace) -> str:
-    """Runs one test, and returns "passed", "failed" or "skipped". A failed test keeps its files."""
-    started, result, note = time.monotonic(), "passed", ""
-    with Lab(options) as lab:
-        try:
-            test(lab)
-        except Skip as reason:
-            result, note = "skipped", f": {reason}"
-            if skips := os.environ.get("MOCRA_TEST_SKIPS"):
-                with open(skips, "a") as file:
-                    print(f"{test.__name__}: {reason}", file=file)
-        except Exception:
-            result, note = "failed", f": logs are in {lab.directory}"
-            for node in lab.nodes:
-                print(f"-- end of the log of {node}", *node.log.splitlines()[-12:], sep="\n")
-            traceback.print_exc(file=sys.stdout)
-    if result != "failed":
-        shutil.rmtree(lab.directory)
-    print(f"{result:7} {time.monotonic() - started:5.1f} s  {test.__name__}{note}", flush=True)
-    return result
-
-
-def main(tests: Sequence[Callable[[Lab], None]], parser: argparse.ArgumentParser | None = None) -> None:
-    """Runs the tests and exits. Options added to `parser` are available as `lab.options`."""
-    parser = parser or argparse.ArgumentParser()
-    parser.add_argument("mocra", help="path of the mocra binary")
-    parser.add_argument("--only", metavar="REGEX", default="", help="run only the matching tests")
-    options = parser.parse_args()
-    # Unwinding stops the nodes.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    results = [run_test(test, options) for test in tests if re.search(options.only, test.__name__)]
-    skipped = f", {results.count('skipped')} skipped" if "skipped" in results else ""
-    print(f"{results.count('passed')} passed, {results.count('failed')} failed{skipped}")
-    sys.exit(1 if "failed" in results or not results else 0)

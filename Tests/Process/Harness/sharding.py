@@ -1,14 +1,10 @@
 """What the tests of sharded clusters have in common."""
 
-import sys
-from pathlib import Path
 
 from harness import Cluster, Config, Node, merged, wait_until
 from postgres import Postgres
+from Queues.brokers import NATS, Kafka, NATSClient, NATSCluster
 from web import Web
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Queues"))
-from brokers import NATS, Kafka, NATSClient, NATSCluster  # noqa: E402
 
 # The exit code of a node after SIGTERM.
 STOPPED = 11

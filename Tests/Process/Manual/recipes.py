@@ -1,20 +1,14 @@
-"""Runs the recipes of docs/guides/recipes.md on loopback: recipes.py PATH_OF_MOCRA [--only REGEX]."""
+"""Runs the recipes of docs/guides/recipes.md on loopback."""
 
 import csv
 import json
 import os
 import re
 import shlex
-import sys
-from pathlib import Path
 
 import pyarrow.parquet as pq
-
-ROOT = Path(__file__).resolve().parents[3]
-sys.path += [str(ROOT / "Tests/Process/Content"), str(ROOT / "Tests/Process/Browser")]
-
-from scripted import SHELL, browser  # noqa: E402
-from sites import (  # noqa: E402
+from Browser.scripted import SHELL, browser
+from Content.sites import (
     FAST,
     Lab,
     Reply,
@@ -23,12 +17,12 @@ from sites import (  # noqa: E402
     article,
     files_in,
     links,
-    main,
     read_items,
     run,
     start,
     wait_until,
 )
+from harness import ROOT
 
 SECTIONS = re.split(r"^## ", (ROOT / "docs/guides/recipes.md").read_text(), flags=re.MULTILINE)[1:]
 RECIPES = dict(section.split("\n", 1) for section in SECTIONS)
@@ -153,6 +147,5 @@ def test_nightly_snapshot(lab: Lab) -> None:
     assert [url for url in first if first[url] != later[url]] == [site.url + "/news"]
 
 
-if __name__ == "__main__":
-    assert len(RECIPES) == 7, "each recipe needs a test"
-    main([test for name, test in globals().items() if name.startswith("test_")])
+def test_each_recipe_has_a_test() -> None:
+    assert len(RECIPES) == 7

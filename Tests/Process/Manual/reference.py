@@ -1,4 +1,4 @@
-"""Compares the manual's flags, keys and routes with the binary's: reference.py PATH_OF_MOCRA [--only REGEX].
+"""Compares the manual's flags, keys and routes with the binary's.
 
 Other checks cover the generated pages: scripts/generate-cli-reference finds every flag in cli.md, and
 ConfigurationLayersTests every single-valued key in configuration.md.
@@ -7,17 +7,13 @@ ConfigurationLayersTests every single-valued key in configuration.md.
 import json
 import re
 import shlex
-import sys
 import tomllib
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.append(str(ROOT / "Tests/Process/Harness"))
-
-from harness import Lab, main, run_mocra, site_module  # noqa: E402
+from harness import ROOT, Lab, run_mocra, site_module
 
 GENERATED = ("cli.md", "configuration.md")
 PAGES = {
@@ -242,7 +238,3 @@ def test_routes_exist_and_are_documented(lab: Lab) -> None:
         ]
         + [f"no page has {route}" for route in served if not any(describes(d, route) for d in listed)]
     )
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -1,4 +1,4 @@
-"""Web Bot Auth, against an independent verifier: identity.py PATH_OF_MOCRA [--only REGEX]."""
+"""Web Bot Auth, against an independent verifier."""
 
 import base64
 import hashlib
@@ -10,6 +10,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from http_message_signatures import (
     HTTPMessageVerifier,
@@ -17,7 +18,7 @@ from http_message_signatures import (
     InvalidSignature,
     algorithms,
 )
-from support import (
+from Publishers.support import (
     FAST,
     RENDER,
     Lab,
@@ -28,7 +29,6 @@ from support import (
     crawl,
     data,
     links,
-    main,
     module_file,
     redirect,
     require_browser,
@@ -95,6 +95,7 @@ def assert_no_private_key(file: Path, *places: Path) -> None:
         assert not any(key in path.read_bytes() for key in private_keys(file)), path
 
 
+@pytest.mark.publishers
 def test_every_request_is_signed_for_its_authority(lab: Lab) -> None:
     file, verifier = new_identity(lab)
     assert file.stat().st_mode & 0o777 == 0o600
@@ -119,6 +120,8 @@ def test_every_request_is_signed_for_its_authority(lab: Lab) -> None:
     assert_no_private_key(file, lab.directory / "state", lab.directory / "items.jsonl")
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_string_form_without_reuse_and_resume(lab: Lab) -> None:
     file, verifier = new_identity(lab)
     # As an editor on Windows would save it.
@@ -137,6 +140,7 @@ def test_string_form_without_reuse_and_resume(lab: Lab) -> None:
     assert verifier.key_of(site.seen[-1])
 
 
+@pytest.mark.publishers
 def test_unused_features_add_nothing(lab: Lab) -> None:
     robots = text("User-agent: *\nContent-Usage: train-ai=n\n")
     site = Origin(lab, {"/robots.txt": robots, "/": links()})
@@ -145,6 +149,8 @@ def test_unused_features_add_nothing(lab: Lab) -> None:
     assert not any(name.lower().startswith("signature") for seen in site.seen for name in seen.headers)
 
 
+@pytest.mark.slow
+@pytest.mark.browser
 def test_browser_requests_are_signed(lab: Lab) -> None:
     require_browser()
     _, verifier = new_identity(lab)
@@ -163,6 +169,8 @@ def test_browser_requests_are_signed(lab: Lab) -> None:
     assert b"GET /data " in archive(lab) and b"signature" not in archive(lab).lower()
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_rotation_reaches_a_running_crawl(lab: Lab) -> None:
     file, first = new_identity(lab)
     file.chmod(0o640)
@@ -182,6 +190,8 @@ def test_rotation_reaches_a_running_crawl(lab: Lab) -> None:
     assert last.key_of(site.seen[-1]) == key
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_unusable_identities_are_refused(lab: Lab) -> None:
     file, _ = new_identity(lab)
     site, good = Origin(lab, {"/": links()}), json.loads(file.read_text())
@@ -204,6 +214,8 @@ def test_unusable_identities_are_refused(lab: Lab) -> None:
     assert "backups" in inside.stderr and not site.seen, inside.stderr
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_static_server_gets_the_directorys_signed_headers(lab: Lab) -> None:
     new_identity(lab)
     body = run(lab, "identity", "directory", "bot.json").stdout.encode()
@@ -216,6 +228,8 @@ def test_a_static_server_gets_the_directorys_signed_headers(lab: Lab) -> None:
     assert Verifier(body).verify(message, expect_tag="http-message-signatures-directory", body=body)
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_node_serves_its_directory_and_signs_for_chosen_accounts(lab: Lab) -> None:
     file, _ = new_identity(lab)
     run(lab, "identity", "rotate", "bot.json")
@@ -263,6 +277,8 @@ def test_node_serves_its_directory_and_signs_for_chosen_accounts(lab: Lab) -> No
     assert "backups" in lab.mocra("config", "check", node.write_config(), check=False).stderr
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_the_environment_chooses_the_identity(lab: Lab) -> None:
     file, verifier = new_identity(lab)
     site = Origin(lab, {"/": Reply("<h1>Title</h1><p>Text")})
@@ -284,6 +300,8 @@ def test_the_environment_chooses_the_identity(lab: Lab) -> None:
     assert verifier.key_of(site.seen[-1])
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_modules_file_cannot_choose_the_identity(lab: Lab) -> None:
     _, verifier = new_identity(lab)
     site = Origin(lab, {"/": Reply("<h1>Title</h1>")})
@@ -296,13 +314,11 @@ def test_a_modules_file_cannot_choose_the_identity(lab: Lab) -> None:
     assert verifier.key_of(site.seen[-1])
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_the_response_cache_stores_no_signature(lab: Lab) -> None:
     new_identity(lab)
     site = Origin(lab, {"/": Reply("<p>Text", headers={"Vary": "Signature", "Cache-Control": "max-age=600"})})
     crawl(lab, site, "--identity=bot.json", "--cache=cache")
     stored = b"".join(path.read_bytes() for path in (lab.directory / "cache").rglob("*") if path.is_file())
     assert b"max-age=600" in stored and site.seen[-1].headers["Signature"][8:40].encode() not in stored
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -2,17 +2,13 @@
 
 import gzip
 import json
-import sys
 import time
 from collections.abc import Callable
 from email.message import Message
 from pathlib import Path
 from typing import Any, NamedTuple
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("Harness", "Content")]
-
-from harness import Lab, Node, Skip, main, site_module, toml, wait_until  # noqa: E402
-from sites import (
+from Content.sites import (
     FAST,
     Handler,
     Reply,
@@ -25,7 +21,8 @@ from sites import (
     run,
     start,
     warnings,
-)  # noqa: E402
+)
+from harness import Lab, Node, Skip, site_module, toml, wait_until
 
 __all__ = [
     "FAST",
@@ -36,7 +33,6 @@ __all__ = [
     "crawl",
     "files_in",
     "links",
-    "main",
     "read_items",
     "redirect",
     "run",

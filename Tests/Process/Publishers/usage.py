@@ -1,4 +1,4 @@
-"""Publishers' usage preferences: usage.py PATH_OF_MOCRA [--only REGEX]."""
+"""Publishers' usage preferences."""
 
 import io
 import json
@@ -8,7 +8,8 @@ import zipfile
 import zlib
 from itertools import pairwise
 
-from support import (
+import pytest
+from Publishers.support import (
     FAST,
     RENDER,
     Lab,
@@ -19,7 +20,6 @@ from support import (
     data,
     files_in,
     links,
-    main,
     module_file,
     read_items,
     redirect,
@@ -80,6 +80,7 @@ def publisher(lab: Lab) -> Origin:
     return Origin(lab, {"/": links(*pages), **pages, **rest})
 
 
+@pytest.mark.publishers
 def test_reserved_content_reaches_no_item_file_or_archive(lab: Lab) -> None:
     site = publisher(lab)
     outputs = ("--content=markdown", "--save=files", "--save-type=pdf,html", "-o", "pages.warc.gz")
@@ -107,6 +108,8 @@ def test_reserved_content_reaches_no_item_file_or_archive(lab: Lab) -> None:
         assert f"withheld: reserved against ai-train by {rule}" in answer, answer
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_each_purpose_has_its_own_labels(lab: Lab) -> None:
     site = publisher(lab)
     items, summary = crawl(lab, site, "--purpose=search", "--no-state")
@@ -116,6 +119,8 @@ def test_each_purpose_has_its_own_labels(lab: Lab) -> None:
     assert "accepted" in run(lab, "crawl", site.url, "--purpose=training", code=2).stderr
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_site_that_reserves_everything_is_not_fetched(lab: Lab) -> None:
     rules = text("User-agent: *\nContent-Signal: search=yes,ai-train=no\nAllow: /\n")
     other = Origin(lab, {"/rules": rules}, "127.0.0.2")
@@ -127,6 +132,8 @@ def test_a_site_that_reserves_everything_is_not_fetched(lab: Lab) -> None:
     assert "not fetched" in run(lab, "why", site.url + "/", "--state=state").stdout
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_the_files_keep_the_delay_and_use_no_page_budget(lab: Lab) -> None:
     pages = {TDMREP: redirect("/rules.json"), "/rules.json": data([]), "/": links("/a", "/b"), "/a": links()}
     site = Origin(lab, pages)
@@ -136,6 +143,8 @@ def test_the_files_keep_the_delay_and_use_no_page_budget(lab: Lab) -> None:
     assert all(after.at - before.at > 0.2 for before, after in pairwise(site.seen)), site.seen
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_hosts_whose_files_redirect_to_each_other(lab: Lab) -> None:
     first, second = (Origin(lab, {"/": links()}, f"127.0.0.{n}") for n in (1, 2))
     first.pages[TDMREP], second.pages[TDMREP] = redirect(second.url + TDMREP), redirect(first.url + TDMREP)
@@ -143,6 +152,8 @@ def test_hosts_whose_files_redirect_to_each_other(lab: Lab) -> None:
     assert len(items) == 2
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_unreadable_files(lab: Lab) -> None:
     site = Origin(lab, {TDMREP: Reply(status=500), "/": page("Home")})
     flags = (*TRAIN, "--state=state", "--set=crawler.request_max_retries=1")
@@ -162,6 +173,8 @@ def test_unreadable_files(lab: Lab) -> None:
         assert warnings(crawl(lab, site, *TRAIN, "--no-state")[1]) == expected, reply
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_sitemaps_and_dead_hosts(lab: Lab) -> None:
     site = Origin(lab, {"/": page("SECRET"), "/open/a": page("Open"), "/closed": page("SECRET")})
     site.pages["/robots.txt"] = text(
@@ -180,6 +193,8 @@ def test_sitemaps_and_dead_hosts(lab: Lab) -> None:
     assert items[dead]["error"] == "connect" and "usage_unknown" not in warnings(summary), (items, summary)
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_lists_and_file_fields_report_the_rule(lab: Lab) -> None:
     site = publisher(lab)
     (lab.directory / "urls.txt").write_text(
@@ -205,6 +220,8 @@ def test_lists_and_file_fields_report_the_rule(lab: Lab) -> None:
     assert len(files_in(lab.directory / "files")) == 1
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_recrawl_with_a_new_purpose_reads_pages_again(lab: Lab) -> None:
     site = Origin(lab, {"/": page("SECRET", meta(1), headers={"ETag": '"1"'})})
     run(lab, "crawl", site.url, *FAST, "--changes", "-o", "first.jsonl")
@@ -212,6 +229,8 @@ def test_a_recrawl_with_a_new_purpose_reads_pages_again(lab: Lab) -> None:
     assert "If-None-Match" not in site.seen[-1].headers and not read_items(lab.directory / "second.jsonl")
 
 
+@pytest.mark.slow
+@pytest.mark.browser
 def test_browser_loads_no_reserved_content(lab: Lab) -> None:
     require_browser()
     other = Origin(
@@ -238,6 +257,7 @@ def test_browser_loads_no_reserved_content(lab: Lab) -> None:
     assert warnings(summary)["usage_reserved"] == 2 and "render_request_failed" in warnings(summary), summary
 
 
+@pytest.mark.publishers
 def test_callers_of_a_node_cannot_lift_the_purpose(lab: Lab) -> None:
     site = publisher(lab)
     site.pages["/"].body += "<h1>Home</h1>"
@@ -277,6 +297,8 @@ def sitemap_site(lab: Lab) -> Origin:
     return site
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_module_reads_its_reserved_sitemap(lab: Lab) -> None:
     site = sitemap_site(lab)
     module = module_file(lab, site_module("pages") | {"start": [{"sitemap": site.url + "/map.xml"}]})
@@ -284,6 +306,8 @@ def test_a_module_reads_its_reserved_sitemap(lab: Lab) -> None:
     assert [item["title"] for item in read_items(lab.directory / "items.jsonl")] == ["Open"]
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_reserved_seed_may_be_a_sitemap(lab: Lab) -> None:
     site = sitemap_site(lab)
     seed, kept = site.url + "/map.xml", site.url + "/open/a"
@@ -297,6 +321,8 @@ def test_a_reserved_seed_may_be_a_sitemap(lab: Lab) -> None:
     assert len(documents) == 1 and "Open" in str(documents), documents
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_error_pages_in_place_of_the_files_are_not_archived(lab: Lab) -> None:
     pages = {"/robots.txt": page("SECRET", status=404, headers=NO_TRAINING), "/": page("Home")}
     pages[TDMREP] = page("SECRET", meta(1), status=404)
@@ -304,6 +330,8 @@ def test_error_pages_in_place_of_the_files_are_not_archived(lab: Lab) -> None:
     assert b"Home" in archive(lab) and b"SECRET" not in archive(lab)
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_reserved_page_holds_no_removal_back(lab: Lab) -> None:
     pages = {f"/{name}": page(name) for name in "abcd"} | {"/closed": page("SECRET", headers=NO_TRAINING)}
     site = Origin(lab, pages | {"/": page("Home", links(*pages).body)})
@@ -318,6 +346,8 @@ def test_a_reserved_page_holds_no_removal_back(lab: Lab) -> None:
     assert item["url"] == site.url + "/d" and "removed" in item.values(), item
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_a_recrawl_reports_a_reservation_after_a_304(lab: Lab) -> None:
     headers = {"ETag": '"1"'}
     site = Origin(lab, {})
@@ -337,6 +367,8 @@ def test_a_recrawl_reports_a_reservation_after_a_304(lab: Lab) -> None:
     assert reserved() == 1
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_replay_and_parse_apply_a_pages_own_signals(lab: Lab) -> None:
     site = Origin(lab, {"/": page("Home", '<a href="/a"></a>'), "/a": page("SECRET", meta(1))})
     crawl(lab, site, "-o", "pages.warc.gz")
@@ -350,6 +382,8 @@ def test_replay_and_parse_apply_a_pages_own_signals(lab: Lab) -> None:
         assert not done.stdout and "reserved against ai-train" in done.stderr, done
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_files_behind_cookie_gates_and_redirect_loops(lab: Lab) -> None:
     site = Origin(lab, {"/": page("Home")})
     gate = Reply(status=302, headers={"Location": TDMREP, "Set-Cookie": "seen=1; Path=/"})
@@ -361,12 +395,16 @@ def test_files_behind_cookie_gates_and_redirect_loops(lab: Lab) -> None:
     assert set(items) == {"/"} and warnings(summary) == {"usage_malformed": 1}, summary
 
 
+@pytest.mark.slow
+@pytest.mark.publishers
 def test_the_last_page_of_a_budget_outwaits_a_long_delay(lab: Lab) -> None:
     flags = ("--purpose=search", "--robots=ignore", "--delay=5500", "--max-pages=1")
     items, _ = crawl(lab, Origin(lab, {"/": links("/a")}), *flags, code=4)
     assert set(items) == {"/"}
 
 
+@pytest.mark.slow
+@pytest.mark.browser
 def test_browser_cannot_load_content_in_parts_or_as_code(lab: Lab) -> None:
     require_browser()
     script = "for (const path of ['/part', '/parts']) fetch(path, {headers: {Range: 'bytes=90-'}})"
@@ -381,6 +419,8 @@ def test_browser_cannot_load_content_in_parts_or_as_code(lab: Lab) -> None:
     assert b"SECRET" not in archive(lab)
 
 
+@pytest.mark.slow
+@pytest.mark.browser
 def test_browser_renders_the_target_of_a_reserved_refresh(lab: Lab) -> None:
     require_browser()
     refresh = page("SECRET", '<meta http-equiv="refresh" content="0; url=/app">', headers=NO_TRAINING)
@@ -392,6 +432,8 @@ def test_browser_renders_the_target_of_a_reserved_refresh(lab: Lab) -> None:
     assert "Rendered" in str(answer.body) and "SECRET" not in str(answer.body), answer
 
 
+@pytest.mark.slow
+@pytest.mark.browser
 def test_browser_judges_a_navigation_by_its_own_origin(lab: Lab) -> None:
     require_browser()
     other = Origin(lab, {"/news": page("Elsewhere")}, "127.0.0.2")
@@ -416,6 +458,7 @@ def epub(metadata: str, method: int = zipfile.ZIP_DEFLATED) -> bytes:
     return buffer.getvalue()
 
 
+@pytest.mark.publishers
 def test_a_documents_own_reservation_reaches_no_item(lab: Lab) -> None:
     reserved = [
         pdf("<tdm:reservation>1</tdm:reservation>"),
@@ -439,7 +482,3 @@ def test_a_documents_own_reservation_reaches_no_item(lab: Lab) -> None:
     site = Origin(lab, pages | {"/": links(*pages)})
     items, _ = crawl(lab, site, *TRAIN, "--set=frontier.trap_guard=false")
     assert {path for path in items if "mutated" not in path} == {"/", *(f"/free/{n}" for n in range(4))}
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

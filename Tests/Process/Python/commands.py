@@ -1,4 +1,4 @@
-"""Spiders on the command line, in scripts and on a node: commands.py MOCRA [--only REGEX]."""
+"""Spiders on the command line, in scripts and on a node."""
 
 import csv
 import json
@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import pyarrow.parquet
-from support import (
+from Python.support import (
     ENVIRONMENT,
     FLAGS,
     ROOT,
@@ -17,7 +17,6 @@ from support import (
     children,
     crawl,
     environment,
-    main,
     mocra,
     numbers,
     page,
@@ -272,7 +271,3 @@ def parse(self, response):
     for fields in ({"module": marker}, {"module": "test", "spider": marker}):
         assert node.request("POST", "/tasks/dispatch", fields).status in (400, 404, 422)
     assert not (lab.directory / "ran").exists()
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,11 +1,11 @@
-"""One callback on one page: debugging.py MOCRA [--only REGEX]."""
+"""One callback on one page."""
 
 import os
 import pty
 import shutil
 from pathlib import Path
 
-from support import crawl, environment, main, mocra, page, site, write_spider
+from Python.support import crawl, environment, mocra, page, site, write_spider
 
 BODY = """
 custom_settings = {"USER_AGENT": "teapot/1"}
@@ -71,7 +71,3 @@ def test_a_scrapy_project_s_pipelines_run_only_on_request(lab):
         assert run.items == [{"name": "Tea", "depth": 0, "source": "tea/1"}], run.log
         assert (lab.directory / "archive.txt").exists() == bool(flags)
     assert server.seen[0].headers["X-Token"] == "Site.Map"
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,14 +1,13 @@
-"""What a broken spider or worker costs: failures.py MOCRA [--only REGEX]."""
+"""What a broken spider or worker costs."""
 
 import signal
 
-from support import (
+from Python.support import (
     FLAGS,
     WALK,
     Reply,
     crawl,
     is_running,
-    main,
     mocra,
     numbers,
     parsed,
@@ -197,7 +196,3 @@ def parse(self, response):
         pids = path.read_text().split()
         wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)), timeout=10)
         path.unlink()
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

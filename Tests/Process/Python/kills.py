@@ -1,4 +1,4 @@
-"""Spiders through kills, on one machine and in a sharded run: kills.py MOCRA [--only REGEX]."""
+"""Spiders through kills, on one machine and in a sharded run."""
 
 import contextlib
 import json
@@ -7,12 +7,12 @@ import random
 import signal
 import time
 
-from support import (
+import pytest
+from Python.support import (
     ENVIRONMENT,
     FLAGS,
     children,
     is_running,
-    main,
     numbers,
     parsed,
     start,
@@ -20,10 +20,10 @@ from support import (
     wait_until,
     write_spider,
 )
-
-# isort: split
 from sharding import NATS, sharded, wait_balanced
 from web import Web
+
+pytestmark = [pytest.mark.slow, pytest.mark.python]
 
 KILLS = 30
 SEEDS, PAGES = 1_200, 2_401
@@ -105,7 +105,3 @@ def parse(self, response, parent=None):
     assert sorted({item["url"] for item in items}) == web.urls() and figures["ledger"]["dead"] == 0, figures
     assert len({(item["url"], item["parent"] is None) for item in items}) == len(items)
     wait_until("the workers' end", lambda: not any(children(node.process) for node in cluster.nodes[:2]))
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

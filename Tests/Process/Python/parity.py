@@ -1,9 +1,8 @@
-"""Five typical spiders: parity.py MOCRA [--scrapy PYTHON] [--only REGEX].
+"""Five typical spiders.
 
 With --scrapy, each also runs under Scrapy, with only its imports changed, and must give the same items.
 """
 
-import argparse
 import gzip
 import json
 import re
@@ -11,7 +10,10 @@ import subprocess
 import time
 from pathlib import Path
 
-from support import Reply, crawl, data, environment, main, page, parsed, redirect, site
+import pytest
+from Python.support import Reply, crawl, data, environment, page, parsed, redirect, site
+
+pytestmark = pytest.mark.python
 
 SCRAPY_MODULES = {
     "DownloadTimeoutError": "scrapy.exceptions",
@@ -149,9 +151,3 @@ def test_errbacks(lab):
     items = [{"path": path, "status": status, "url": f"{url}/status/{status}"} for path, status in handled]
     items += [{"path": f"status/{status}", "error": status} for status in (404, 500, 503)]
     check(lab, "errbacks", url, [*items, {"path": "slow", "error": "timeout"}])
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--scrapy", metavar="PYTHON", help="an interpreter that has Scrapy")
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

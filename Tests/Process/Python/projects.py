@@ -1,26 +1,24 @@
-"""Unchanged Scrapy projects: projects.py MOCRA [--python PYTHON] [--only REGEX].
+"""Unchanged Scrapy projects.
 
-PYTHON has the version of Scrapy to test, and msgpack.
+--python names an interpreter with the version of Scrapy to test, and msgpack.
 """
 
-import argparse
 import gzip
 import itertools
 import json
 import random
 import shutil
 import subprocess
-import sys
 import textwrap
 import threading
 import time
 from pathlib import Path
 
-from support import (
+import pytest
+from Python.support import (
     Reply,
     data,
     environment,
-    main,
     mocra,
     page,
     parsed,
@@ -29,6 +27,8 @@ from support import (
     start,
     wait_until,
 )
+
+pytestmark = pytest.mark.python
 
 KILLS = 30
 FLAGS = ["--allow-private", "--disk-reserve", "0", "--loops", "1"]
@@ -137,6 +137,7 @@ def test_a_project_under_both_engines(lab):
     assert "less polite than the defaults: --delay 0\n" in log and log.count("mocra: warning") == 1, log
 
 
+@pytest.mark.slow
 def test_feed_and_sitemap_spiders(lab):
     server = shop(lab)
     for name in ("xml", "csv"):
@@ -144,6 +145,7 @@ def test_feed_and_sitemap_spiders(lab):
     assert both_engines(lab, server, "Site.Map")[1] == [{"name": "Tea 4", "depth": 1, "source": "tea/4"}]
 
 
+@pytest.mark.slow
 def test_feeds_are_appended_to_unless_an_output_is_named(lab):
     arguments = ["teashop/spiders/feeds.py", "--spider-name", "csv", "-a", f"site={shop(lab).url}"]
     for _ in range(2):
@@ -161,6 +163,7 @@ def test_feeds_are_appended_to_unless_an_output_is_named(lab):
     assert "Sencha" in (table := take(lab, "b.csv")) and "source" not in table and "c.xml" in log, log
 
 
+@pytest.mark.slow
 def test_every_item_once_through_kills(lab):
     # Each round gets a few responses, so that the crawl cannot end before the last kill.
     permits, chance, is_calm = threading.Semaphore(0), random.Random(86), threading.Event()
@@ -198,6 +201,7 @@ def lone_spider(lab, url, body, head=""):
     return "lone.py"
 
 
+@pytest.mark.slow
 def test_a_failing_pipeline_costs_one_item_until_it_is_fixed(lab):
     head = """
 class Check:
@@ -226,6 +230,7 @@ def parse(self, response):
     assert "spider_not_closed" in last.warnings and "cannot flush" in last.log, last.log
 
 
+@pytest.mark.slow
 def test_drops_on_a_repeated_page_are_counted(lab):
     head = """
 class Stored:
@@ -247,6 +252,7 @@ def parse(self, response):
     assert done.items == [{"n": 3}, {"n": 4}] and "spider_items_dropped" in done.warnings, done.log
 
 
+@pytest.mark.slow
 def test_a_pipeline_s_files_are_flushed_after_each_page(lab):
     head = """
 import csv
@@ -267,6 +273,7 @@ def parse(self, response):
     assert done.items == [{"size": 0}, {"size": 3}], done.items
 
 
+@pytest.mark.slow
 def test_pipelines_may_return_none_or_add_any_value(lab):
     head = """
 class Id:
@@ -287,6 +294,7 @@ def parse(self, response):
     assert "spider_item_not_returned" in done.warnings and "spider_field_as_text" in done.warnings, done.log
 
 
+@pytest.mark.slow
 def test_ignored_settings_and_headers_are_named(lab):
     body = """
 custom_settings = {"USER_AGENT": None, "FEEDS": {"a.jl": {"format": "jl", "encoding": "latin-1"}}}
@@ -303,6 +311,7 @@ def parse(self, response):
     assert "spider_header_sent" in done.warnings, done.log
 
 
+@pytest.mark.slow
 def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     server = site(lab, lambda request: page(""), robots="User-agent: *\nDisallow: /1\n")
     body = "def parse(self, response):\n    yield {'url': response.url}\n    yield response.follow('/1')\n"
@@ -316,6 +325,7 @@ def test_mocra_s_defaults_apply_unless_the_spider_has_settings(lab):
     assert "no effect in mocra: HTTPCACHE_ENABLED\n" in rude.log, rude.log
 
 
+@pytest.mark.slow
 def test_failures_redirects_and_the_engine(lab):
     def answer(request):
         away = server.url.replace("127.0.0.1", "localhost")
@@ -353,6 +363,7 @@ def item(response):
     assert "status 503" in mocra(lab, "dlq").output
 
 
+@pytest.mark.slow
 def test_what_cannot_work_is_named_before_the_first_request(lab):
     server = site(lab, lambda request: page(""))
     idle = """
@@ -379,9 +390,3 @@ def more(self): pass
     shop(lab)
     assert "it has Site.Map, csv, teashop, xml" in run(lab, "tea", code=2).log
     assert "choose one with --spider-name" in run(lab, ".", code=2).log
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--python", default=sys.executable, help="an interpreter that has Scrapy and msgpack")
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

@@ -8,13 +8,10 @@ import sys
 import textwrap
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path += [str(ROOT / "Tests/Process/Harness"), str(ROOT / "Tests/Process/Scraping")]
+from harness import ROOT, Skip, merged, wait_until
+from Scraping.rig import Reply, Site, data, page, redirect
 
-from harness import Skip, main, merged, wait_until  # noqa: E402
-from rig import Reply, Site, data, page, redirect  # noqa: E402
-
-__all__ = ["Reply", "Skip", "data", "main", "merged", "page", "redirect", "wait_until"]
+__all__ = ["Reply", "Skip", "data", "merged", "page", "redirect", "wait_until"]
 
 ENVIRONMENT = {"PYTHONPATH": str(ROOT / "python"), "MOCRA_PYTHON": sys.executable}
 FLAGS = ["--allow-private", "--delay", "0", "--disk-reserve", "0", "--loops", "1"]

@@ -1,10 +1,12 @@
-"""Brokers' errors, limits and unsafe settings: adapters.py PATH_OF_MOCRA [--only REGEX]."""
+"""Brokers' errors, limits and unsafe settings."""
 
 import json
 import signal
 import threading
 
-from brokers import (
+import pytest
+from harness import Config, Lab, Node, Skip, merged, site_module, wait_until
+from Queues.brokers import (
     NATS,
     Broker,
     Kafka,
@@ -15,7 +17,6 @@ from brokers import (
     task,
     wait_for_urls,
 )
-from harness import Config, Lab, Node, Skip, main, merged, site_module, wait_until
 
 # Kafka's API keys.
 PRODUCE, LIST_OFFSETS, OFFSET_COMMIT, FIND_COORDINATOR = 0, 2, 8, 10
@@ -150,6 +151,8 @@ def test_a_missing_group_acl_is_named(lab: Lab) -> None:
     wait_for_log(worker(lab, broker), f"needs the ACL Read on the group {broker.name}")
 
 
+@pytest.mark.slow
+@pytest.mark.queues
 def test_nats_elections_are_not_errors(lab: Lab) -> None:
     servers, origin = NATSCluster(lab, "127.0.0.1"), lab.origin()
     broker = NATSServers(servers.config["channel_config"]["nats"]["url"], "test")
@@ -166,17 +169,3 @@ def test_nats_elections_are_not_errors(lab: Lab) -> None:
     wait_for_lag(node, 0)
     wait_for_urls(broker, urls)
     assert not errors(node), node.log
-
-
-QUICK = [
-    test_a_shared_stream_is_not_rescanned,
-    test_nats_limits_and_unsafe_streams,
-    test_a_missing_nats_permission_is_named,
-    test_transient_jetstream_errors_are_retried,
-    test_a_stopping_worker_finishes_its_tasks,
-    test_kafka_errors_and_exact_lag,
-    test_a_missing_group_acl_is_named,
-]
-
-if __name__ == "__main__":
-    main([*QUICK, test_nats_elections_are_not_errors])

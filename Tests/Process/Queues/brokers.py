@@ -7,14 +7,11 @@ import shlex
 import shutil
 import socket
 import subprocess
-import sys
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-
-from harness import Config, Lab, Skip, free_port, wait_until  # noqa: E402
+from harness import Config, Lab, Skip, free_port, wait_until
 
 
 def program(name: str) -> str:

@@ -1,21 +1,20 @@
 """Workers join and leave while they share a backlog, and under 1 % of the tasks may run twice.
 
-churn.py PATH_OF_MOCRA [--tasks N] [--kafka ADDRESSES] [--nats URLS] [--user NAME --password-file FILE]
-
 Without addresses, it starts librdkafka's mock cluster and three nats-servers. On existing brokers it creates
 topics whose names start with `test-`, and leaves them there.
 """
 
-import argparse
 import json
 import os
 import re
 import time
 from collections import Counter
-from pathlib import Path
 
-from brokers import Kafka, Login, NATSCluster, NATSServers, task, wait_for_urls
-from harness import Lab, Node, main, merged, site_module, wait_until
+import pytest
+from harness import Lab, Node, merged, site_module, wait_until
+from Queues.brokers import Kafka, Login, NATSCluster, NATSServers, task, wait_for_urls
+
+pytestmark = [pytest.mark.slow, pytest.mark.queues]
 
 PAGES = 2
 HOSTS = 200
@@ -41,7 +40,7 @@ def check_that_partitions_stay(nodes: list[Node]) -> None:
 
 
 def churn(lab: Lab, broker: Kafka | NATSServers) -> None:
-    count, origin = lab.options.tasks, lab.origin()
+    count, origin = lab.options.tasks or 2_000, lab.origin()
     timeout = 120 + count
     origin.delay = 0.5
     config = merged(broker.config, {"modules": [site_module("pages", origin.url(1))]})
@@ -88,14 +87,3 @@ def test_nats(lab: Lab) -> None:
     if lab.options.nats:
         return churn(lab, NATSServers(lab.options.nats, name, login(lab)))
     churn(lab, NATSServers(NATSCluster(lab, "127.0.0.1").config["channel_config"]["nats"]["url"], name))
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--tasks", type=int, default=2000, help="number of tasks (default 2000)")
-    parser.add_argument("--kafka", default="", metavar="HOST:PORT,...", help="existing Kafka brokers")
-    parser.add_argument("--nats", default="", metavar="nats://HOST:PORT,...", help="existing NATS servers")
-    parser.add_argument("--user", help="the user on the existing brokers")
-    parser.add_argument("--password-file", type=Path, help="the file with that user's password")
-    parser.add_argument("--mechanism", default="PLAIN", help="Kafka's SASL mechanism (default PLAIN)")
-    main([test_kafka, test_nats], parser)

@@ -1,16 +1,16 @@
-"""A Swift program that embeds NodeService runs with Kafka, Raft and the API.
+"""A Swift program that embeds NodeService runs with Kafka, Raft and the API."""
 
-embedded.py PATH_OF_MOCRA --program PATH_OF_EMBED_NODE
-"""
-
-import argparse
 import os
 
-from brokers import Kafka, task, wait_for_urls
-from harness import Cluster, Lab, main, merged, wait_until
+import pytest
+from harness import Cluster, Lab, merged, wait_until
+from Queues.brokers import Kafka, task, wait_for_urls
+
+pytestmark = [pytest.mark.slow, pytest.mark.queues]
 
 
 def test_example_program(lab: Lab) -> None:
+    assert lab.options.program, "it needs --program"
     origin, broker = lab.origin(), Kafka(lab)
     cluster = Cluster(lab, merged(broker.config, {"cache": {"backend": "raft_rocksdb"}}))
     # The harness appends `mocra run FILE`; the example takes FILE and a seed URL.
@@ -35,9 +35,3 @@ def test_example_program(lab: Lab) -> None:
     survivor = second if owner is first else first
     figures = survivor.wait_for_run(survivor.dispatch("new-pages"))["figures"]
     assert (figures["pages"], figures["items"]) == (5, 0), figures
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--program", required=True, help="path of the built examples/embed-node")
-    main([test_example_program], parser)

@@ -1,20 +1,19 @@
-"""Three nodes share tasks while nodes are killed and wiped and the broker restarts.
+"""Three nodes share tasks while nodes are killed and wiped and the broker restarts."""
 
-failover.py PATH_OF_MOCRA [--tasks N] [--only REGEX]
-"""
-
-import argparse
 import time
 
-from brokers import NATS, Broker, Kafka, items, task, wait_for_urls
-from harness import Cluster, Lab, main, merged, site_module, wait_until
+import pytest
+from harness import Cluster, Lab, merged, site_module, wait_until
+from Queues.brokers import NATS, Broker, Kafka, items, task, wait_for_urls
+
+pytestmark = [pytest.mark.slow, pytest.mark.queues]
 
 PAGES = 3
 HOSTS = 200
 
 
 def survive_failures(lab: Lab, broker: Broker, with_raft: bool) -> None:
-    count, origin = lab.options.tasks, lab.origin()
+    count, origin = lab.options.tasks or 2_000, lab.origin()
     timeout = 240 + count
     config = merged(broker.config, {"modules": [site_module("pages", origin.url(1))]})
     cluster: Cluster | None = None
@@ -97,9 +96,3 @@ def test_kafka_with_raft(lab: Lab) -> None:
 
 def test_nats_with_raft(lab: Lab) -> None:
     survive_failures(lab, NATS(lab), with_raft=True)
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--tasks", type=int, default=2000, help="number of tasks (default 2000)")
-    main([test_kafka, test_nats, test_kafka_with_raft, test_nats_with_raft], parser)

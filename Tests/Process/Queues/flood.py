@@ -1,14 +1,16 @@
-"""A node survives a flood of tasks: flood.py PATH_OF_MOCRA [--seconds N] [--rounds N].
+"""A node survives a flood of tasks.
 
 The tasks share one idempotency key, so the node does little but receive and acknowledge them. That exposes
 races in the consumer, including those that only an optimized build has.
 """
 
-import argparse
 import time
 
-from brokers import NATS, NATSClient, task
-from harness import Lab, main, merged, site_module
+import pytest
+from harness import Lab, merged, site_module
+from Queues.brokers import NATS, NATSClient, task
+
+pytestmark = [pytest.mark.slow, pytest.mark.release]
 
 BACKLOG, BATCH = 300_000, 2_000
 
@@ -43,10 +45,3 @@ def test_flood_of_duplicate_tasks(lab: Lab) -> None:
     assert acknowledged > 0 and len(node.runs()) == 1 and len(origin.log) == 1
     print(f"{acknowledged} of {published} tasks acknowledged")
     assert node.stop() == 11
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=int, default=120, help="length of a round")
-    parser.add_argument("--rounds", type=int, default=1)
-    main([test_flood_of_duplicate_tasks] * parser.parse_known_args()[0].rounds, parser)

@@ -1,4 +1,4 @@
-"""What a stream takes, when, and how it ends: intake.py PATH_OF_MOCRA [--only REGEX].
+"""What a stream takes, when, and how it ends.
 
 Run it with a Python that has msgpack.
 """
@@ -8,9 +8,9 @@ import time
 from collections import Counter
 from datetime import datetime, timedelta, timezone
 
-from brokers import NATS, Kafka
-from harness import main, wait_until
-from streams import (
+from harness import wait_until
+from Queues.brokers import NATS, Kafka
+from Queues.streams import (
     broker_node,
     lines,
     message,
@@ -232,7 +232,3 @@ def test_a_second_node_shares_a_backlog_on_nats(lab):
 
 def test_a_second_node_shares_a_backlog_on_kafka(lab):
     check_second_node(lab, Kafka(lab))
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

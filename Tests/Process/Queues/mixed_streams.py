@@ -1,13 +1,12 @@
-"""Streams with mixed traffic: mixed_streams.py PATH_OF_MOCRA [--only REGEX]."""
+"""Streams with mixed traffic."""
 
 import json
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
-from streams import (
+from Queues.streams import (
     lines,
-    main,
     ready,
     reload,
     result,
@@ -127,7 +126,3 @@ def test_a_result_follows_its_items_and_names_a_refusal(lab):
     ready(node)
     wait_until("its result", lambda: any(row.get("state") for _, row in accepted if row["task_id"] == "long"))
     assert accepted[-1][1]["warnings"] == ["items_refused"], accepted[-1]
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

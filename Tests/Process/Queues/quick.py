@@ -1,4 +1,4 @@
-"""Tasks, items and dead letters through Kafka and NATS: quick.py PATH_OF_MOCRA [--only REGEX].
+"""Tasks, items and dead letters through Kafka and NATS.
 
 Run it with a Python that has msgpack.
 """
@@ -14,9 +14,9 @@ import uuid
 from pathlib import Path
 
 import msgpack
-from adapters import QUICK, wait_for_lag
-from brokers import NATS, Broker, Kafka, items, task, wait_for_urls
-from harness import Config, Lab, Node, main, merged, site_module, toml, wait_until
+from harness import Config, Lab, Node, merged, site_module, toml, wait_until
+from Queues.adapters import wait_for_lag
+from Queues.brokers import NATS, Broker, Kafka, items, task, wait_for_urls
 
 GUIDE = (Path(__file__).resolve().parents[3] / "docs/guides/queues.md").read_text()
 # The exit code after SIGTERM.
@@ -213,16 +213,3 @@ def test_outage_and_deleted_topic(lab: Lab) -> None:
     before = len(node.log)
     assert node.start(wait=False).wait_exit() == 0
     assert "idle" in node.log[before:] and "queued" not in node.log[before:], node.log[before:]
-
-
-if __name__ == "__main__":
-    main(
-        [
-            test_guide_on_kafka,
-            test_dead_letters_on_nats,
-            test_seeds_and_input,
-            test_backpressure_pause_and_handover,
-            test_outage_and_deleted_topic,
-            *QUICK,
-        ]
-    )

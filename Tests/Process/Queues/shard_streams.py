@@ -1,9 +1,8 @@
-"""Task streams in a sharded cluster: shard_streams.py PATH_OF_MOCRA [--full] [--only REGEX].
+"""Task streams in a sharded cluster.
 
 Run it with a Python that has msgpack.
 """
 
-import argparse
 import contextlib
 import http.server
 import itertools
@@ -13,10 +12,13 @@ import time
 from collections import Counter
 from datetime import UTC, datetime
 
-from brokers import NATS, Kafka
-from harness import Cluster, main, wait_until
+import pytest
+from harness import Cluster, wait_until
+from Queues.brokers import NATS, Kafka
+from Queues.streams import published, reload, result, send, stream_module, verdicts
 from sharding import STOPPED, sharded, wait_balanced
-from streams import published, reload, result, send, stream_module, verdicts
+
+pytestmark = pytest.mark.queues
 
 SHARDS = 6
 
@@ -129,6 +131,7 @@ def test_tasks_get_their_outcomes_from_any_node(lab):
     assert verdicts(first, tasks[:1]) == ["accepted"] and len(first.runs()) == 2
 
 
+@pytest.mark.slow
 def test_cancelled_tasks_get_their_results(lab):
     origin, broker = lab.origin(), NATS(lab)
     node = start_cluster(lab, broker).nodes[0]
@@ -141,6 +144,7 @@ def test_cancelled_tasks_get_their_results(lab):
     assert {each["task_id"]: each["state"] for each in results} == {task["id"]: "cancelled" for task in tasks}
 
 
+@pytest.mark.slow
 def test_politeness_backlog_and_reload(lab):
     origin, broker = lab.origin(), NATS(lab)
     cluster = start_cluster(lab, broker, {"politeness": {"delay_ms": 200}}, max_backlog=2 * SHARDS)
@@ -169,6 +173,7 @@ def test_politeness_backlog_and_reload(lab):
     wait_until("the item in the new sink", lambda: published(broker, "later"))
 
 
+@pytest.mark.slow
 def test_errors_open_a_breaker_and_the_run_continues(lab):
     origin, broker = lab.origin(), NATS(lab)
     module = stream_module() | {"options": {"max_errors": 2}}
@@ -180,6 +185,7 @@ def test_errors_open_a_breaker_and_the_run_continues(lab):
     assert node.run(run)["state"] == "running"
 
 
+@pytest.mark.slow
 def test_an_idle_run_completes_and_keeps_its_ids(lab):
     origin, broker = lab.origin(), NATS(lab)
     first, second, _ = start_cluster(lab, broker).nodes
@@ -203,7 +209,7 @@ def offer(cluster, broker, tasks):
 
 def check_faults(lab, broker):
     """A lost disk, a new node and a planned stop, each while every node has unfinished tasks."""
-    origin, redirected_by, count = lab.origin(), {}, lab.options.tasks
+    origin, redirected_by, count = lab.origin(), {}, lab.options.tasks or 4_000
     detour, cluster = redirector(lab, redirected_by), start_cluster(lab, broker)
     # Half of the hosts withhold their pages until a fault is over. Every third task is redirected.
     urls = [origin.url(1 + n % 50, "held" if n % 50 < 25 else "site", 1, n + 1) for n in range(count)]
@@ -253,17 +259,11 @@ def check_faults(lab, broker):
         assert crossed, f"no redirect among the tasks of {part} went to another node"
 
 
+@pytest.mark.slow
 def test_faults_on_nats(lab):
     check_faults(lab, NATS(lab))
 
 
+@pytest.mark.slow
 def test_faults_on_kafka(lab):
     check_faults(lab, Kafka(lab))
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="all tests, instead of the first")
-    parser.add_argument("--tasks", type=int, default=4_000, help="the number of tasks in the fault tests")
-    tests = [test for name, test in globals().items() if name.startswith("test_")]
-    main(tests if parser.parse_known_args()[0].full else tests[:1], parser)

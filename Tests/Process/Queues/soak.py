@@ -1,9 +1,8 @@
-"""Mixed traffic and faults on nodes that share a topic: soak.py PATH_OF_MOCRA [--seed N] [--only REGEX].
+"""Mixed traffic and faults on nodes that share a topic.
 
 Run it with a Python that has msgpack.
 """
 
-import argparse
 import contextlib
 import json
 import random
@@ -12,9 +11,12 @@ import time
 from collections import defaultdict
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from brokers import NATS, Kafka
-from harness import Unreachable, main, merged, wait_until
-from streams import ready, reload, stream_module
+import pytest
+from harness import Unreachable, merged, wait_until
+from Queues.brokers import NATS, Kafka
+from Queues.streams import ready, reload, stream_module
+
+pytestmark = [pytest.mark.slow, pytest.mark.queues]
 
 ACCOUNTS, HOSTS, ROUNDS, TASKS_PER_ROUND = 12, 16, 24, 40
 FAULTS = ["host", "sink", "reload", "cancel", "kill", "join", "host", "leave"]
@@ -117,7 +119,7 @@ def check_results(task, results, origin, faults):
 
 
 def soak(lab, broker):
-    rng, origin, sinks = random.Random(lab.options.seed), lab.origin(), start_sinks(lab)
+    rng, origin, sinks = random.Random(lab.options.seed or 1), lab.origin(), start_sinks(lab)
     faults, tasks = Faults(lab, broker, origin, sinks, rng), []
     faults.join()
     faults.join()
@@ -150,9 +152,3 @@ def test_on_nats(lab):
 
 def test_on_kafka(lab):
     soak(lab, Kafka(lab))
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seed", type=int, default=1)
-    main([test_on_nats, test_on_kafka], parser)

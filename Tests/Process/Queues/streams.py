@@ -1,9 +1,8 @@
-"""Task streams: streams.py PATH_OF_MOCRA [--full] [--only REGEX].
+"""Task streams.
 
 Run it with a Python that has msgpack.
 """
 
-import argparse
 import json
 import random
 import re
@@ -14,8 +13,11 @@ from collections import Counter
 from pathlib import Path
 
 import msgpack
-from brokers import NATS, Kafka
-from harness import Cluster, Unreachable, main, merged, site_module, wait_until
+import pytest
+from harness import Cluster, Unreachable, merged, site_module, wait_until
+from Queues.brokers import NATS, Kafka
+
+pytestmark = pytest.mark.queues
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/guides/streams.md"
 
@@ -340,10 +342,12 @@ def check_lost_disk(lab, broker):
     wait_until("a result for every task", are_complete, timeout=180, interval=2)
 
 
+@pytest.mark.slow
 def test_lost_disk_on_kafka(lab):
     check_lost_disk(lab, Kafka(lab))
 
 
+@pytest.mark.slow
 def test_lost_disk_on_nats(lab):
     check_lost_disk(lab, NATS(lab))
 
@@ -358,11 +362,3 @@ def test_a_cancelled_run_counts_the_items_that_a_sink_lacks(lab):
     node.post(f"/runs/{run}/cancel")
     warnings = wait_until("the count", lambda: node.run(run)["figures"].get("warnings"))
     assert {each["code"]: each["count"] for each in warnings} == {"items_undelivered": 3}
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="200,000 tasks through 50 kills, and lost disks")
-    is_full = parser.parse_known_args()[0].full
-    tests = [test for name, test in globals().items() if name.startswith("test_")]
-    main([test for test in tests if is_full or "lost_disk" not in test.__name__], parser)

@@ -1,12 +1,9 @@
-#!/usr/bin/env python3
-"""A chain that has been verified vouches for nothing else: certificates.py PATH_OF_MOCRA."""
+"""A chain that has been verified vouches for nothing else."""
 
 import json
-import os
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -15,10 +12,9 @@ from datetime import timedelta
 from functools import cache
 from pathlib import Path
 
-from authority import Certificate
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
-
-MOCRA = os.path.abspath(sys.argv.pop(1))
+from harness import MOCRA
+from Reachability.authority import Certificate
 
 
 class WarmCache(unittest.TestCase):
@@ -128,7 +124,3 @@ class WarmCache(unittest.TestCase):
         done = subprocess.run(command, env={"OPENSSL_CONF": path}, capture_output=True, text=True, timeout=60)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(f"check {path}", done.stderr)
-
-
-if __name__ == "__main__":
-    unittest.main()

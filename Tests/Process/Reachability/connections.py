@@ -1,7 +1,4 @@
-"""Connections and proxies that fail while their sites work.
-
-connections.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Connections and proxies that fail while their sites work."""
 
 import json
 import os
@@ -9,9 +6,9 @@ import socketserver
 import ssl
 import threading
 
-from authority import Certificate
-from http2_server import Request, ScriptedServer
-from network import FAST, Reply, Resolver, Site, firewall, isolated, rows, run, run_suite, write_list
+from Reachability.authority import Certificate
+from Reachability.http2_server import Request, ScriptedServer
+from Reachability.network import FAST, Reply, Resolver, Site, firewall, isolated, rows, run, write_list
 
 BARE, WWW = "site.test", "www.site.test"
 # Without retries, one failure that is charged to a site shows in its row.
@@ -94,7 +91,3 @@ def test_a_proxy_that_fails_fast_is_avoided_and_named(lab):
     assert [row.get("status") for row in rows(lab)] == [200] * 60
     warnings = json.loads(done.stdout)["warnings"]
     assert [(warning["code"], warning["subject"]) for warning in warnings] == [("bad_proxy", f"http://{bad}")]
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=())

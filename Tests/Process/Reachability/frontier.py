@@ -1,11 +1,11 @@
-"""Order, blocks, budgets and shared rate limits: frontier.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""Order, blocks, budgets and shared rate limits."""
 
 import json
 import re
 import threading
 import time
 
-from network import FAST, Crawl, Reply, Resolver, Site, read_items, run, run_suite, sites, wait_until
+from Reachability.network import FAST, Crawl, Reply, Resolver, Site, read_items, run, sites, wait_until
 
 
 class Web:
@@ -236,7 +236,3 @@ def test_a_domain_that_takes_most_of_an_open_crawl_is_named(lab):
     web = Web(lab, ["large.test", "small.test"], serve)
     summary = web.crawl(web.url("large.test"), "--allow-host", "*", "--no-state", "--robots", "ignore")
     assert warning(summary, "dominant_domain")["subject"] == "large.test"
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=[])

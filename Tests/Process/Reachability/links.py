@@ -1,7 +1,4 @@
-"""Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row.
-
-links.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row."""
 
 import collections
 import json
@@ -10,7 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from network import (
+import pytest
+from Reachability.network import (
     Crawl,
     Reply,
     Resolver,
@@ -20,11 +18,12 @@ from network import (
     isolated,
     rows,
     run,
-    run_suite,
     shell,
     wait_until,
     write_list,
 )
+
+pytestmark = pytest.mark.reachability
 
 LIST = ("--list", "--allow-private", "--disk-reserve", "0", "--delay", "0", "-o", "rows.jsonl")
 
@@ -77,6 +76,7 @@ def test_a_bandwidth_cap_holds_over_all_loops(lab):
     assert "50Mbit" in run(lab, "crawl", *flags, "--max-bandwidth", "10", code=2).stderr
 
 
+@pytest.mark.slow
 @isolated
 def test_a_full_nat_table_fails_no_site(lab):
     def slowly():
@@ -119,6 +119,7 @@ def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
     assert outcomes(lab) == {200: 200}
 
 
+@pytest.mark.slow
 @isolated
 def test_a_run_that_cannot_confirm_its_failures_warns(lab):
     server, flags = serve_sites(lab, 300, Reply("page"))
@@ -133,6 +134,7 @@ def test_a_run_that_cannot_confirm_its_failures_warns(lab):
     assert outcomes(lab)[200] >= 295
 
 
+@pytest.mark.slow
 @isolated
 def test_bodies_in_flight_fit_a_memory_limit(lab):
     page = b"<script>" + b"x" * 2_000_000
@@ -157,7 +159,3 @@ def test_bodies_in_flight_fit_a_memory_limit(lab):
     summary = json.loads(run(lab, "crawl", *flags, "--json", preexec_fn=join).stdout)
     assert outcomes(lab) == {200: 300}
     assert summary["limited_by"] == "memory", summary
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=("nat_table", "cannot_confirm", "memory_limit"))

@@ -1,6 +1,5 @@
-"""`--list`: one row for each input. lists.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""`--list`: one row for each input."""
 
-import argparse
 import contextlib
 import csv
 import json
@@ -9,13 +8,13 @@ import sqlite3
 import subprocess
 import time
 
-from network import (
+import pytest
+from Reachability.network import (
     FAST,
     Crawl,
     Reply,
     Resolver,
     Site,
-    main,
     read_items,
     record_headers,
     redirect,
@@ -26,6 +25,8 @@ from network import (
     write_list,
 )
 from sharding import NATS, sharded, wait_balanced
+
+pytestmark = pytest.mark.reachability
 
 LIST = (*FAST, "--list", "-o", "rows.jsonl", "--state", "state")
 NO_RETRIES = ("--set", "crawler.request_max_retries=0")
@@ -377,11 +378,3 @@ def test_an_expired_session_is_reported_and_can_be_renewed(lab):
     assert "login_required" in done.stderr and "session_refused" in done.stderr, done.stderr
     run(lab, "crawl", "--resume", "state", "--retry-failed", "--header", "cookie: sid=new")
     assert (seen[-1][0], seen[-1][1].get_all("Cookie")) == ("/busy", ["sid=new"]), seen[-1]
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument(
-        "--full", action="store_true", help="100,000 inputs through 20 kills, and three nodes"
-    )
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

@@ -1,25 +1,20 @@
 """A DNS server and a proxy on loopback that tests can break, and the helpers of the content tests."""
 
-import argparse
 import contextlib
-import os
 import shutil
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Content"))
-
-import sites  # noqa: E402
-from harness import Lab, Skip, free_port, main, wait_until  # noqa: E402
-from sites import FAST, Reply, Site, read_items, redirect, run  # noqa: E402
+import pytest
+from Content import sites
+from Content.sites import FAST, Reply, Site, read_items, redirect, run
+from harness import Lab, Skip, free_port, wait_until
 
 __all__ = [
-    "FAST", "Lab", "Reply", "Site", "Skip", "free_port", "main", "read_items", "redirect", "run",
+    "FAST", "Lab", "Reply", "Site", "Skip", "free_port", "read_items", "redirect", "run",
     "sites", "wait_until",
 ]  # fmt: skip
 
@@ -150,38 +145,5 @@ def firewall(rule, sets=""):
     subprocess.run(["nft", "-f", "-"], input=table, text=True, check=True)
 
 
-def isolated(test):
-    """Runs a test in a process with its own network and mounts. Its suite must have the option --full."""
-
-    def outside(lab):
-        if os.environ.get("MOCRA_TEST_ISOLATED"):
-            shell("ip link set lo up")
-            return test(lab)
-        namespaces = ["unshare", "--net", "--mount"]
-        if subprocess.run([*namespaces, "true"]).returncode:
-            raise Skip("it needs a network namespace")
-        command = [
-            *namespaces,
-            sys.executable,
-            sys.argv[0],
-            lab.binary,
-            "--full",
-            "--only",
-            test.__name__ + "$",
-        ]
-        environment = os.environ | {"MOCRA_TEST_ISOLATED": "1"}
-        done = subprocess.run(command, env=environment, capture_output=True, text=True)
-        if "1 skipped" in done.stdout:
-            raise Skip(done.stdout.splitlines()[0])
-        assert done.returncode == 0, done.stdout + done.stderr
-
-    outside.__name__ = test.__name__
-    return outside
-
-
-def run_suite(tests, slow):
-    """Runs the tests among a module's globals. Those whose names contain one of `slow` need --full."""
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="add the slow tests")
-    names = [name for name in tests if name.startswith("test_")]
-    main([tests[name] for name in names if "--full" in sys.argv or not any(s in name for s in slow)], parser)
+# Runs a test in a process with its own network and mounts.
+isolated = pytest.mark.unshare("--net", "--mount")

@@ -1,12 +1,10 @@
-"""Outages of our own resolver, proxy and network, and failures that are the sites'.
-
-outages.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Outages of our own resolver, proxy and network, and failures that are the sites'."""
 
 import json
 import time
 
-from network import (
+import pytest
+from Reachability.network import (
     FAST,
     Crawl,
     Proxy,
@@ -19,10 +17,11 @@ from network import (
     redirect,
     rows,
     run,
-    run_suite,
     wait_until,
     write_list,
 )
+
+pytestmark = pytest.mark.reachability
 
 # Without retries, a single failure that is charged to a site shows in its row.
 STRICT = (*FAST, "--depth", "0", "-o", "rows.jsonl", "--set", "crawler.request_max_retries=0")
@@ -135,6 +134,7 @@ def test_a_node_reports_an_outage_and_keeps_waiting(lab):
     assert figures["status_classes"] == {"2xx": 10} and not figures["errors"], figures
 
 
+@pytest.mark.slow
 def test_a_cluster_moves_a_run_to_a_node_whose_resolver_works(lab):
     addresses, urls, _ = named_sites(lab, 10)
     resolvers = [Resolver(lab, addresses, "silent") for _ in range(3)]
@@ -208,6 +208,7 @@ def test_endless_and_oversized_downloads_end(lab):
     assert [path.name for path in (lab.directory / "files").rglob("*") if path.is_file()] == ["small.png"]
 
 
+@pytest.mark.slow
 @isolated
 def test_a_network_outage_charges_no_host(lab):
     pages = {f"/{n}": Reply("page") for n in range(20)}
@@ -223,6 +224,7 @@ def test_a_network_outage_charges_no_host(lab):
     assert statuses(lab) == [200] * 120
 
 
+@pytest.mark.slow
 @isolated
 def test_a_dead_address_trips_one_breaker_and_is_no_outage(lab):
     firewall("ip daddr 127.0.5.1 drop")
@@ -234,7 +236,3 @@ def test_a_dead_address_trips_one_breaker_and_is_no_outage(lab):
     assert PAUSED not in done.stderr
     refused = [row for row in rows(lab) if "no host at 127.0.5.1" in row.get("message", "")]
     assert len(rows(lab)) == 508 and len(refused) > 400, len(refused)
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=("test_a_cluster_", "test_a_network_", "test_a_dead_address_"))

@@ -1,13 +1,10 @@
-"""Outages behind Unbound and dnsmasq, and a resolver that is replaced.
-
-resolvers.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Outages behind Unbound and dnsmasq, and a resolver that is replaced."""
 
 import json
 import socket
 import subprocess
 
-from network import FAST, Resolver, free_port, isolated, named_sites, run_suite, shell, wait_until
+from Reachability.network import FAST, Resolver, free_port, isolated, named_sites, shell, wait_until
 
 PAUSED = "the DNS resolver does not work: fetching is paused"
 UNBOUND = """server:
@@ -126,7 +123,3 @@ def test_a_changed_resolv_conf_is_read(lab):
     path.write_text("nameserver 127.0.0.30\n")
     crawl.send(urls[4:])
     assert crawl.read(4) == [200] * 4
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=())

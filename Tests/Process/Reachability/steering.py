@@ -1,12 +1,13 @@
-"""`mocra domains` on a crawl: steering.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""`mocra domains` on a crawl."""
 
 import json
 import random
 import threading
 import time
 
-from frontier import Web, flat, page
-from network import Crawl, run, run_suite, wait_until
+import pytest
+from Reachability.frontier import Web, flat, page
+from Reachability.network import Crawl, run, wait_until
 
 PATIENT = ["--set", "download_config.first_byte_timeout_ms=300000", "--set", "download_config.timeout=300"]
 
@@ -121,6 +122,7 @@ def test_weights_survive_a_resume(lab):
     assert listing(lab)["linked.test"] == {"weight": 2, "pages": 21, "queued": 0, "deferred": 0}
 
 
+@pytest.mark.reachability
 def test_blocks_and_the_ledger_hold_through_kills(lab):
     kills, count = (50, 600) if lab.options.full else (4, 60)
     names = [f"{sub}.d{n}.test" for n in range(4) for sub in ("x", "y")]
@@ -142,7 +144,3 @@ def test_blocks_and_the_ledger_hold_through_kills(lab):
         ledger["discovered"] == ledger["done"] == len(set(web.items())) == len(web.items()) == 8 * (count + 1)
     )
     run(lab, "verify", "state")
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=[])

@@ -1,19 +1,17 @@
-"""What a recrawl calls a change, and what it calls a failure: readings.py MOCRA [--full] [--only REGEX]."""
+"""What a recrawl calls a change, and what it calls a failure."""
 
-import argparse
 import json
 import os
 import random
 import shutil
 import signal
-import sys
-from pathlib import Path
 
-from recrawls import Crawl, changes
+import pytest
+from Content.sites import Reply, Site, links
+from harness import Lab, Skip, wait_until
+from Recrawl.recrawls import Crawl, changes
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Content"))
-from harness import Lab, Skip, main, wait_until  # noqa: E402
-from sites import Reply, Site, links  # noqa: E402
+pytestmark = pytest.mark.upgrade
 
 JSON, XML = "application/json", "application/xml"
 TICK = "<i class=fa-check></i>"
@@ -229,6 +227,7 @@ def test_a_withheld_page_keeps_its_markdown_file(lab: Lab) -> None:
     assert "Application error" in files()["/2"] and "engineers" in files()["/4"]
 
 
+@pytest.mark.slow
 def test_a_continuous_crawl_withholds_one_text(lab: Lab) -> None:
     healthy = {f"/{number}": page(product(f"item {number}")) for number in range(8)}
     site = serve(lab, healthy)
@@ -244,6 +243,7 @@ def test_a_continuous_crawl_withholds_one_text(lab: Lab) -> None:
     assert changes(crawl.items[9:]) == changed("/0")
 
 
+@pytest.mark.slow
 def test_a_failed_data_request_is_no_change(lab: Lab) -> None:
     if not shutil.which("chromium-headless-shell"):
         raise Skip("chromium-headless-shell is not installed: run scripts/bootstrap --test")
@@ -256,6 +256,7 @@ def test_a_failed_data_request_is_no_change(lab: Lab) -> None:
     assert seen == [["new"], [], [], ["changed"]], seen
 
 
+@pytest.mark.slow
 def test_the_history_of_the_last_release(lab: Lab) -> None:
     if not (released := lab.options.released):
         raise Skip("it needs --released")
@@ -277,24 +278,3 @@ def test_the_history_of_the_last_release(lab: Lab) -> None:
     assert changes(selected.run()) == changed("/price") and "definition_changed" not in selected.warnings
     for crawl in (plain, selected):
         assert crawl.run() == [] and "history_upgraded" not in crawl.warnings
-
-
-QUICK = [
-    test_a_change_is_what_a_reader_would_call_one,
-    test_ignore_rules,
-    test_fields_are_compared_by_their_meaning,
-    test_a_failure_is_no_change,
-    test_many_pages_with_one_text_are_withheld,
-    test_a_withheld_page_keeps_its_markdown_file,
-]
-SLOW = [
-    test_a_continuous_crawl_withholds_one_text,
-    test_a_failed_data_request_is_no_change,
-    test_the_history_of_the_last_release,
-]
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="run the slow tests too")
-    parser.add_argument("--released", help="path of the last release's binary")
-    main(QUICK + SLOW if parser.parse_known_args()[0].full else QUICK, parser)

@@ -1,7 +1,5 @@
-#!/usr/bin/env python3
-"""Repeated and continuous crawls: recrawls.py MOCRA [--full] [--only REGEX]."""
+"""Repeated and continuous crawls."""
 
-import argparse
 import csv
 import functools
 import gzip
@@ -19,11 +17,12 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from shop import OUTAGES, Copy, Item, Shop, keyed_module, read_items
-
-# isort: split
-from harness import Config, Lab, Skip, main, toml, wait_until
+import pytest
+from harness import Config, Lab, Skip, toml, wait_until
+from Recrawl.shop import OUTAGES, Copy, Item, Shop, keyed_module, read_items
 from sharding import NATS, sharded, wait_balanced
+
+pytestmark = pytest.mark.cluster
 
 FAST = ["--allow-private", "--delay", "0", "--robots", "ignore", "--disk-reserve", "0", "--loops", "2"]
 NO_RETRIES = ["--set", "crawler.request_max_retries=0", "--set", "politeness.adaptive=false"]
@@ -185,6 +184,7 @@ def test_a_pass_after_an_interrupted_one_repeats_its_changes(lab: Lab) -> None:
     assert {item["url"] for item in crawl.run()} == shop.pages()
 
 
+@pytest.mark.slow
 def test_items_with_files(lab: Lab) -> None:
     shop, rules = Shop(lab, 5), [b""]
     shop.files = {f"/p/{sku}": ("application/zip", lambda: b"PK") for sku in shop.prices}
@@ -301,6 +301,7 @@ def test_sinks_and_saved_files(lab: Lab) -> None:
     assert {json.loads(line)["status"] for line in replayed} == {200, 404}
 
 
+@pytest.mark.slow
 def test_every(lab: Lab) -> None:
     shop = Shop(lab, 3)
     crawl = Crawl(lab, shop.seed, "--changes", "--every", "@every 1s")
@@ -348,6 +349,7 @@ def test_revisit(lab: Lab) -> None:
         Copy().apply(crawl.items, shop.pages())
 
 
+@pytest.mark.slow
 def test_revisit_intervals_follow_changes_and_sitemaps(lab: Lab) -> None:
     shop, dates = Shop(lab, 2), {0: "2020-01-01", 1: "2020-01-01"}
     shop.files["/hot"] = ("text/plain", lambda: os.urandom(8).hex().encode())
@@ -370,6 +372,7 @@ def test_revisit_intervals_follow_changes_and_sitemaps(lab: Lab) -> None:
     assert shop.requests("/hot") > 2 * shop.requests("/p/1"), shop.log
 
 
+@pytest.mark.slow
 def test_revisit_says_when_it_is_behind(lab: Lab) -> None:
     shop = Shop(lab, 16)
     crawl = Crawl(lab, shop.seed, "--revisit", "1s..1s")
@@ -424,6 +427,7 @@ def test_a_node_keeps_a_history_per_account(lab: Lab) -> None:
     assert node.metric("mocra_revisits_overdue") is not None
 
 
+@pytest.mark.slow
 def test_three_nodes_lose_one(lab: Lab) -> None:
     rng, postgres = random.Random(1), lab.postgres()
     shops = [Shop(lab, 16, f"127.0.3.{number}") for number in range(1, 7)]
@@ -464,6 +468,7 @@ def test_three_nodes_lose_one(lab: Lab) -> None:
     assert run_pass() == []
 
 
+@pytest.mark.slow
 def test_a_continuous_run_on_three_nodes(lab: Lab) -> None:
     rng, postgres = random.Random(2), lab.postgres()
     shops = [Shop(lab, 9, f"127.0.3.{number}") for number in range(1, 5)]
@@ -495,6 +500,7 @@ def test_a_continuous_run_on_three_nodes(lab: Lab) -> None:
     Copy().apply(postgres.items(), products())
 
 
+@pytest.mark.slow
 def test_an_unsharded_module_warns_on_another_node(lab: Lab) -> None:
     cluster = lab.cluster(3, {"modules": [keyed_module(Shop(lab, 6))]})
     run = cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("shop"))
@@ -504,32 +510,3 @@ def test_an_unsharded_module_warns_on_another_node(lab: Lab) -> None:
     other = cluster.others(first)[0]
     figures = other.wait_for_run(other.dispatch("shop"))["figures"]
     assert [warning["code"] for warning in figures["warnings"]] == ["history_elsewhere"], figures
-
-
-QUICK = [
-    test_only_changes_are_written,
-    test_outages_and_limits_remove_nothing,
-    test_keyed_items,
-    test_doubtful_readings_remove_nothing,
-    test_a_pass_after_an_interrupted_one_repeats_its_changes,
-    test_ten_passes_with_kills_and_outages,
-    test_python_doc,
-    test_sinks_and_saved_files,
-    test_revisit,
-    test_wrong_use,
-    test_a_node_keeps_a_history_per_account,
-]
-SLOW = [
-    test_every,
-    test_items_with_files,
-    test_revisit_intervals_follow_changes_and_sitemaps,
-    test_revisit_says_when_it_is_behind,
-    test_three_nodes_lose_one,
-    test_a_continuous_run_on_three_nodes,
-    test_an_unsharded_module_warns_on_another_node,
-]
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="run the slow tests, and the others at full size")
-    main(QUICK + SLOW if parser.parse_known_args()[0].full else QUICK, parser)

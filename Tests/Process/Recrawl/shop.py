@@ -3,7 +3,6 @@
 import json
 import os
 import random
-import sys
 import threading
 import time
 import zlib
@@ -12,8 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Config, Lab, free_port  # noqa: E402
+from harness import Config, Lab, free_port
 
 Item = dict[str, Any]
 PER_PAGE = 4

@@ -1,21 +1,26 @@
-#!/usr/bin/env python3
-"""Interleaves site edits, passes, backups, restores, wipes and kills at random, on a node with four sinks.
+"""Interleaves site edits, passes, backups, restores, wipes and kills at random, on a node with four sinks."""
 
-usage: interleaving.py MOCRA [--seeds N...] [--steps N]
-"""
-
-import argparse
 import json
 import random
 from collections import Counter
 from collections.abc import Callable
 
-from support import backup_name, current_prices, restore, sqlite_sinks, stalled, stream, table, wait_idle
+import pytest
+from harness import Lab
+from Recrawl.shop import Item, Shop, keyed_module
+from Restores.support import (
+    backup_name,
+    current_prices,
+    restore,
+    sqlite_sinks,
+    stalled,
+    stream,
+    table,
+    wait_idle,
+)
+from Sinks.s3_servers import MinIO, environment
 
-# isort: split
-from harness import Lab, main
-from s3_servers import MinIO, environment
-from shop import Item, Shop, keyed_module
+pytestmark = [pytest.mark.slow, pytest.mark.sinks]
 
 
 class Scenario:
@@ -128,22 +133,12 @@ class Scenario:
         assert len(table(self.lab.directory / "current.sqlite")) == len(products), "a product has two rows"
 
 
-def scenario(seed: int) -> Callable[[Lab], None]:
-    def test(lab: Lab) -> None:
-        run = Scenario(lab, MinIO(lab), seed)
-        run.run_pass()
-        run.back_up()
-        for step in range(1, lab.options.steps + 1):
-            run.take_step()
-            if step % 8 == 0 or step == lab.options.steps:
-                run.check_table()
-
-    test.__name__ = f"test_seed_{seed}"
-    return test
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3])
-    parser.add_argument("--steps", type=int, default=24)
-    main([scenario(seed) for seed in parser.parse_known_args()[0].seeds], parser)
+@pytest.mark.parametrize("number", range(3))
+def test_interleaving(lab: Lab, number: int) -> None:
+    run = Scenario(lab, MinIO(lab), (lab.options.seed or 1) + number)
+    run.run_pass()
+    run.back_up()
+    for step in range(1, lab.options.steps + 1):
+        run.take_step()
+        if step % 8 == 0 or step == lab.options.steps:
+            run.check_table()

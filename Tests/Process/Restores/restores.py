@@ -1,10 +1,5 @@
-#!/usr/bin/env python3
-"""Restores, wipes and cancellations destroy no output and no backup.
+"""Restores, wipes and cancellations destroy no output and no backup."""
 
-usage: restores.py MOCRA [--full] [--only REGEX]
-"""
-
-import argparse
 import json
 import re
 import shutil
@@ -13,7 +8,10 @@ from pathlib import Path
 from typing import Any
 
 import pyarrow.parquet
-from support import (
+import pytest
+from harness import Cluster, Config, Lab, site_module, wait_until
+from Recrawl.shop import Shop, keyed_module, read_items
+from Restores.support import (
     backup_name,
     current_prices,
     mocra,
@@ -24,13 +22,11 @@ from support import (
     table,
     warnings,
 )
-
-# isort: split
-from harness import Cluster, Config, Lab, main, site_module, wait_until
-from s3_servers import Gateway, MinIO, Store, environment, error, moto
 from sharding import NATS, sharded, wait_balanced
-from shop import Shop, keyed_module, read_items
+from Sinks.s3_servers import Gateway, MinIO, Store, environment, error, moto
 from web import Web
+
+pytestmark = pytest.mark.sinks
 
 FAST = ["--allow-private", "--delay", "0", "--robots", "ignore", "--disk-reserve", "0", "--concurrency", "1"]
 ONE_AT_A_TIME: Config = {"politeness": {"per_host_concurrency": 1}, "crawler": {"request_max_retries": 0}}
@@ -136,6 +132,7 @@ def test_a_restored_crawl_and_its_original_write_apart(lab: Lab) -> None:
     assert sorted(urls(output.read_bytes())) == sorted(shop.pages())
 
 
+@pytest.mark.slow
 def test_a_restored_stream_leaves_its_earlier_file_alone(lab: Lab) -> None:
     shop, out, module = Shop(lab, 3), lab.directory / "out", site_module("pages", stream={})
     del module["start"]
@@ -157,6 +154,7 @@ def test_a_restored_stream_leaves_its_earlier_file_alone(lab: Lab) -> None:
     assert written.items() <= files(out).items()
 
 
+@pytest.mark.slow
 def test_a_second_crawl_leaves_the_parquet_file_of_a_running_one_alone(lab: Lab) -> None:
     shop, command = Shop(lab, 8), ["crawl", *FAST, "-o", "items.parquet", "--state"]
     with ThreadPoolExecutor() as pool, stalled(shop, after=6) as reached:
@@ -212,6 +210,7 @@ def test_the_first_pass_after_a_restore_corrects_the_sinks(lab: Lab) -> None:
     assert [item["price"] for item in table(lab.directory / "all.sqlite")] == [10, 10, 20, 20, 30, 40]
 
 
+@pytest.mark.slow
 def test_a_restored_continuous_crawl_corrects_its_table(lab: Lab) -> None:
     shop = Shop(lab, 2)
     node = lab.node("node", {"modules": [keyed_module(shop, revisit="1s..1s")], "sinks": sqlite_sinks(lab)})
@@ -275,11 +274,13 @@ def test_a_directory_expires_only_its_own_backups(lab: Lab) -> None:
     check_retention(lab, lab.directory / "backups", {})
 
 
+@pytest.mark.slow
 def test_a_directory_expires_only_its_own_backups_in_s3(lab: Lab) -> None:
     minio = MinIO(lab)
     check_retention(lab, f"s3://{minio.bucket()}/node", environment(minio.endpoint))
 
 
+@pytest.mark.slow
 def test_backups_without_an_identity_are_recognized_by_their_store(lab: Lab) -> None:
     backups = lab.directory / "backups"
     node = lab.node("node", {"modules": [site_module("pages", Shop(lab, 1).seed)]}).start()
@@ -308,6 +309,7 @@ def test_backups_without_an_identity_are_recognized_by_their_store(lab: Lab) -> 
     assert good.exists()
 
 
+@pytest.mark.slow
 def test_failed_backups_share_their_parts(lab: Lab) -> None:
     gateway = Gateway(lab)
     store, bucket, env = gateway.store, gateway.store.bucket(), environment(gateway.endpoint)
@@ -362,14 +364,17 @@ def check_cancelled_upload(lab: Lab, is_down_at_start: bool) -> None:
     assert node.run(run)["state"] == "cancelled"
 
 
+@pytest.mark.slow
 def test_a_cancelled_run_is_uploaded_when_the_store_is_back(lab: Lab) -> None:
     check_cancelled_upload(lab, is_down_at_start=False)
 
 
+@pytest.mark.slow
 def test_a_cancelled_run_that_never_reached_the_store_is_uploaded_after_a_restart(lab: Lab) -> None:
     check_cancelled_upload(lab, is_down_at_start=True)
 
 
+@pytest.mark.slow
 def test_a_cancelled_sharded_run_is_uploaded_after_a_restart(lab: Lab) -> None:
     gateway, shop = Gateway(lab), Shop(lab, 12)
     store, bucket = gateway.store, gateway.store.bucket()
@@ -394,6 +399,7 @@ def test_a_cancelled_sharded_run_is_uploaded_after_a_restart(lab: Lab) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_sharded_run_reports_a_lost_disk_and_the_next_pass_repeats_its_changes(lab: Lab) -> None:
     minio, web = MinIO(lab), Web(lab, hosts=12, pages=20)
     bucket = minio.bucket()
@@ -424,30 +430,3 @@ def test_a_sharded_run_reports_a_lost_disk_and_the_next_pass_repeats_its_changes
     record = survivors[0].wait_for_run(run := survivors[0].dispatch("pages"), timeout=180)
     assert not warnings(record) and "missing_nodes" not in minio.parts(bucket, run)[0]
     assert sorted(written(*survivors)) == web.urls()
-
-
-QUICK = [
-    test_a_restored_node_leaves_earlier_files_and_parts_alone,
-    test_a_restored_run_continues_without_its_file,
-    test_a_restored_crawl_and_its_original_write_apart,
-    test_a_second_crawl_leaves_the_file_of_a_running_one_alone,
-    test_the_first_pass_after_a_restore_corrects_the_sinks,
-    test_a_directory_expires_only_its_own_backups,
-]
-SLOW = [
-    test_a_restored_stream_leaves_its_earlier_file_alone,
-    test_a_second_crawl_leaves_the_parquet_file_of_a_running_one_alone,
-    test_a_restored_continuous_crawl_corrects_its_table,
-    test_a_directory_expires_only_its_own_backups_in_s3,
-    test_backups_without_an_identity_are_recognized_by_their_store,
-    test_failed_backups_share_their_parts,
-    test_a_cancelled_run_is_uploaded_when_the_store_is_back,
-    test_a_cancelled_run_that_never_reached_the_store_is_uploaded_after_a_restart,
-    test_a_cancelled_sharded_run_is_uploaded_after_a_restart,
-    test_a_sharded_run_reports_a_lost_disk_and_the_next_pass_repeats_its_changes,
-]
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="run the slow tests too")
-    main(QUICK + SLOW if parser.parse_known_args()[0].full else QUICK, parser)

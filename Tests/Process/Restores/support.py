@@ -6,17 +6,14 @@ import os
 import re
 import sqlite3
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Recrawl", "Sinks")]
-
-from harness import Config, Lab, Node, wait_until  # noqa: E402
-from shop import Item, Shop  # noqa: E402
+from harness import Config, Lab, Node, wait_until
+from Recrawl.shop import Item, Shop
 
 
 def mocra(lab: Lab, *arguments: Any, env: dict[str, str] | None = None, code: int = 0) -> str:

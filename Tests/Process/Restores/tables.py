@@ -1,10 +1,5 @@
-#!/usr/bin/env python3
-"""A recrawl removes the stale rows that a lost history left in upsert tables, and no others.
+"""A recrawl removes the stale rows that a lost history left in upsert tables, and no others."""
 
-usage: tables.py MOCRA [--full] [--only REGEX]
-"""
-
-import argparse
 import contextlib
 import json
 import os
@@ -14,12 +9,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from support import current_prices, mocra, restore, sqlite_sinks, stream, table, warnings
+import pytest
+from harness import Config, Lab, toml, wait_until
+from Recrawl.shop import Item, Shop, keyed_module, read_items
+from Restores.support import current_prices, mocra, restore, sqlite_sinks, stream, table, warnings
+from Sinks.servers import USER, MariaDB
 
-# isort: split
-from harness import Config, Lab, main, toml, wait_until
-from servers import USER, MariaDB
-from shop import Item, Shop, keyed_module, read_items
+pytestmark = pytest.mark.sinks
 
 FAST = ["--allow-private", "--delay", "0", "--robots", "ignore", "--disk-reserve", "0"]
 TABLE = ["-o", "current.sqlite"]
@@ -101,6 +97,7 @@ def test_an_item_that_came_and_went_since_the_backup_is_removed(lab: Lab) -> Non
     check_restored_node(lab, {})
 
 
+@pytest.mark.slow
 def test_an_encrypted_node_recognizes_its_rows(lab: Lab) -> None:
     key = lab.directory / "key"
     key.write_bytes(os.urandom(32))
@@ -123,6 +120,7 @@ def test_the_rows_of_another_directory_stay_until_they_are_adopted(lab: Lab) -> 
     assert "requires --upsert" in mocra(lab, "crawl", shop.seed, "--changes", "--adopt-rows", code=2)
 
 
+@pytest.mark.slow
 def test_a_restored_copy_leaves_the_later_rows_of_its_original_alone(lab: Lab) -> None:
     shop = Shop(lab, 6)
     flags = [*module_flags(lab, keyed_module(shop)), *TABLE]
@@ -138,6 +136,7 @@ def test_a_restored_copy_leaves_the_later_rows_of_its_original_alone(lab: Lab) -
     assert current_prices(lab) == products
 
 
+@pytest.mark.slow
 def test_a_crawl_with_other_headers_adopts_nothing(lab: Lab) -> None:
     shop = Shop(lab, 7)
     flags = [shop.seed, "--changes", *TABLE]
@@ -148,6 +147,7 @@ def test_a_crawl_with_other_headers_adopts_nothing(lab: Lab) -> None:
     assert urls(lab) == pages
 
 
+@pytest.mark.slow
 def test_rows_without_a_source_and_replaced_rows_stay(lab: Lab) -> None:
     shop = Shop(lab, 8)
     flags, products = [*module_flags(lab, keyed_module(shop)), *TABLE], shop.products()
@@ -175,14 +175,17 @@ def check_outages(lab: Lab, module: Callable[..., Config]) -> None:
         assert current_prices(lab) == sound.products() | broken.products(), outage
 
 
+@pytest.mark.slow
 def test_a_login_wall_or_a_broken_seed_removes_nothing(lab: Lab) -> None:
     check_outages(lab, keyed_module)
 
 
+@pytest.mark.slow
 def test_an_outage_removes_no_items_without_a_key(lab: Lab) -> None:
     check_outages(lab, unkeyed_module)
 
 
+@pytest.mark.slow
 def test_an_item_that_moved_behind_a_redirected_seed_stays(lab: Lab) -> None:
     """The item is unchanged, so its row still names the list that it has left."""
     shop, respond = Shop(lab, 4), Shop.respond
@@ -198,6 +201,7 @@ def test_an_item_that_moved_behind_a_redirected_seed_stays(lab: Lab) -> None:
     assert current_prices(lab) == shop.products() and "removals_withheld" in said, said
 
 
+@pytest.mark.slow
 def test_a_row_whose_page_cannot_be_requested_stays(lab: Lab) -> None:
     shop = Shop(lab, 9)
     module = keyed_module(shop)
@@ -226,11 +230,13 @@ def test_a_site_crawl_removes_only_urls_that_are_gone(lab: Lab) -> None:
     assert check_unlinked_pages(lab, shop, shop.seed, "--changes") == shop.pages()
 
 
+@pytest.mark.slow
 def test_items_without_a_key_go_with_their_page(lab: Lab) -> None:
     shop = Shop(lab, 9)
     assert check_unlinked_pages(lab, shop, *module_flags(lab, unkeyed_module(shop))) == set(shop.products())
 
 
+@pytest.mark.slow
 def test_a_secret_in_a_url_stays_out_of_the_table(lab: Lab) -> None:
     shop, path = Shop(lab, 4), "/list?token=hunter2"
     shop.files[path] = ("text/html", lambda: str(shop.content("/list/1")).encode())
@@ -253,21 +259,25 @@ def check_mass_removal(lab: Lab, rows: Callable[[], list[Item]], *output: Any) -
     assert {item["url"]: item["price"] for item in rows()} == shop.products()
 
 
+@pytest.mark.slow
 def test_a_mass_removal_needs_confirmation_in_sqlite(lab: Lab) -> None:
     check_mass_removal(lab, lambda: table(lab.directory / "current.sqlite"), *TABLE)
 
 
+@pytest.mark.slow
 def test_a_mass_removal_needs_confirmation_in_postgres(lab: Lab) -> None:
     server = lab.postgres()
     check_mass_removal(lab, server.items, "-o", "postgres:items", "--output-secret", server.directory / "dsn")
 
 
+@pytest.mark.slow
 def test_a_mass_removal_needs_confirmation_in_mariadb(lab: Lab) -> None:
     server = MariaDB(lab)
     output = ["-o", server.url("items"), "--output-secret", server.secret_file]
     check_mass_removal(lab, lambda: server.items("items"), *output)
 
 
+@pytest.mark.slow
 def test_a_table_that_cannot_be_read_is_reported(lab: Lab) -> None:
     server, shop = MariaDB(lab), Shop(lab, 6)
     flags = [shop.seed, "--changes", "-o", server.url("items"), "--output-secret", server.secret_file]
@@ -284,6 +294,7 @@ def test_a_table_that_cannot_be_read_is_reported(lab: Lab) -> None:
     assert "table_unread" not in said and "rows_unowned" in said, said
 
 
+@pytest.mark.slow
 def test_a_restored_continuous_crawl_removes_its_stale_rows(lab: Lab) -> None:
     shop, current = Shop(lab, 8), lab.directory / "current.sqlite"
     modules = [keyed_module(shop, revisit="1s..1s"), unkeyed_module(shop, name="pages", revisit="1s..1s")]
@@ -308,32 +319,3 @@ def test_a_restored_continuous_crawl_removes_its_stale_rows(lab: Lab) -> None:
         "only these removals",
         lambda: sum(item["change"] == "removed" for item in table(lab.directory / "all.sqlite")) == 2,
     )
-
-
-QUICK = [
-    test_an_item_that_came_and_went_since_the_backup_is_removed,
-    test_the_rows_of_another_directory_stay_until_they_are_adopted,
-    test_a_site_crawl_removes_only_urls_that_are_gone,
-]
-SLOW = [
-    test_an_encrypted_node_recognizes_its_rows,
-    test_a_restored_copy_leaves_the_later_rows_of_its_original_alone,
-    test_a_crawl_with_other_headers_adopts_nothing,
-    test_rows_without_a_source_and_replaced_rows_stay,
-    test_a_login_wall_or_a_broken_seed_removes_nothing,
-    test_an_outage_removes_no_items_without_a_key,
-    test_an_item_that_moved_behind_a_redirected_seed_stays,
-    test_a_row_whose_page_cannot_be_requested_stays,
-    test_items_without_a_key_go_with_their_page,
-    test_a_secret_in_a_url_stays_out_of_the_table,
-    test_a_mass_removal_needs_confirmation_in_sqlite,
-    test_a_mass_removal_needs_confirmation_in_postgres,
-    test_a_mass_removal_needs_confirmation_in_mariadb,
-    test_a_table_that_cannot_be_read_is_reported,
-    test_a_restored_continuous_crawl_removes_its_stale_rows,
-]
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="run the slow tests too")
-    main(QUICK + SLOW if parser.parse_known_args()[0].full else QUICK, parser)

@@ -11,14 +11,15 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import pytest
 from firecrawl import Firecrawl
 from firecrawl.v2.types import PaginationConfig
 from firecrawl.v2.utils.error_handler import FirecrawlError
-from mcp import Client, StdioServerParameters
-from support import FAST, Lab, Reply, Served, Site, Skip, main, wait_until
-
-# isort: split
 from harness import free_port
+from mcp import Client, StdioServerParameters
+from ScrapeAPI.support import FAST, Lab, Reply, Served, Site, Skip, wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.scrape]
 
 DOCUMENTATION = Path("/usr/share/doc/python3/html")
 
@@ -144,7 +145,3 @@ def test_the_mcp_client_calls_each_tool(lab: Lab) -> None:
     asyncio.run(
         use_tools(lab.binary, ["--api", served.url, "--key-file", f"{lab.directory}/mocra-data/keys"], url)
     )
-
-
-if __name__ == "__main__":
-    main([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -1,4 +1,4 @@
-"""The scrape API, `mocra serve` and `mocra mcp`: quick.py PATH_OF_MOCRA [--only REGEX]."""
+"""The scrape API, `mocra serve` and `mocra mcp`."""
 
 import json
 import os
@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from support import (
+from ScrapeAPI.support import (
     ENABLED,
     FAST,
     KEY,
@@ -24,7 +24,6 @@ from support import (
     chain,
     finished,
     links,
-    main,
     paths,
     record_headers,
     redirect,
@@ -411,7 +410,3 @@ def test_a_cancelled_mcp_call_cancels_its_crawl(lab: Lab) -> None:
     wait_until("a status request", lambda: 'route="/v2/crawl/{id}"' in node.get("/metrics"))
     send("notifications/cancelled", {"requestId": 1})
     node.wait_for_run(node.runs()[0]["id"], "cancelled")
-
-
-if __name__ == "__main__":
-    main([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -1,10 +1,10 @@
-"""What the scrape API says about a request, and what n8n and Dify send: reports.py MOCRA [--only REGEX]."""
+"""What the scrape API says about a request, and what n8n and Dify send."""
 
 import subprocess
 from typing import Any
 from urllib.parse import quote
 
-from support import (
+from ScrapeAPI.support import (
     Lab,
     Node,
     Reply,
@@ -12,7 +12,6 @@ from support import (
     article,
     finished,
     links,
-    main,
     paths,
     record_headers,
     redirect,
@@ -172,7 +171,3 @@ def test_forwarded_schemes(lab: Lab) -> None:
     command = [lab.binary, "serve", "--port=0", "--set=api.trusted_proxies=proxy"]
     done = subprocess.run(command, cwd=lab.directory, capture_output=True, text=True, timeout=120)
     assert done.returncode != 0 and "CIDR" in done.stderr, done.stderr
-
-
-if __name__ == "__main__":
-    main([value for name, value in list(globals().items()) if name.startswith("test_")])

@@ -7,7 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from support import (
+import pytest
+from ScrapeAPI.support import (
     ENABLED,
     KEY,
     Lab,
@@ -16,16 +17,15 @@ from support import (
     Skip,
     chain,
     finished,
-    main,
     paths,
     refusal,
     scrape,
     start_node,
     wait_until,
 )
-
-# isort: split
 from sharding import NATS, sharded, wait_balanced
+
+pytestmark = [pytest.mark.slow, pytest.mark.scrape]
 
 CLONE_NEWNET = 0x40000000
 FORM = """<title>Form</title><input id=q><p id=out>Empty</p><div style="height: 5000px"></div><script>
@@ -126,7 +126,3 @@ def test_the_openapi_document(lab: Lab) -> None:
     command += ["--continue-on-failure", "--request-timeout", "90"]
     done = subprocess.run(command, cwd=lab.directory, capture_output=True, text=True)
     assert done.returncode == 0 and "No issues found" in done.stdout, done.stdout[-6000:] + done.stderr
-
-
-if __name__ == "__main__":
-    main([value for name, value in list(globals().items()) if name.startswith("test_")])

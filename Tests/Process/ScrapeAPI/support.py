@@ -4,14 +4,10 @@ import http.client
 import json
 import ssl
 import subprocess
-import sys
-from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("Harness", "Content")]
-
-from harness import KEY, Config, Lab, Node, Skip, main, merged, wait_until  # noqa: E402
-from sites import Handler, Reply, Site, article, links, redirect  # noqa: E402
+from Content.sites import Handler, Reply, Site, article, links, redirect
+from harness import KEY, Config, Lab, Node, Skip, merged, wait_until
 
 __all__ = [
     "KEY",
@@ -22,7 +18,6 @@ __all__ = [
     "Skip",
     "article",
     "links",
-    "main",
     "redirect",
     "wait_until",
 ]

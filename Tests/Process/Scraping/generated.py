@@ -9,8 +9,8 @@ import random
 import shutil
 from urllib.parse import urlencode
 
-from logins import VALUES, Members
-from rig import Case, Reply, edge, page, redirect, step
+from Scraping.logins import VALUES, Members
+from Scraping.rig import Case, Reply, edge, page, redirect, step
 
 PAGINATE = {
     "link": '"css:.next"',

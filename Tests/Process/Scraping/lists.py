@@ -2,7 +2,7 @@
 
 from urllib.parse import parse_qs
 
-from rig import LIST, SESSION, Case, Reply, data, page, redirect, rows
+from Scraping.rig import LIST, SESSION, Case, Reply, data, page, redirect, rows
 
 ALL = [f"row {number:02}" for number in range(19)]
 JSON_LIST = 'each = "json:$.rows[*]"\nfields = { text = "json:$" }\n'

@@ -4,7 +4,8 @@ import json
 import os
 import subprocess
 
-from rig import MOCRA, Case, page
+from harness import MOCRA
+from Scraping.rig import Case, page
 
 
 class ScriptLiterals(Case):

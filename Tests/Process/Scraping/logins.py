@@ -5,7 +5,7 @@ import re
 import threading
 import time
 
-from rig import LIST, SESSION, Case, Reply, edge, page, redirect, rows, step
+from Scraping.rig import LIST, SESSION, Case, Reply, edge, page, redirect, rows, step
 
 THREADS = [f"/thread/{number}" for number in range(12)]
 FOLLOW = 'follow = [{ css = "a", to = "thread" }]'

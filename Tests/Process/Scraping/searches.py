@@ -4,7 +4,7 @@ import json
 import threading
 import time
 
-from rig import LIST, SESSION, Case, Reply, data, edge, page, redirect, rows, step
+from Scraping.rig import LIST, SESSION, Case, Reply, data, edge, page, redirect, rows, step
 
 TERMS = ["rice", "salt", "tea", "wine"]
 TERM_STEP = 'emit = false\neach = "json:$[*]"\nfields = { term = "json:$" }'

@@ -1,13 +1,9 @@
 """What the contract suite needs to know about a sink and its server."""
 
-import sys
 from abc import ABC, abstractmethod
-from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-
-from harness import Config, Lab, Skip, free_port, wait_until  # noqa: E402
+from harness import Config, Lab, Skip, free_port, wait_until
 
 __all__ = ["Adapter", "Config", "Item", "Lab", "Skip", "free_port", "wait_until"]
 
@@ -27,7 +23,7 @@ class Adapter(ABC):
     is_exactly_once = True
     # False for files: `kill` and `start` are never called.
     has_server = True
-    # False if only `--full` runs it.
+    # False if only `make test-full` runs it.
     is_quick = True
 
     def __init__(self, lab: Lab) -> None:

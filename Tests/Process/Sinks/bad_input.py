@@ -1,7 +1,5 @@
-#!/usr/bin/env python3
-"""Bad input for database and broker sinks: bad_input.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""Bad input for database and broker sinks."""
 
-import argparse
 import contextlib
 import json
 import random
@@ -9,16 +7,18 @@ import resource
 import shutil
 import signal
 import sqlite3
-import sys
 from collections.abc import Iterator, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from adapter import Config, Lab, wait_until
-from clients_adapter import sqlite_items
-from crawls import Chain, Crawl
-from harness import Node, main, site_module, toml
-from servers import PASSWORD, USER, MariaDB, Mosquitto, RabbitMQ, Redis, Server, private_file
+import pytest
+from harness import Node, site_module, toml
+from Sinks.adapter import Config, Lab, wait_until
+from Sinks.clients_adapter import sqlite_items
+from Sinks.crawls import Chain, Crawl
+from Sinks.servers import PASSWORD, USER, MariaDB, Mosquitto, RabbitMQ, Redis, Server, private_file
+
+pytestmark = pytest.mark.sinks
 
 WRONG_PASSWORD = "wr0ng-passw0rd"
 AWKWARD_NAME = 'it`ems"; DROP TABLE x; -- é'
@@ -433,6 +433,7 @@ def test_mqtt(lab: Lab) -> None:
         refuses_page(lab, flags(server, limit), reason).check(server.items(limit), once=False, without=[3])
 
 
+@pytest.mark.slow
 def test_rabbitmq(lab: Lab) -> None:
     server = RabbitMQ(lab)
     server.add_user("limited", write="^other$")
@@ -460,11 +461,3 @@ def test_rabbitmq(lab: Lab) -> None:
     site = refuses_page(lab, flags(server, "large"), "larger than configured max size")
     site.check(server.items("large"), once=False, without=[3])
     check_hang(lab, server, "rabbitmq")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(allow_abbrev=False)
-    parser.add_argument("--full", action="store_true", help="add RabbitMQ, and shutdowns during a hang")
-    tests = [test_destinations, test_quoted_numbers, test_missing_libraries]
-    tests += [test_sqlite, test_mariadb, test_redis, test_mqtt]
-    main(tests + ([test_rabbitmq] if "--full" in sys.argv else []), parser)

@@ -2,17 +2,12 @@
 
 import contextlib
 import json
-import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 from typing import Any
 
-from adapter import Adapter, Config, Item, Lab, free_port
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Queues"))
-
-import brokers  # noqa: E402
+from Queues import brokers
+from Sinks.adapter import Adapter, Config, Item, Lab, free_port
 
 
 class JSONLines(Adapter):

@@ -6,8 +6,8 @@ import signal
 import sqlite3
 from pathlib import Path
 
-import servers
-from adapter import Adapter, Config, Item, Lab
+from Sinks import servers
+from Sinks.adapter import Adapter, Config, Item, Lab
 
 
 def sqlite_items(path: Path, table: str = "items") -> list[Item]:

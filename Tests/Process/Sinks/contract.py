@@ -1,25 +1,25 @@
-#!/usr/bin/env python3
-"""Every sink against its real server, through kills: contract.py PATH_OF_MOCRA [--full] [--only REGEX].
+"""Every sink against its real server, through kills.
 
 Each *_adapter.py beside this file lists its sinks in ADAPTERS.
 """
 
-import argparse
 import importlib
 import random
 import time
-from collections.abc import Callable
 from pathlib import Path
 
-from adapter import Adapter, Lab, wait_until
-from crawls import Chain, Crawl
-from harness import main, site_module
+import pytest
+from harness import site_module
+from Sinks.adapter import Adapter, Lab, wait_until
+from Sinks.crawls import Chain, Crawl
+
+pytestmark = pytest.mark.sinks
 
 
 def check_crawl(lab: Lab, adapter: Adapter) -> None:
     """No item is lost, changed or, where the sink promises that, repeated."""
     kills, step = (12, 20) if lab.options.full else (2, 5)
-    chance = random.Random(lab.options.seed)
+    chance = random.Random(lab.options.seed or 1)
     site = Chain(lab, pages=(kills + 6) * step, allowed=0)
     adapter.prepare("crawled")
     crawl = Crawl(lab, site, *adapter.arguments("crawled"), environment=adapter.environment)
@@ -73,23 +73,15 @@ def check_node(lab: Lab, adapter: Adapter) -> None:
     site.check(adapter.items("served"), once=adapter.is_exactly_once)
 
 
-def make_test(kind: type[Adapter]) -> Callable[[Lab], None]:
-    def test(lab: Lab) -> None:
-        adapter = kind(lab)
-        check_crawl(lab, adapter)
-        check_node(lab, adapter)
-
-    test.__name__ = f"test_{kind.name}"
-    return test
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--full", action="store_true", help="add the slow servers, and more kills")
-    parser.add_argument("--seed", type=int, default=1, help="of the moments of the kills")
-    is_full = parser.parse_known_args()[0].full
-    modules = [
-        importlib.import_module(path.stem) for path in sorted(Path(__file__).parent.glob("*_adapter.py"))
-    ]
-    kinds = [kind for module in modules for kind in module.ADAPTERS if is_full or kind.is_quick]
-    main([make_test(kind) for kind in kinds], argparse.ArgumentParser(parents=[parser]))
+@pytest.mark.parametrize(
+    "kind",
+    [
+        pytest.param(kind, id=kind.name, marks=[] if kind.is_quick else pytest.mark.slow)
+        for path in sorted(Path(__file__).parent.glob("*_adapter.py"))
+        for kind in importlib.import_module(f"Sinks.{path.stem}").ADAPTERS
+    ],
+)
+def test_contract(lab: Lab, kind: type[Adapter]) -> None:
+    adapter = kind(lab)
+    check_crawl(lab, adapter)
+    check_node(lab, adapter)

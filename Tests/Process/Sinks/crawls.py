@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from adapter import Item, Lab, wait_until
+from Sinks.adapter import Item, Lab, wait_until
 
 FAST = ("--allow-private", "--delay", "0", "--robots", "ignore", "--disk-reserve", "0", "--loops", "1")
 # Text that must stay text. The site sends U+FFFD as an invalid byte.

@@ -1,6 +1,5 @@
-"""Parquet output: parquet.py PATH_OF_MOCRA [--only REGEX] [--full]."""
+"""Parquet output."""
 
-import argparse
 import functools
 import json
 import os
@@ -9,23 +8,22 @@ import resource
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 import duckdb
-import parquet_encoder
 import pyarrow.parquet as pq
-from parquet_items import TYPES, Item, check_items, column_types, generate, read_rows
+import pytest
+from Content.sites import FAST, Reply, Site, article, links, read_items, redirect, run, start, warnings
+from harness import Lab, Skip, toml, wait_until
+from sharding import NATS, sharded, wait_balanced
+from Sinks import parquet_encoder
+from Sinks.parquet_items import TYPES, Item, check_items, column_types, generate, read_rows
+from web import Web
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Content")]
-
-from harness import Lab, Skip, main, toml, wait_until  # noqa: E402
-from sharding import NATS, sharded, wait_balanced  # noqa: E402
-from sites import FAST, Reply, Site, article, links, read_items, redirect, run, start, warnings  # noqa: E402
-from web import Web  # noqa: E402
+pytestmark = pytest.mark.sinks
 
 DOCS = Path("/usr/share/doc/python3/html")
 BOTH = ("-o", "items.parquet", "-o", "items.jsonl")
@@ -227,6 +225,7 @@ def test_kills(lab: Lab) -> None:
     assert sorted(item["id"] for item in check_against_lines(lab, "items.parquet")) == list(range(1500))
 
 
+@pytest.mark.slow
 def test_kills_across_row_groups(lab: Lab) -> None:
     items = [{"id": number, "text": f"{number:07} " * 12_500} for number in range(1500)]
     crawl_through_kills(lab, serve_items(lab, items, 5), 20)
@@ -317,12 +316,3 @@ def test_sharded_run_through_a_kill(lab: Lab) -> None:
     wait_until("the finished file", path.exists)
     rows = read_rows([path])
     assert sorted({row["_mocra_id"]: row["url"] for row in rows}.values()) == web.urls()
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="more pages and kills, and large files")
-    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
-    if "--full" not in sys.argv:
-        tests.remove(test_kills_across_row_groups)
-    main(tests, parser)

@@ -1,6 +1,6 @@
 """Parquet files in the contract suite."""
 
-from adapter import Adapter, Config, Item
+from Sinks.adapter import Adapter, Config, Item
 
 
 class Parquet(Adapter):
@@ -14,7 +14,7 @@ class Parquet(Adapter):
         return {"type": "parquet", "path": f"{self.lab.directory}/{target}-{{run}}.parquet"}
 
     def items(self, target: str) -> list[Item]:
-        from parquet_items import read_rows
+        from Sinks.parquet_items import read_rows
 
         return read_rows(list(self.lab.directory.glob(f"{target}-*.parquet")))
 

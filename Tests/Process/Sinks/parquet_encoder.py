@@ -9,7 +9,7 @@ import duckdb
 import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
-from parquet_items import (
+from Sinks.parquet_items import (
     INFER,
     TYPES,
     as_lines,

@@ -1,23 +1,17 @@
-#!/usr/bin/env python3
-"""Named sinks: routing, their own settings, and the queues of modules.
-
-usage: routing.py MOCRA
-"""
+"""Named sinks: routing, their own settings, and the queues of modules."""
 
 import http.server
 import json
 import re
 import ssl
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Cluster")]
-from harness import Config, Lab, Node, free_port, main, merged, site_module, wait_until  # noqa: E402
-from operator_tools import make_certificate, series, write  # noqa: E402
-from sharding import NATS, sharded, wait_balanced  # noqa: E402
+import pytest
+from Cluster.operator_tools import make_certificate, series, write
+from harness import Config, Lab, Node, free_port, merged, site_module, wait_until
+from sharding import NATS, sharded, wait_balanced
 
 
 class Webhook:
@@ -113,6 +107,8 @@ def test_modules_and_steps_choose_their_sinks(lab: Lab) -> None:
     check([json.loads(line) for line in output.read_text().splitlines()], page=urls, detail=urls[1:])
 
 
+@pytest.mark.slow
+@pytest.mark.sinks
 def test_routes_are_exact_through_kills(lab: Lab) -> None:
     origin, hook = lab.origin(), Webhook(lab)
     urls, origin.delay, hook.is_down = origin.urls(1, pages=120), 0.01, True
@@ -159,6 +155,8 @@ def test_items_survive_the_removal_of_their_sink(lab: Lab) -> None:
     check(pages.unique(), page=urls, detail=urls[1:])
 
 
+@pytest.mark.slow
+@pytest.mark.sinks
 def test_routes_are_exact_in_a_sharded_run(lab: Lab) -> None:
     origin, pages, details, nats = lab.origin(), Webhook(lab), Webhook(lab), NATS(lab)
     sites = [origin.urls(host, pages=10) for host in range(1, 9)]
@@ -306,7 +304,3 @@ def test_module_queues(lab: Lab) -> None:
 
 def test_module_queues_in_a_cluster(lab: Lab) -> None:
     check_module_queues(lab.cluster(1, queue_config(lab)).nodes[0])
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,10 +1,5 @@
-#!/usr/bin/env python3
-"""Crawls to and from S3: moto behind a gateway that checks signatures, and with --full also MinIO.
+"""Crawls to and from S3: moto behind a gateway that checks signatures, and MinIO."""
 
-usage: s3.py MOCRA [--full]
-"""
-
-import argparse
 import csv
 import gzip
 import hashlib
@@ -13,21 +8,17 @@ import io
 import json
 import os
 import random
-import re
 import signal
 import ssl
 import subprocess
-import sys
 import threading
-from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-
-import s3_clusters  # noqa: E402
-from harness import Cluster, Lab, main, site_module, wait_until  # noqa: E402
-from s3_servers import (  # noqa: E402
+import pytest
+from harness import Cluster, Lab, site_module, wait_until
+from sharding import NATS, STOPPED, sharded, wait_balanced
+from Sinks.s3_servers import (
     ACCESS_KEY,
     SECRET_KEY,
     Call,
@@ -39,8 +30,9 @@ from s3_servers import (  # noqa: E402
     error,
     require,
 )
-from sharding import NATS, STOPPED, sharded, wait_balanced  # noqa: E402
-from web import Web  # noqa: E402
+from web import Web
+
+pytestmark = pytest.mark.sinks
 
 FAST = ["--delay", "0", "--robots", "ignore", "--allow-private", "--disk-reserve", "0", "--loops", "1"]
 AWKWARD = "day=1 é+(a):b&c,$@!*'%41~<x>"
@@ -395,6 +387,7 @@ def test_a_full_or_slow_server_is_retried_with_bounded_disk(lab: Lab) -> None:
     assert urls(gateway.store.items(bucket)) == sorted(origin.urls(1, pages=60))
 
 
+@pytest.mark.slow
 def test_an_upload_that_the_server_stops_reading_is_repeated(lab: Lab) -> None:
     # The file is larger than the sockets' buffers.
     gateway, content, end = Gateway(lab), os.urandom(16 << 20), threading.Event()
@@ -451,6 +444,7 @@ def test_csv_options(lab: Lab) -> None:
         assert list(gateway.store.parts(bucket, escapes)[1].values()) == [f"h\r\n{cell}\r\n".encode()]
 
 
+@pytest.mark.slow
 def test_a_sharded_run_pauses_without_repeats_and_waits_for_its_manifest(lab: Lab) -> None:
     gateway, web = Gateway(lab), Web(lab, hosts=12, pages=20)
     bucket = gateway.store.bucket()
@@ -503,6 +497,7 @@ def test_two_sinks_cannot_share_a_key(lab: Lab) -> None:
     assert result.returncode and "two sinks write to" in result.stdout + result.stderr, result
 
 
+@pytest.mark.slow
 def test_minio_formats_and_files(lab: Lab) -> None:
     minio = MinIO(lab)
     check_formats(lab, minio, minio)
@@ -511,11 +506,13 @@ def test_minio_formats_and_files(lab: Lab) -> None:
     crawl(lab, minio, *flags, AWS_SECRET_ACCESS_KEY="hush-wrong").wait(1, "SignatureDoesNotMatch")
 
 
+@pytest.mark.slow
 def test_minio_kills(lab: Lab) -> None:
     minio = MinIO(lab)
     check_kills(lab, minio, minio, pages=1500, kills=15)
 
 
+@pytest.mark.slow
 def test_minio_multipart_upload(lab: Lab) -> None:
     minio, content = MinIO(lab), os.urandom((1 << 20) + 1) * 257
     bucket, site = minio.bucket(), serve_files(lab, {"/large.pdf": content})
@@ -525,6 +522,7 @@ def test_minio_multipart_upload(lab: Lab) -> None:
     assert minio.get(bucket, key) == content
 
 
+@pytest.mark.slow
 def test_minio_sharded_crawl_loses_a_disk(lab: Lab) -> None:
     require("duckdb")
     import duckdb
@@ -572,11 +570,3 @@ def test_minio_sharded_crawl_loses_a_disk(lab: Lab) -> None:
     assert len(parts) <= 20, "commits must not each make an object"
     assert len(web.log) < 1.2 * len(web.urls()), "the crawl started over"
     minio.parts(bucket, "pages/")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="also run the slow tests, most of them on MinIO")
-    tests = {name: test for name, test in (globals() | vars(s3_clusters)).items() if name.startswith("test_")}
-    slow = re.compile("minio|sharded|failover|stops_reading")
-    main([test for name, test in tests.items() if "--full" in sys.argv or not slow.search(name)], parser)

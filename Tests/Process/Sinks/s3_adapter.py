@@ -1,7 +1,7 @@
 """The S3 sink, for the contract suite."""
 
-from adapter import Adapter, Config, Item, Lab
-from s3_servers import Gateway, MinIO, Store, environment
+from Sinks.adapter import Adapter, Config, Item, Lab
+from Sinks.s3_servers import Gateway, MinIO, Store, environment
 
 
 class S3(Adapter):

@@ -1,11 +1,14 @@
-"""S3 output through failovers, crashes and cancellations in a cluster. `s3.py --full` runs these tests."""
+"""S3 output through failovers, crashes and cancellations in a cluster."""
 
 import json
 
+import pytest
 from harness import Cluster, Lab, site_module, wait_until
-from s3_servers import Gateway, environment, error, require
 from sharding import NATS, sharded, wait_balanced
+from Sinks.s3_servers import Gateway, environment, error, require
 from web import Web
+
+pytestmark = [pytest.mark.slow, pytest.mark.sinks]
 
 
 def test_failover_keeps_parts_and_gives_repeats_one_id(lab: Lab) -> None:

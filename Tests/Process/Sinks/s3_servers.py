@@ -26,9 +26,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, unquote, urlsplit
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-
-from harness import Lab, Skip, free_port, wait_until  # noqa: E402
+from harness import Lab, Skip, free_port, wait_until
 
 ACCESS_KEY, SECRET_KEY = "mocra-test", "hush/hush+0123456789abcdef"
 # Longer than an HMAC block.

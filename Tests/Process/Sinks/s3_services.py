@@ -1,28 +1,22 @@
-#!/usr/bin/env python3
-"""mocra follows the rules of S3, KMS and the AWS SDKs, and works around those of compatible stores.
+"""mocra follows the rules of S3, KMS and the AWS SDKs, and works around those of compatible stores."""
 
-usage: s3_services.py MOCRA [--full]
-"""
-
-import argparse
 import base64
 import hashlib
 import json
 import os
 import socket
 import subprocess
-import sys
 import time
-from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Content")]
+import pytest
+from Content.sites import Reply, Site, links, read_items
+from harness import Lab
+from Sinks import s3_servers
+from Sinks.s3 import NO_KEYS, Mocra, crawl, credential_sources
+from Sinks.s3_servers import Call, Gateway, MinIO, Store, error
 
-import s3_servers  # noqa: E402
-from harness import Lab, main  # noqa: E402
-from s3 import NO_KEYS, Mocra, crawl, credential_sources  # noqa: E402
-from s3_servers import Call, Gateway, MinIO, Store, error  # noqa: E402
-from sites import Reply, Site, links, read_items  # noqa: E402
+pytestmark = pytest.mark.sinks
 
 
 def save(lab: Lab, server: Gateway | MinIO, site: Site, bucket: str, *paths: str) -> dict[str, str]:
@@ -72,6 +66,7 @@ def test_the_switches_for_fips_and_configured_endpoints(lab: Lab) -> None:
         assert b"lists.s3-fips.us-west-2.amazonaws.com" in client.recv(300)
 
 
+@pytest.mark.slow
 def test_minio_lists_every_saved_file(lab: Lab) -> None:
     minio = MinIO(lab)
     check_nested_names(lab, minio, minio)
@@ -126,6 +121,7 @@ def test_object_lock_requires_a_checksum(lab: Lab) -> None:
     ).wait()
 
 
+@pytest.mark.slow
 def test_a_backup_stream_on_a_slow_uplink(lab: Lab) -> None:
     """A part takes twice the timeout. What the sockets buffer at its end takes much less."""
     gateway = Gateway(lab)
@@ -189,11 +185,3 @@ def test_columns_that_differ_only_in_case(lab: Lab) -> None:
     gateway, fields = Gateway(lab), ["--select", "URL=css:title"]
     output = f"s3://{gateway.store.bucket()}/items.parquet"
     crawl(lab, gateway, lab.origin().url(1), *fields, "-o", output).wait(0, "URL and url")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="also run the tests with MinIO and a slow uplink")
-    slow = [test_minio_lists_every_saved_file, test_a_backup_stream_on_a_slow_uplink]
-    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
-    main([test for test in tests if "--full" in sys.argv or test not in slow], parser)

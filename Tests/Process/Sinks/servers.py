@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from adapter import Item, Lab, Skip, free_port, wait_until
+from Sinks.adapter import Item, Lab, Skip, free_port, wait_until
 
 USER = "crawler"
 PASSWORD = "pa:ss@w0rd/'é"
