@@ -13,6 +13,7 @@ struct DashboardTests {
         let isBroken = Locked(true)
         let origin = try ScriptedOrigin { request in
             if request.target == "/17", isBroken.value { return .html("<p>Nothing here") }
+            if request.target == "/app" { return .html("<div id=app></div><script src=/app.js></script>") }
             if request.target.hasPrefix("/shop") {
                 let links = (1...9).map { "<a href=\(request.target)/\($0)>x</a>" }.joined()
                 return Script([.pause(ms: 5)] + Script.html("<h1>Shop</h1>" + links).steps)
@@ -28,7 +29,8 @@ struct DashboardTests {
                 data: folder.file("data"),
                 "[frontier]\ntrap_guard = false\n" + NodeProcess.givesUp
                     + NodeProcess.module(origin.url(), isRequired: true)
-                    + NodeProcess.module(origin.url("/shop"), name: "shop")))
+                    + NodeProcess.module(origin.url("/shop"), name: "shop")
+                    + NodeProcess.module(origin.url("/app"), name: "app")))
         let node = try await NodeProcess(file, key: folder.write("key", "lab-key\n"))
         let run = try await node.dispatch("titles")
         #expect(try await node.completes(run), "\(node.process.standardError)")
@@ -38,6 +40,9 @@ struct DashboardTests {
         }
         #expect(node.process.standardError.contains("warning run \(run): out_of_scope"))
         isBroken.set(false)
+        // This run has a gap, because its page needs JavaScript.
+        let incomplete = try await node.dispatch("app")
+        #expect(try await node.completes(incomplete), "\(node.process.standardError)")
         // Without an end, so that there is something to look at.
         _ = try await node.dispatch("shop")
 

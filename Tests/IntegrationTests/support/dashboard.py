@@ -34,7 +34,8 @@ TABLES = {
     "ledger": "balanced",
     "queues": "1,024",
     "events": "started",
-    "ended": "completed",
+    "ended": "completed with warnings",
+    "warnings": "JavaScript",
     "modules": "titles",
 }
 READ_CHART = """name => {
@@ -221,7 +222,11 @@ async def look(page):
     await enter_key(page, KEY)
     for table, words in TABLES.items():
         await page.until(f"the {table} table is filled", f"{text_of(table)}.includes('{words}')")
-    await page.until("a link to another site is no gap", f"!{text_of('ended')}.includes('with warnings')")
+    rows = "[...document.querySelectorAll('#ended tbody tr')].map(row => row.innerText)"
+    (titles,) = (row for row in await page.value(rows) if "titles" in row)
+    assert "completed" in titles and "with warnings" not in titles, f"a link elsewhere is a gap: {titles}"
+    assert "127.0.0.2" not in await page.value(text_of("warnings")), "a link to another site is listed"
+    assert not await page.value("document.getElementById('incomplete').hidden"), "the warnings are hidden"
     await check_appearance(page)
     await check_chart_controls(page)
 
