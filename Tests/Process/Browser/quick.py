@@ -6,6 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
 from Browser.scripted import (
     FAST,
     HEADING,
@@ -138,6 +139,7 @@ def test_login_and_cookies(lab: Lab) -> None:
     assert "a secret is not sent" in done.stderr and not other.seen("/session"), done.stderr
 
 
+@pytest.mark.variants
 def test_python_documentation_search(lab: Lab) -> None:
     root = Path("/usr/share/doc/python3/html")
     if not os.path.exists(root):
@@ -169,6 +171,7 @@ def test_python_documentation_search(lab: Lab) -> None:
     assert sorted(item["link"] for item in items) == sorted(expected), (items, expected)
 
 
+@pytest.mark.variants
 def test_a_failed_data_request_removes_nothing(lab: Lab) -> None:
     # The first request fails on every visit, which must not prevent removals.
     script = "await fetch('/robots.txt');"

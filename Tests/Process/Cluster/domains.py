@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from harness import site_module, wait_until
 from Queues.brokers import NATS
 from sharding import sharded, wait_balanced
@@ -62,6 +63,7 @@ def test_a_node_through_a_kill(lab):
     check_steering(origin, node, restart)
 
 
+@pytest.mark.variants
 def test_a_sharded_run_whose_shards_move(lab):
     origin = lab.origin()
     cluster = lab.cluster(3, sharded(NATS(lab), 6, config(origin)))

@@ -36,6 +36,7 @@ def member(node: Node, name: str) -> Config:
     return next(each for each in node.status()["nodes"] if each["name"] == name)
 
 
+@pytest.mark.variants
 def test_a_crawl_finishes_without_a_node_that_lost_the_broker(lab: Lab) -> None:
     web, broker, postgres = Web(lab, hosts=20, pages=15), NATS(lab), lab.postgres()
     config = {"modules": [web.module()], "sinks": [postgres.sink()], "politeness": {"delay_ms": 400}}

@@ -12,6 +12,7 @@ import threading
 import time
 from pathlib import Path
 
+import pytest
 from harness import Cluster, Config, Lab, Node, Skip, free_port, wait_until
 from sharding import NATS, sharded, wait_balanced
 
@@ -161,6 +162,7 @@ def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
     check_modules(start_cluster(lab, shop).nodes, shop)
 
 
+@pytest.mark.variants
 def test_a_link_that_overtakes_a_seed_gets_the_login(lab: Lab) -> None:
     shop = Shop(lab)
     nodes = start_cluster(lab, shop).nodes
@@ -175,6 +177,7 @@ def test_a_link_that_overtakes_a_seed_gets_the_login(lab: Lab) -> None:
         assert shop.anonymous == []
 
 
+@pytest.mark.variants
 def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
     shop = Shop(lab)
     node = start_cluster(lab, shop).nodes[0]
@@ -193,6 +196,7 @@ def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
         assert shop.passwords == ["wrong"]
 
 
+@pytest.mark.variants
 def test_post_process_is_called_again_for_work_added_while_it_ran(lab: Lab) -> None:
     shop = Shop(lab)
     nodes = start_cluster(lab, shop).nodes
@@ -215,6 +219,7 @@ def test_post_process_is_called_again_for_work_added_while_it_ran(lab: Lab) -> N
         assert nodes[2].wait_for_run(run)["figures"]["items"] == HOSTS + 1
 
 
+@pytest.mark.variants
 def test_large_requests_reach_their_shards_or_fail_the_run(lab: Lab) -> None:
     shop = Shop(lab)
     nodes = start_cluster(lab, shop).nodes
@@ -242,6 +247,7 @@ def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> 
     return len(crashes)
 
 
+@pytest.mark.variants
 def test_hooks_and_logins_do_not_crash_nodes_without_end(lab: Lab) -> None:
     shop = Shop(lab)
     cluster = start_cluster(lab, shop)

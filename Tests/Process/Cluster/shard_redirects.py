@@ -6,6 +6,7 @@ import json
 import threading
 import time
 
+import pytest
 from harness import Lab, Node, site_module
 from sharding import NATS, sharded, wait_balanced
 
@@ -72,6 +73,7 @@ def item_urls(nodes: list[Node]) -> list[str]:
     return sorted(json.loads(line)["url"] for path in paths for line in path.read_text().splitlines())
 
 
+@pytest.mark.variants
 def test_sitemaps_across_shards(lab: Lab) -> None:
     sites = Sites(lab)
     start = [{"sitemap": sites.url(BLOGS[0], "/index.xml")}]

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+import pytest
 from Commands.support import (
     FAST,
     NO_RETRIES,
@@ -223,6 +224,7 @@ def test_callers_cannot_change_how_the_node_connects(lab: Lab) -> None:
     assert not site.requests and not proxy.requests
 
 
+@pytest.mark.variants
 def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     plain, broken = own_address(), own_address()
     pages = {"/": sites.links("/", "/a"), "/a": sites.article("a"), "/listed": sites.article("listed")}

@@ -10,6 +10,7 @@ import zipfile
 from typing import Any
 
 import pyarrow.parquet
+import pytest
 from Commands.support import FAST, Lab, Reply, Site, lines, run, write
 
 LIST = (*FAST, "--list", "--no-state", "--robots=ignore")
@@ -119,6 +120,7 @@ def test_a_json_array_on_one_long_line_is_streamed(lab: Lab) -> None:
     assert [row["status"] for row in rows(lab, write(lab, "long.json", text))] == [200, 200]
 
 
+@pytest.mark.variants
 def test_damaged_and_oversized_archives_are_refused_before_any_request(lab: Lab) -> None:
     site = Site(lab, {})
     text = "".join(f"{site.url}/{n}\n" for n in range(200)).encode()
@@ -145,6 +147,7 @@ def test_damaged_and_oversized_archives_are_refused_before_any_request(lab: Lab)
     assert not site.requests
 
 
+@pytest.mark.variants
 def test_random_json_and_its_mutations(lab: Lab) -> None:
     """Valid files must give exactly their URLs. Mutated ones must end in order, with distinct rows."""
     dice, site = random.Random(85), Site(lab, {})

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterable
 from urllib.parse import quote
 
+import pytest
 from Content.sites import (
     FAST,
     Item,
@@ -256,6 +257,7 @@ def test_a_full_disk_stops_the_crawl(lab: Lab) -> None:
     assert list(saved(lab, read_items(lab.directory / "items.jsonl")).values()) == [bytes(12 << 20)]
 
 
+@pytest.mark.variants
 def test_memory_does_not_grow_with_a_file(lab: Lab) -> None:
     block = random.Random(1).randbytes(1 << 20)
 

@@ -8,6 +8,7 @@ import subprocess
 import sys
 
 import pyarrow.parquet
+import pytest
 from Python.support import (
     ENVIRONMENT,
     FLAGS,
@@ -156,6 +157,7 @@ def test_a_spider_gets_the_encoding_that_mocra_detects(lab):
     assert [item["text"] for item in items] == [text * 9 for text, _ in texts.values()], items
 
 
+@pytest.mark.variants
 def test_each_scheduled_run_loads_the_spider_again(lab):
     server = tree(lab, 1)
     body = PLAIN + "custom_settings = {'USER_AGENT': open('agent').read()}\n"

@@ -5,6 +5,7 @@ import pty
 import shutil
 from pathlib import Path
 
+import pytest
 from Python.support import crawl, environment, mocra, page, site, write_spider
 
 BODY = """
@@ -62,6 +63,7 @@ def test_a_breakpoint_stops_in_a_terminal_but_not_in_a_crawl(lab):
     assert run.items == [{"name": "Assam"}] and "mocra parse --spider" in run.log, run.log
 
 
+@pytest.mark.variants
 def test_a_scrapy_project_s_pipelines_run_only_on_request(lab):
     shutil.copytree(Path(__file__).with_name("project"), lab.directory, dirs_exist_ok=True)
     server = site(lab, lambda request: page("<h1>Tee</h1>"))

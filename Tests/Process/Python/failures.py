@@ -2,6 +2,7 @@
 
 import signal
 
+import pytest
 from Python.support import (
     FLAGS,
     WALK,
@@ -49,6 +50,7 @@ def test_an_exception_is_a_dead_letter_until_the_spider_is_fixed(lab):
     assert "200" in mocra(lab, "why", f"{url}/9").output
 
 
+@pytest.mark.variants
 def test_a_callback_that_remembers_is_not_retried(lab):
     server, output = tree(lab, 3), lab.directory / "items.jsonl"
     body = """
@@ -142,6 +144,7 @@ def parse(self, response):
     assert numbers(parsed(output)) == list(range(200)) and len(server.seen) == 200, log
 
 
+@pytest.mark.variants
 def test_seeds_continue_in_a_new_worker(lab):
     server = tree(lab, 0)
     body = """

@@ -8,6 +8,7 @@ import time
 from collections import Counter
 from datetime import datetime, timedelta, timezone
 
+import pytest
 from harness import wait_until
 from Queues.brokers import NATS, Kafka
 from Queues.streams import (
@@ -160,6 +161,7 @@ def test_a_slow_host_holds_up_no_other_on_nats(lab):
     check_slow_host(lab, NATS(lab))
 
 
+@pytest.mark.variants
 def test_a_slow_host_holds_up_no_other_on_kafka(lab):
     check_slow_host(lab, Kafka(lab))
 
@@ -230,5 +232,6 @@ def test_a_second_node_shares_a_backlog_on_nats(lab):
     check_second_node(lab, NATS(lab))
 
 
+@pytest.mark.variants
 def test_a_second_node_shares_a_backlog_on_kafka(lab):
     check_second_node(lab, Kafka(lab))

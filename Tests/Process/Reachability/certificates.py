@@ -12,6 +12,7 @@ from datetime import timedelta
 from functools import cache
 from pathlib import Path
 
+import pytest
 from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 from harness import MOCRA
 from Reachability.authority import Certificate
@@ -100,6 +101,7 @@ class WarmCache(unittest.TestCase):
         self.check(self.issuer.leaf(), leaf, "revoked", crl=self.issuer.revoke(leaf))
         self.check(leaf, lower.leaf(), "revoked", crl=self.issuer.revoke(lower))
 
+    @pytest.mark.variants
     def test_a_known_chain_expires(self):
         life = timedelta(seconds=4)
         for make in (

@@ -6,6 +6,7 @@ import socketserver
 import ssl
 import threading
 
+import pytest
 from Reachability.authority import Certificate
 from Reachability.http2_server import Request, ScriptedServer
 from Reachability.network import FAST, Reply, Resolver, Site, firewall, isolated, rows, run, write_list
@@ -48,6 +49,7 @@ def test_a_lost_http2_connection_costs_no_attempt(lab):
     assert len({port for _, port in server.requests}) == 2
 
 
+@pytest.mark.variants
 def test_a_slow_page_on_a_working_http2_connection_is_a_timeout(lab):
     server = serve_http2(lab, succeed, lambda _: None, succeed)
     flags = ("--set", "download_config.first_byte_timeout_ms=6000")
@@ -55,6 +57,7 @@ def test_a_slow_page_on_a_working_http2_connection_is_a_timeout(lab):
     assert len({port for _, port in server.requests}) == 1
 
 
+@pytest.mark.variants
 @isolated
 def test_a_connection_that_a_nat_has_forgotten_costs_no_attempt(lab):
     class Forgetful(Site):

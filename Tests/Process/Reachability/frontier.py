@@ -5,6 +5,7 @@ import re
 import threading
 import time
 
+import pytest
 from Reachability.network import FAST, Crawl, Reply, Resolver, Site, read_items, run, sites, wait_until
 
 
@@ -93,6 +94,7 @@ def test_a_bad_block_list_stops_the_crawl_before_any_request(lab):
     assert not web.requests
 
 
+@pytest.mark.variants
 def test_a_running_crawl_obeys_changes_to_its_block_list(lab):
     finish = threading.Event()
 

@@ -97,6 +97,7 @@ def test_a_full_nat_table_fails_no_site(lab):
     assert summary["limited_by"] == "connections", summary
 
 
+@pytest.mark.variants
 @isolated
 def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
     """Half of the sites are refused until each has used up its retries."""

@@ -87,6 +87,7 @@ def test_dead_domains_are_no_outage(lab):
         assert PAUSED not in run(lab, "crawl", f"http://{name}/", *STRICT, *resolver.flags, code=1).stderr
 
 
+@pytest.mark.variants
 def test_a_proxy_outage_pauses_the_crawl(lab):
     proxy = Proxy(lab)
     pages = {f"/{n}": Reply("page") for n in range(15)}
@@ -113,6 +114,7 @@ def node_config(resolver, **more):
     return {"modules": [list_module()], "download_config": download, "crawler": crawler, **more}
 
 
+@pytest.mark.variants
 def test_a_node_reports_an_outage_and_keeps_waiting(lab):
     addresses, urls, _ = named_sites(lab, 10)
     resolver = Resolver(lab, addresses, "silent")

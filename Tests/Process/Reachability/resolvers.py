@@ -4,6 +4,7 @@ import json
 import socket
 import subprocess
 
+import pytest
 from Reachability.network import FAST, Resolver, free_port, isolated, named_sites, shell, wait_until
 
 PAUSED = "the DNS resolver does not work: fetching is paused"
@@ -86,6 +87,7 @@ def test_unbound_answers_from_its_cache_during_an_outage(lab):
     check_outage(lab, "unbound", "servfail", cached=8)
 
 
+@pytest.mark.variants
 def test_dnsmasq_answers_from_its_cache_during_an_outage(lab):
     check_outage(lab, "dnsmasq", "silent", cached=8)
 

@@ -179,6 +179,7 @@ def test_a_failure_is_no_change(lab: Lab) -> None:
     assert crawls[0].run() == [] and "page_suspect" not in crawls[0].warnings
 
 
+@pytest.mark.variants
 def test_many_pages_with_one_text_are_withheld(lab: Lab) -> None:
     healthy = {f"/{number}": page(product(f"item {number}")) for number in range(8)}
     site = serve(lab, healthy)

@@ -217,6 +217,7 @@ def disturb(crawl: Crawl, shop: Shop, rng: random.Random, number: int) -> list[I
     return crawl.run(flag="--resume" if number % 3 else "--state", code=None)
 
 
+@pytest.mark.variants
 def test_ten_passes_with_kills_and_outages(lab: Lab) -> None:
     for seed in range(5 if lab.options.full else 1):
         for is_keyed in (False, True):
@@ -240,6 +241,7 @@ def test_ten_passes_with_kills_and_outages(lab: Lab) -> None:
             assert all(f"costs {price}." in texts[url] for url, price in shop.products().items()), seed
 
 
+@pytest.mark.variants
 def test_python_doc(lab: Lab) -> None:
     if not PYTHON_DOC.is_dir():
         raise Skip("python3-doc is not installed: run scripts/bootstrap --test")

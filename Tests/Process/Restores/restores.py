@@ -270,6 +270,7 @@ def check_retention(lab: Lab, destination: Any, env: dict[str, str]) -> None:
     mocra(lab, "restore", destination, "--data-dir", "last", env=env)
 
 
+@pytest.mark.variants
 def test_a_directory_expires_only_its_own_backups(lab: Lab) -> None:
     check_retention(lab, lab.directory / "backups", {})
 

@@ -308,6 +308,7 @@ def test_sqlite(lab: Lab) -> None:
     site.check(sqlite_items(lab.directory / f"new/pages/{run}.db"))
 
 
+@pytest.mark.variants
 def test_mariadb(lab: Lab) -> None:
     server = MariaDB(lab)
     server.add_user("reader", "SELECT ON crawl.*")
@@ -365,6 +366,7 @@ def test_mariadb(lab: Lab) -> None:
     assert not server.query("SHOW TABLES FROM crawl LIKE 'plain'")
 
 
+@pytest.mark.variants
 def test_redis(lab: Lab) -> None:
     server = Redis(lab)
     server.call("SET", "text", "x")
@@ -416,6 +418,7 @@ def test_redis(lab: Lab) -> None:
     check_hang(lab, server, "redis")
 
 
+@pytest.mark.variants
 def test_mqtt(lab: Lab) -> None:
     server = Mosquitto(lab)
     cases = connection_cases(server, "mqtt", "Not authorized", "not trusted")

@@ -53,6 +53,7 @@ def check_against_lines(lab: Lab, *names: str) -> list[Item]:
     return items
 
 
+@pytest.mark.variants
 def test_encoder(lab: Lab) -> None:
     convert = parquet_encoder.Converter(lab.directory)
     for check in parquet_encoder.CHECKS:
@@ -233,6 +234,7 @@ def test_kills_across_row_groups(lab: Lab) -> None:
     assert pq.read_metadata(lab.directory / "items.parquet").num_row_groups == 5
 
 
+@pytest.mark.variants
 def test_rotation_through_kills(lab: Lab) -> None:
     site = serve_items(lab, generate(seed=8, count=1500), 10)
     for stale in ("items-00090.parquet", "items-00091.parquet.partial"):
@@ -300,6 +302,7 @@ def test_bad_destinations(lab: Lab) -> None:
     assert all(text in done.stdout + done.stderr for text in ("{run}", "1 kB to 500 GB", "batch")), done
 
 
+@pytest.mark.variants
 def test_sharded_run_through_a_kill(lab: Lab) -> None:
     web = Web(lab, hosts=8, pages=40)
     sinks = [{"type": "parquet", "path": "{directory}/{module}-{run}.parquet"}]

@@ -198,6 +198,7 @@ def test_saved_files(lab: Lab) -> None:
     assert not gateway.refusals
 
 
+@pytest.mark.variants
 def test_kills(lab: Lab) -> None:
     gateway = Gateway(lab)
     check_kills(lab, gateway, gateway.store, pages=150, kills=3)

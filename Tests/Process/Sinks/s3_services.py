@@ -39,6 +39,7 @@ def check_nested_names(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
     assert [store.get(bucket, keys[path]).decode() for path in paths] == paths
 
 
+@pytest.mark.variants
 def test_no_saved_file_is_below_another(lab: Lab) -> None:
     gateway = Gateway(lab)
     check_nested_names(lab, gateway, gateway.store)
