@@ -18,12 +18,12 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
-import threading
 import time
 from pathlib import Path
 
 import pytest
 from harness import MOCRA
+from serving import Reply, Server
 
 HERE = Path(__file__).resolve().parent
 # Stored URLs include the address, so it is fixed, and one that nothing else is likely to use.
@@ -52,16 +52,16 @@ nodes = [{{ key = "item", follow = ["css:a"], fields.title = {{ css = "title", r
 cookies_by_path = {}
 
 
-class Shop(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        cookies_by_path[self.path] = self.headers["Cookie"]
+class Shop:
+    is_recording = False
+
+    def respond(self, request):
+        cookies_by_path[request.path] = request.headers["Cookie"]
         page = "".join(f"<a href={path}>item</a>" for path in PAGES)
-        if not self.server.is_recording or self.path != BROKEN or not Path("node").exists():
-            page = f"<title>={self.path}</title>{page}"
-        cookie = "Set-Cookie: cart=7; Path=/\r\n" if self.path == PAGES[0] else ""
-        status = "200 OK" if self.path in PAGES else "404 Not Found"
-        with contextlib.suppress(ConnectionError):
-            self.wfile.write(f"HTTP/1.0 {status}\r\nContent-Type: text/html\r\n{cookie}\r\n{page}".encode())
+        if not self.is_recording or request.path != BROKEN or not Path("node").exists():
+            page = f"<title>={request.path}</title>{page}"
+        cookie = {"Set-Cookie": "cart=7; Path=/"} if request.path == PAGES[0] else {}
+        return Reply(page, "text/html", 200 if request.path in PAGES else 404, cookie)
 
 
 def mocra(command, check=True):
@@ -109,12 +109,10 @@ def shop(lab):
     """Serves the site, and enters the test's directory. Two checkouts take turns at the fixed address."""
     with open(os.open(tempfile.gettempdir() + "/mocra-stored-data.lock", os.O_CREAT, 0o644)) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        server = http.server.ThreadingHTTPServer((ADDRESS, 18000), Shop)
-        with server, contextlib.chdir(lab.directory):
-            server.is_recording = False
-            threading.Thread(target=server.serve_forever, daemon=True).start()
-            yield server
-            server.shutdown()
+        shop = Shop()
+        server = Server(shop.respond, ADDRESS, 18000, keep_alive=False)
+        with contextlib.closing(server), contextlib.chdir(lab.directory):
+            yield shop
 
 
 @pytest.mark.slow

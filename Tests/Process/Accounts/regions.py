@@ -1,9 +1,7 @@
 """Two regions of one node each."""
 
-import http.server
 import json
 import socket
-import threading
 from typing import Any
 
 from Accounts.support import (
@@ -19,6 +17,7 @@ from Accounts.support import (
     wait_until,
     write_directory,
 )
+from serving import Reply, Request
 
 
 def two_regions(lab: Lab) -> tuple[Node, Node, Config]:
@@ -38,27 +37,12 @@ def serve(lab: Lab, replies: dict[str, tuple[int, Config, Any]]) -> tuple[str, l
     """A server with fixed responses by path. Returns its address and the paths that were requested."""
     requested: list[str] = []
 
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            requested.append(self.path)
-            self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            status, headers, value = replies[self.path]
-            body = json.dumps(value).encode()
-            self.send_response(status)
-            for name, text in (headers | {"Content-Length": len(body)}).items():
-                self.send_header(name, str(text))
-            self.end_headers()
-            self.wfile.write(body)
+    def respond(request: Request) -> Reply:
+        requested.append(request.path)
+        status, headers, value = replies[request.path]
+        return Reply(json.dumps(value), None, status, headers)
 
-        do_POST = do_GET
-
-        def log_message(self, *_: Any) -> None:
-            pass
-
-    server = http.server.HTTPServer(("127.0.0.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
-    return f"http://127.0.0.1:{server.server_port}", requested
+    return lab.serve(respond, keep_alive=False).base_url, requested
 
 
 def test_regions_route_and_report(lab: Lab) -> None:

@@ -7,12 +7,10 @@ import os
 import re
 import signal
 import subprocess
-import threading
 import time
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any
 
 from Bench.support import Lab, bench, free_port, measures, program, saved, wait_until
+from serving import Reply, Request
 
 SHORT = ("--loops", 1, "--rounds", 1, "--directory", ".")
 
@@ -35,40 +33,13 @@ def get(url: str, path: str, **headers: str) -> bytes:
 def saturated_origin(lab: Lab, status: int) -> str:
     """A stand-in for an origin that reports its only core as more than fully used."""
 
-    class Handler(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-        wbufsize = -1
+    def respond(request: Request) -> Reply:
+        if request.path.endswith("/"):
+            return Reply("<a href=0/>0</a><a href=1/>1</a>", "text/html", status)
+        totals = {"cpu_seconds": 4 * time.monotonic(), "cores": 1, "page_kib": 1, "pages": 1, "bytes": 1024}
+        return Reply(json.dumps(totals), "text/html")
 
-        def do_GET(self) -> None:
-            totals = {
-                "cpu_seconds": 4 * time.monotonic(),
-                "cores": 1,
-                "page_kib": 1,
-                "pages": 1,
-                "bytes": 1024,
-            }
-            is_page = self.path.endswith("/")
-            body = "<a href=0/>0</a><a href=1/>1</a>" if is_page else json.dumps(totals)
-            self.send_response(status if is_page else 200)
-            self.send_header("Content-Type", "text/html")
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body.encode())
-
-        def log_message(self, *_: Any) -> None:
-            pass
-
-    class Server(ThreadingHTTPServer):
-        request_queue_size = 256
-
-        def handle_error(self, *_: Any) -> None:
-            """The crawler is killed with requests in flight."""
-
-    server = Server(("127.0.0.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-    lab.callback(server.server_close)
-    lab.callback(server.shutdown)
-    return f"127.0.0.1:{server.server_port}"
+    return f"127.0.0.1:{lab.serve(respond).port}"
 
 
 def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -> None:

@@ -9,10 +9,9 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any
 
 from Bench.support import Lab, Skip, bench, free_port, measures, saved, wait_until
+from serving import Reply, Request
 
 SHORT = ("--connections", 2, "--seconds", 0.4, "--warmup", 0, "--json")
 
@@ -23,33 +22,13 @@ class Server:
     def __init__(self, lab: Lab, script: Callable[[int], int | None] = lambda _: 200) -> None:
         self.requests: list[tuple[str, str, str | None, bytes]] = []
         numbers = itertools.count()
-        requests = self.requests
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
+        def respond(request: Request) -> Reply | None:
+            self.requests.append((request.method, request.path, request.headers["X-Token"], request.body))
+            status = script(next(numbers))
+            return None if status is None else Reply(type=None, status=status)
 
-            def do_GET(self) -> None:
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                requests.append((self.command, self.path, self.headers["X-Token"], body))
-                if (status := script(next(numbers))) is None:
-                    self.close_connection = True
-                    return
-                self.send_response(status)
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-            do_POST = do_PUT = do_GET
-
-            def log_message(self, *_: Any) -> None:
-                pass
-
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        # The client aborts requests that time out.
-        server.handle_error = lambda *_: None
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        lab.callback(server.server_close)
-        lab.callback(server.shutdown)
-        self.url = f"http://127.0.0.1:{server.server_port}"
+        self.url = lab.serve(respond).base_url
 
 
 def test_error_statuses_fail_the_run(lab: Lab) -> None:

@@ -13,7 +13,7 @@ from Browser.scripted import (
     FAST,
     Lab,
     Reply,
-    Seen,
+    Request,
     Site,
     browser,
     browsers_of,
@@ -57,7 +57,7 @@ def test_kills(lab: Lab) -> None:
     kills, chance = lab.options.kills, random.Random(lab.options.seed or 1)
     count = 12 * kills
 
-    def api(seen: Seen) -> Reply:
+    def api(seen: Request) -> Reply:
         number = int(seen.path.partition("?")[2])
         children = [child for child in range(3 * number + 1, 3 * number + 4) if child < count]
         return data(f"<h1>{number}</h1>" + "".join(f"<a href=/{child}>link</a>" for child in children))

@@ -11,8 +11,8 @@ from Browser.scripted import (
     Item,
     Lab,
     Reply,
+    Request,
     Route,
-    Seen,
     Site,
     browser,
     browsers_of,
@@ -56,7 +56,7 @@ def test_rules_for_a_pages_requests(lab: Lab) -> None:
     other = Site(lab, {"/robots.txt": Reply("User-agent: *\nDisallow: /private", "text/plain")}, "127.0.0.2")
     lock, overlaps, statuses = threading.Lock(), [], iter([429])
 
-    def slow(seen: Seen) -> Reply:
+    def slow(seen: Request) -> Reply:
         if not lock.acquire(blocking=False):
             overlaps.append(seen)
             return data({})

@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import pytest
-from Browser.scripted import Item, Lab, Reply, Seen, Site, Skip, crawl, data, module, warnings
+from Browser.scripted import Item, Lab, Reply, Request, Site, Skip, crawl, data, module, warnings
 
 pytestmark = [pytest.mark.slow, pytest.mark.browser]
 
@@ -33,7 +33,7 @@ def serve(lab: Lab, html: str, root: Path, *files: str) -> Site:
     if not all((root / name).exists() for name in files):
         raise Skip(f"{root / files[-1]} is missing: run scripts/bootstrap --full and the part browser")
 
-    def file(seen: Seen) -> Reply:
+    def file(seen: Request) -> Reply:
         kind = "text/css" if seen.path.endswith(".css") else "text/javascript"
         text = (root / seen.path.lstrip("/")).read_text()
         return Reply(text, kind + "; charset=utf-8", headers={"Cache-Control": "max-age=600"})

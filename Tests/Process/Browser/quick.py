@@ -12,7 +12,7 @@ from Browser.scripted import (
     HEADING,
     Lab,
     Reply,
-    Seen,
+    Request,
     Site,
     Skip,
     browser,
@@ -37,7 +37,7 @@ def test_client_side_routing(lab: Lab) -> None:
         });"""
     code = Reply(script, "text/javascript", headers={"Cache-Control": "max-age=600"})
 
-    def api(seen: Seen) -> Reply:
+    def api(seen: Request) -> Reply:
         path = seen.path.partition("?")[2]
         return data({"title": f"é {path}", "links": ["/a", "/old", "/moved"] if path == "/" else []})
 
@@ -71,7 +71,7 @@ def test_scroll_more_and_shadow_dom(lab: Lab) -> None:
         more.onclick = event => event.isTrusted && load();
         load();"""
 
-    def rows(seen: Seen) -> Reply:
+    def rows(seen: Request) -> Reply:
         first = 3 * int(seen.path.partition("?")[2])
         return data({"rows": [first, first + 1, first + 2]})
 
@@ -145,7 +145,7 @@ def test_python_documentation_search(lab: Lab) -> None:
     if not os.path.exists(root):
         raise Skip("python3-doc is not installed: run scripts/bootstrap --test")
 
-    def file(seen: Seen) -> Reply:
+    def file(seen: Request) -> Reply:
         path = root / seen.path.partition("?")[0].lstrip("/")
         types = {
             ".js": "text/javascript",

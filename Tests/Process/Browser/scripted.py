@@ -3,43 +3,21 @@
 import json
 import os
 import subprocess
-import sys
-import threading
-import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
-from email.message import Message
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 from harness import Lab, Skip, site_module, toml, wait_until
+from serving import Reply, Request, Server
 
-__all__ = ["Lab", "Skip", "site_module", "wait_until"]
+__all__ = ["Lab", "Reply", "Request", "Skip", "site_module", "wait_until"]
 
 SHELL = "/usr/lib/chromium/chromium-headless-shell"
 FULL = "/usr/lib/chromium/chromium"
 Item = dict[str, Any]
 
 
-@dataclass
-class Reply:
-    body: str = ""
-    type: str = "text/html; charset=utf-8"
-    status: int = 200
-    headers: dict[str, str] = field(default_factory=dict)
-
-
-@dataclass
-class Seen:
-    method: str
-    path: str
-    headers: Message
-    body: bytes
-    at: float
-
-
-Route = Reply | Callable[[Seen], Reply]
+Route = Reply | Callable[[Request], Reply]
 
 
 def page(script: str, body: str = "<div id=app></div>") -> Reply:
@@ -47,58 +25,27 @@ def page(script: str, body: str = "<div id=app></div>") -> Reply:
 
 
 def data(value: Any, **headers: str) -> Reply:
+    headers = {name.replace("_", "-"): text for name, text in headers.items()}
     return Reply(json.dumps(value), "application/json", headers=headers)
 
 
-class Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-    server: "Site"
-
-    def do_GET(self) -> None:
-        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        seen = Seen(self.command, self.path, self.headers, body, time.monotonic())
-        self.server.requests.append(seen)
-        route = self.server.routes.get(self.path.partition("?")[0], self.server.fallback)
-        reply = route(seen) if callable(route) else route
-        content = reply.body.encode()
-        self.send_response(reply.status)
-        for name, value in {
-            "Content-Type": reply.type,
-            "Content-Length": len(content),
-            **reply.headers,
-        }.items():
-            self.send_header(name.replace("_", "-"), str(value))
-        self.end_headers()
-        self.wfile.write(content)
-
-    do_POST = do_OPTIONS = do_GET
-
-    def log_message(self, format: str, *arguments: Any) -> None:
-        pass
-
-
-class Site(ThreadingHTTPServer):
-    request_queue_size = 128
-
+class Site(Server):
     def __init__(self, lab: Lab, routes: dict[str, Route], host: str = "127.0.0.1") -> None:
         if not os.path.exists(SHELL):
             raise Skip("chromium-headless-shell is not installed: run scripts/bootstrap --test")
-        super().__init__((host, 0), Handler)
         self.routes = routes
         self.fallback: Route = Reply("Not found", status=404)
-        self.requests: list[Seen] = []
-        self.url = f"http://{host}:{self.server_port}"
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-        lab.callback(self.server_close)
-        lab.callback(self.shutdown)
+        self.requests: list[Request] = []
+        super().__init__(self.respond, host)
+        self.url = self.base_url
+        lab.callback(self.close)
 
-    def handle_error(self, request: Any, client_address: Any) -> None:
-        """Clients are killed on purpose."""
-        if not isinstance(sys.exception(), ConnectionError):
-            super().handle_error(request, client_address)
+    def respond(self, request: Request) -> Reply:
+        self.requests.append(request)
+        route = self.routes.get(request.path.partition("?")[0], self.fallback)
+        return route(request) if callable(route) else route
 
-    def seen(self, path: str) -> list[Seen]:
+    def seen(self, path: str) -> list[Request]:
         return [seen for seen in self.requests if seen.path.partition("?")[0] == path]
 
 

@@ -9,10 +9,8 @@ import signal
 import socket
 import ssl
 import subprocess
-import threading
 import time
 from pathlib import Path
-from typing import Any
 
 from harness import (
     KEY,
@@ -28,6 +26,7 @@ from harness import (
     wait_until,
 )
 from Queues.brokers import NATS
+from serving import Reply, Request
 
 WRONG_USE = 2
 EXPIRY = "mocra_certificate_expiry_timestamp_seconds"
@@ -268,21 +267,12 @@ def test_log_levels_and_formats(lab: Lab) -> None:
 
 
 def collector(lab: Lab, spans: list[Config]) -> str:
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            export = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            spans.extend(s for r in export["resourceSpans"] for c in r["scopeSpans"] for s in c["spans"])
-            self.send_response(200)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
+    def collect(request: Request) -> Reply:
+        export = json.loads(request.body)
+        spans.extend(s for r in export["resourceSpans"] for c in r["scopeSpans"] for s in c["spans"])
+        return Reply(type=None)
 
-        def log_message(self, *_: Any) -> None:
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
-    return f"http://127.0.0.1:{server.server_port}"
+    return lab.serve(collect, keep_alive=False).base_url
 
 
 def test_traces(lab: Lab) -> None:

@@ -3,7 +3,7 @@
 The nodes are the program ModuleNode, which must be beside MOCRA.
 """
 
-import http.server
+import functools
 import json
 import re
 import shutil
@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from harness import Cluster, Config, Lab, Node, Skip, free_port, wait_until
+from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
 HOSTS, PAGES = 12, 6
@@ -32,36 +33,15 @@ class Shop:
         self.login_gate.set()
         lab.callback(self.login_gate.set)
         self.reset()
-        shop = self
+        for host, address in enumerate(self.addresses):
+            lab.serve(functools.partial(self.reply, host), address, self.port, keep_alive=False)
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self) -> None:
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-                host = shop.addresses.index(self.server.server_address[0])
-                with shop.lock:
-                    status, cookie, text = shop.respond(host, self.path, self.headers, body)
-                if self.path == "/login":
-                    shop.login_gate.wait()
-                self.send_response(status)
-                if cookie:
-                    self.send_header("Set-Cookie", cookie)
-                self.send_header("Content-Type", "text/html")
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text.encode())
-
-            do_POST = do_GET
-
-            def log_message(self, *_: object) -> None:
-                pass
-
-        servers = [
-            http.server.ThreadingHTTPServer((address, self.port), Handler) for address in self.addresses
-        ]
-        for server in servers:
-            threading.Thread(target=server.serve_forever, args=[0.05]).start()
-            lab.callback(server.server_close)
-            lab.callback(server.shutdown)
+    def reply(self, host: int, request: Request) -> Reply:
+        with self.lock:
+            status, cookie, text = self.respond(host, request.path, request.headers, request.body.decode())
+        if request.path == "/login":
+            self.login_gate.wait()
+        return Reply(text, "text/html", status, {"Set-Cookie": cookie} if cookie else {})
 
     def reset(self) -> None:
         self.passwords: list[str] = []

@@ -1,6 +1,5 @@
 """Sitemaps, and redirects of seed URLs and of robots.txt, work across shards."""
 
-import http.server
 import itertools
 import json
 import threading
@@ -8,25 +7,23 @@ import time
 
 import pytest
 from harness import Lab, Node, site_module
+from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
 DELAY_MS = 300
 BLOGS = [f"blog{number}.localhost" for number in range(8)]
 
 
-class Sites(http.server.ThreadingHTTPServer):
+class Sites:
     """A brand redirects to its shop, to which the blogs link. Their robots.txt files share another host."""
 
     def __init__(self, lab: Lab) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
         self.is_shop_visited = threading.Event()
         self.rules_times: list[float] = []
-        threading.Thread(target=self.serve_forever, args=[0.05]).start()
-        lab.callback(self.server_close)
-        lab.callback(self.shutdown)
+        self.port = lab.serve(self.reply, keep_alive=False).port
 
     def url(self, host: str, path: str = "/") -> str:
-        return f"http://{host}:{self.server_port}{path}"
+        return f"http://{host}:{self.port}{path}"
 
     def respond(self, host: str, path: str) -> tuple[int, str]:
         """Returns a status, and a location or a body."""
@@ -54,18 +51,11 @@ class Sites(http.server.ThreadingHTTPServer):
             f'<h1>blog</h1><a href="/private"></a><a href="{self.url("shop.brand.localhost", "/" + host)}">',
         )
 
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self) -> None:
-        status, text = self.server.respond(self.headers["Host"].partition(":")[0], self.path)
-        self.send_response(status)
-        self.send_header(*(("Location", text) if status == 301 else ("Content-Type", "text/html")))
-        self.send_header("Content-Length", str(len(text)))
-        self.end_headers()
-        self.wfile.write(text.encode())
-
-    def log_message(self, *_: object) -> None:
-        pass
+    def reply(self, request: Request) -> Reply:
+        status, text = self.respond(request.host, request.path)
+        if status == 301:
+            return Reply(text, None, status, {"Location": text})
+        return Reply(text, "text/html", status)
 
 
 def item_urls(nodes: list[Node]) -> list[str]:

@@ -102,15 +102,7 @@ def tls_site(lab: Lab, pages: dict[str, Reply]) -> Site:
     subprocess.run(["openssl", *request.split(), *names], cwd=lab.directory, check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(lab.directory / "ca.pem", lab.directory / "site.key")
-    site = Site(lab, pages)
-    accept = site.get_request
-
-    def accept_tls() -> tuple[Any, Any]:
-        connection, address = accept()
-        return context.wrap_socket(connection, server_side=True), address
-
-    site.get_request, site.handle_error = accept_tls, lambda *_: None
-    return site
+    return Site(lab, pages, tls=context)
 
 
 def own_address() -> str:
@@ -135,7 +127,7 @@ def test_every_entrance_takes_the_same_options(lab: Lab) -> None:
     site, secure = site_on_port(lab, {"/": page}, address, 80), tls_site(lab, {"/": page})
     proxy, seen = Site(lab, {"http://proxied.test/": sites.article("proxies")}), record_headers(site)
     resolver = Resolver(lab, {"plain.test": address, "proxied.test": address, "secure.test": "127.0.0.1"})
-    secure_url = f"https://secure.test:{secure.server_port}/"
+    secure_url = f"https://secure.test:{secure.port}/"
     local = ("--allow-private", "--dns-server", resolver.server, *NO_RETRIES)
     write(lab, "settings.toml", '[download_config]\naddress_policy = "any"\ncontact = "file.example"\n')
     write(lab, "cookies.txt", "plain.test\tFALSE\t/\tFALSE\t0\tsaved\t2\n")

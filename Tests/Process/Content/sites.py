@@ -1,32 +1,18 @@
-"""A scripted web server, and helpers that the content, file and link tests share."""
+"""A site of fixed pages, and helpers that the content, file and link tests share."""
 
 import json
 import subprocess
-import sys
-import threading
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from harness import Lab, Skip, wait_until
+from serving import Reply, Request, Server
 
-__all__ = ["Lab", "Skip", "wait_until"]
+__all__ = ["Lab", "Reply", "Skip", "wait_until"]
 
 FAST = ("--allow-private", "--delay", "0", "--disk-reserve", "0", "--loops", "2")
 Item = dict[str, Any]
-
-
-@dataclass
-class Reply:
-    """A function as the body yields its pieces. Only `length` then sets Content-Length."""
-
-    body: bytes | str | Callable[[], Iterable[bytes]] = b""
-    type: str = "text/html; charset=utf-8"
-    status: int = 200
-    headers: dict[str, str] = field(default_factory=dict)
-    length: int | None = None
 
 
 def redirect(target: str) -> Reply:
@@ -47,49 +33,22 @@ def article(topic: str, head: str = "", more: str = "") -> Reply:
     )
 
 
-class Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-    server: "Site"
+class Site(Server):
+    """Each of `observers` is called with each request before its response, which it may delay."""
 
-    def do_GET(self) -> None:
-        self.server.requests.append((self.path, self.headers.get("Cookie")))
-        reply = self.server.pages.get(self.path, Reply("Not found", status=404))
-        body = reply.body.encode() if isinstance(reply.body, str) else reply.body
-        length = len(body) if isinstance(body, bytes) and reply.length is None else reply.length
-        self.send_response(reply.status)
-        for name, value in {"Content-Type": reply.type, **reply.headers}.items():
-            self.send_header(name, value)
-        if length is not None:
-            self.send_header("Content-Length", str(length))
-        self.end_headers()
-        sent = 0
-        for piece in [body] if isinstance(body, bytes) else body():
-            self.wfile.write(piece)
-            sent += len(piece)
-        self.close_connection = sent != length
-
-    def log_message(self, format: str, *arguments: Any) -> None:
-        pass
-
-
-class Site(ThreadingHTTPServer):
-    request_queue_size = 128
-
-    def __init__(self, lab: Lab, pages: dict[str, Reply], host: str = "127.0.0.1") -> None:
-        super().__init__((host, 0), Handler)
+    def __init__(self, lab: Lab, pages: dict[str, Reply], host: str = "127.0.0.1", **options: Any) -> None:
         self.pages = pages
         self.requests: list[tuple[str, str | None]] = []
-        self.url = f"http://{host}:{self.server_port}"
-        self.folder = f"{host}_{self.server_port}"
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-        lab.callback(self.server_close)
-        lab.callback(self.shutdown)
+        self.observers: list[Callable[[Request], object]] = []
+        super().__init__(self.respond, host, **options)
+        self.url, self.folder = self.base_url, f"{host}_{self.port}"
+        lab.callback(self.close)
 
-    def handle_error(self, request: Any, client_address: Any) -> None:
-        """Clients are killed on purpose."""
-        if not isinstance(sys.exception(), ConnectionError):
-            super().handle_error(request, client_address)
+    def respond(self, request: Request) -> Reply:
+        for observe in self.observers:
+            observe(request)
+        self.requests.append((request.path, request.headers.get("Cookie")))
+        return self.pages.get(request.path, Reply("Not found", status=404))
 
     @property
     def paths(self) -> list[str]:

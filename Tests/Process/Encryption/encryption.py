@@ -1,12 +1,10 @@
 """Encrypted directories hide their content, survive kills, convert both ways, and refuse bad keys."""
 
-import http.server
 import json
 import os
 import random
 import shutil
 import stat
-import threading
 import time
 from pathlib import Path
 
@@ -38,6 +36,7 @@ from Encryption.marked import (
     variables,
     wait_until,
 )
+from serving import Reply
 
 pytestmark = pytest.mark.encryption
 
@@ -335,19 +334,9 @@ def test_outputs_that_cannot_be_encrypted_are_refused(lab: Lab) -> None:
 
 
 def test_refused_items_are_encrypted_and_counted_on_resume(lab: Lab) -> None:
-    class Refusing(http.server.BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            self.rfile.read(int(self.headers["Content-Length"]))
-            self.send_error(422)
-
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = lab.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refusing))
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
+    refusing = lab.serve(lambda _: Reply("Unprocessable", status=422), keep_alive=False)
     web, state = MarkedWeb(lab, hosts=1, pages=7), lab.directory / "state"
-    flags = ["-o", f"http://127.0.0.1:{server.server_port}/", "--max-pages", "3"]
+    flags = ["-o", refusing.base_url + "/", "--max-pages", "3"]
     run(lab, *web.crawl(state, *flags), env=variables(new_key(lab)), code=4)
     summary = json.loads(run(lab, "crawl", "--resume", state, "--max-pages", "100", "--json", code=3)[0])
     assert [(w["code"], w["count"]) for w in summary["warnings"]] == [("items_refused", 7)]

@@ -28,6 +28,7 @@ from typing import Any, NamedTuple
 
 from origin import Origin
 from postgres import Postgres
+from serving import Script, Server
 
 ROOT = Path(__file__).resolve().parents[3]
 MOCRA = os.path.abspath(os.environ.get("MOCRA_TEST_BINARY") or ROOT / ".build/debug/mocra")
@@ -406,6 +407,11 @@ class Lab(contextlib.ExitStack):
         for _ in range(size):
             cluster.add()
         return cluster.start()
+
+    def serve(self, script: Script, host: str = "127.0.0.1", port: int = 0, **options: Any) -> Server:
+        server = Server(script, host, port, **options)
+        self.callback(server.close)
+        return server
 
     def origin(self, network: str = "127.0.1") -> Origin:
         origin = Origin(free_port(), network)

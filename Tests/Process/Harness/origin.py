@@ -4,12 +4,12 @@
 name works, so a test can give each run pages of its own.
 """
 
-import contextlib
-import http.server
-import socket
+import functools
 import threading
 import time
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+import serving
 
 
 class Request(NamedTuple):
@@ -19,57 +19,6 @@ class Request(NamedTuple):
     site: str
     # The source address.
     client: str
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-    server: Any
-
-    def handle(self) -> None:
-        # Tests kill nodes in the middle of a request.
-        with contextlib.suppress(OSError):
-            super().handle()
-
-    def do_GET(self) -> None:
-        origin: Origin = self.server.origin
-        parts = self.path.split("/")
-        status, body = 404, ""
-        if len(parts) == 4 and parts[2].isdigit() and parts[3].isdigit():
-            site, pages, page = parts[1], int(parts[2]), int(parts[3])
-            url = f"http://{self.headers['Host']}{self.path}"
-            origin.log.append(Request(time.monotonic(), url, site, self.client_address[0]))
-            if page > 0 and (gate := origin.gates.get(site)):
-                gate.wait()
-            time.sleep(origin.delay)
-            links = "".join(f'<a href="{n}">{n}</a>' for n in (2 * page + 1, 2 * page + 2) if n < pages)
-            status, body = 200, ("" if url in origin.broken else f"<h1>{site} {page}</h1>") + links
-        if (address := self.server.server_address[0]) in origin.failing:
-            origin.failed.add(address)
-            status, body = 500, ""
-        self.send_response(status)
-        self.send_header("Content-Type", "text/html")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body.encode())
-
-    def log_message(self, *_: Any) -> None:
-        pass
-
-
-class Server(http.server.ThreadingHTTPServer):
-    request_queue_size = 256
-
-    def server_bind(self) -> None:
-        # The inherited method also looks the address up in the DNS.
-        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self.socket.bind(self.server_address)
-
-    def serve(self) -> None:
-        """Accepts connections, without polling, until the socket is shut down."""
-        with self, contextlib.suppress(OSError):
-            while True:
-                self.process_request(*self.get_request())
 
 
 class Origin:
@@ -86,17 +35,33 @@ class Origin:
         self.failing: set[str] = set()
         self.failed: set[str] = set()
         self.gates: dict[str, threading.Event] = {}
-        self.servers: dict[int, Server] = {}
+        self.servers: dict[int, serving.Server] = {}
         self.lock = threading.Lock()
 
     def url(self, host: int, site: str = "site", pages: int = 1, page: int = 0) -> str:
         with self.lock:
             if host not in self.servers:
-                server: Any = Server((f"{self.network}.{host}", self.port), Handler)
-                server.origin = self
-                self.servers[host] = server
-                threading.Thread(target=server.serve, daemon=True).start()
+                address = f"{self.network}.{host}"
+                script = functools.partial(self.respond, address)
+                self.servers[host] = serving.Server(script, address, self.port)
         return f"http://{self.network}.{host}:{self.port}/{site}/{pages}/{page}"
+
+    def respond(self, address: str, request: serving.Request) -> serving.Reply:
+        parts = request.path.split("/")
+        status, body = 404, ""
+        if len(parts) == 4 and parts[2].isdigit() and parts[3].isdigit():
+            site, pages, page = parts[1], int(parts[2]), int(parts[3])
+            url = f"http://{request.headers['Host']}{request.path}"
+            self.log.append(Request(time.monotonic(), url, site, request.client))
+            if page > 0 and (gate := self.gates.get(site)):
+                gate.wait()
+            time.sleep(self.delay)
+            links = "".join(f'<a href="{n}">{n}</a>' for n in (2 * page + 1, 2 * page + 2) if n < pages)
+            status, body = 200, ("" if url in self.broken else f"<h1>{site} {page}</h1>") + links
+        if address in self.failing:
+            self.failed.add(address)
+            status, body = 500, ""
+        return serving.Reply(body, "text/html", status)
 
     def urls(self, host: int, site: str = "site", pages: int = 1) -> list[str]:
         """Every page that a crawl from `url` reaches."""
@@ -116,4 +81,4 @@ class Origin:
         for site in list(self.gates):
             self.release(site)
         for server in self.servers.values():
-            server.socket.shutdown(socket.SHUT_RDWR)
+            server.close()

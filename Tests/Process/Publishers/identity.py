@@ -24,7 +24,7 @@ from Publishers.support import (
     Lab,
     Origin,
     Reply,
-    Seen,
+    Request,
     archive,
     crawl,
     data,
@@ -66,7 +66,7 @@ class Verifier(HTTPSignatureKeyResolver):
         verifier = HTTPMessageVerifier(signature_algorithm=algorithms.ED25519, key_resolver=self)
         return verifier.verify(message, **expected)
 
-    def key_of(self, seen: Seen, form: str = "dictionary") -> str:
+    def key_of(self, seen: Request, form: str = "dictionary") -> str:
         """Verifies a request, and returns the id of its key."""
         (result,) = self.verify(seen, expect_tag="web-bot-auth")
         agent = '"signature-agent";key="sig1"' if form == "dictionary" else '"signature-agent"'

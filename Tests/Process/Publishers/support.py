@@ -2,15 +2,13 @@
 
 import gzip
 import json
-import time
 from collections.abc import Callable
 from email.message import Message
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from Content.sites import (
     FAST,
-    Handler,
     Reply,
     Site,
     crawl,
@@ -23,12 +21,14 @@ from Content.sites import (
     warnings,
 )
 from harness import Lab, Node, Skip, site_module, toml, wait_until
+from serving import Request
 
 __all__ = [
     "FAST",
     "Lab",
     "Node",
     "Reply",
+    "Request",
     "Skip",
     "crawl",
     "files_in",
@@ -49,37 +49,20 @@ RENDER = (
 )
 
 
-class Seen(NamedTuple):
-    method: str
-    url: str
-    headers: Message
-    at: float
-
-
-class Recorder(Handler):
-    server: "Origin"
-
-    def do_GET(self) -> None:
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.server.seen.append(
-            Seen(self.command, self.server.url + self.path, self.headers, time.monotonic())
-        )
-        if self.path in self.server.routes:
-            self.server.pages[self.path] = self.server.routes[self.path](self.headers)
-        super().do_GET()
-
-    do_POST = do_GET
-
-
 class Origin(Site):
     """A site that keeps its requests whole."""
 
     def __init__(self, lab: Lab, pages: dict[str, Reply], host: str = "127.0.0.1") -> None:
-        self.seen: list[Seen] = []
+        self.seen: list[Request] = []
         # The paths whose reply depends on the request's headers.
         self.routes: dict[str, Callable[[Message], Reply]] = {}
         super().__init__(lab, pages, host)
-        self.RequestHandlerClass = Recorder
+
+    def respond(self, request: Request) -> Reply:
+        self.seen.append(request)
+        if request.path in self.routes:
+            self.pages[request.path] = self.routes[request.path](request.headers)
+        return super().respond(request)
 
 
 def text(body: str) -> Reply:

@@ -150,7 +150,7 @@ def test_a_spider_gets_the_encoding_that_mocra_detects(lab):
         "/0": ("Мы продаём свежий чай и кофе с доставкой по всему городу. ", "cp1251"),
         "/1": ("これはおいしいお茶です。", "shift_jis"),
     }
-    replies = {path: Reply(text.encode(name) * 9, kind="text/html") for path, (text, name) in texts.items()}
+    replies = {path: Reply(text.encode(name) * 9, type="text/html") for path, (text, name) in texts.items()}
     url = site(lab, lambda request: replies[request.path]).url
     body = "def parse(self, response):\n    yield {'text': response.text}\n    yield response.follow('/1')\n"
     items = crawl(lab, write_spider(lab, body, url)).items

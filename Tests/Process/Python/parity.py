@@ -125,13 +125,13 @@ def test_sitemap(lab):
     def answer(request):
         if request.path == "/index.xml":
             rows = [("/products.xml.gz", ""), ("/other.xml", "")]
-            return Reply(sitemap("sitemapindex", "sitemap", rows), kind="application/xml")
+            return Reply(sitemap("sitemapindex", "sitemap", rows), type="application/xml")
         if request.path == "/other.xml":
-            return Reply(sitemap("urlset", "url", [("/product/9", "")]), kind="application/xml")
+            return Reply(sitemap("urlset", "url", [("/product/9", "")]), type="application/xml")
         if request.path == "/products.xml.gz":
             rows = [(f"/product/{n}", f"<lastmod>{2018 + n}-01-01</lastmod>") for n in range(5)]
             body = sitemap("urlset", "url", [*rows, ("/about/7", "")])
-            return Reply(gzip.compress(body), kind="application/x-gzip")
+            return Reply(gzip.compress(body), type="application/x-gzip")
         return product(request)
 
     url = site(lab, answer, robots="User-agent: *\nDisallow:\nSitemap: /index.xml\n").url
@@ -144,7 +144,7 @@ def test_errbacks(lab):
             time.sleep(2)
         if request.path == "/refresh":
             return page('<meta http-equiv="refresh" content="0; url=/status/201">')
-        return Reply("text", int(request.path.partition("/status/")[2] or 200))
+        return Reply("text", status=int(request.path.partition("/status/")[2] or 200))
 
     url = site(lab, answer).url
     handled = [("status/200", 200), ("status/410", 410), ("refresh", 201)]

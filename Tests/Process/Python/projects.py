@@ -57,7 +57,7 @@ def shop(lab, lists=2, before=lambda: None):
         if name == "2" and not request.raw_query:
             return page("busy")
         text = f"<h1>Tee {name}</h1><p class=price>{name}.5</p><li>grün</li>".encode("cp1252")
-        return Reply(gzip.compress(text), 200, {"Content-Encoding": "gzip"}, "text/html; charset=cp1252")
+        return Reply(gzip.compress(text), "text/html; charset=cp1252", headers={"Content-Encoding": "gzip"})
 
     server = site(lab, answer)
     elsewhere = server.url.replace("127.0.0.1", "localhost")
@@ -67,10 +67,10 @@ def shop(lab, lists=2, before=lambda: None):
 def feed(path, url):
     listed = "".join(f"<url><loc>{url}{one}</loc></url>" for one in ("/tea/4", "/list/0"))
     return {
-        "/teas.xml": Reply('<teas><tea name="Assam"/><tea name="Sencha"/></teas>', kind="text/xml"),
-        "/teas.csv": Reply("name\nAssam\nSencha\n", kind="text/csv"),
+        "/teas.xml": Reply('<teas><tea name="Assam"/><tea name="Sencha"/></teas>', type="text/xml"),
+        "/teas.csv": Reply("name\nAssam\nSencha\n", type="text/csv"),
         "/sitemap.xml.gz": Reply(
-            gzip.compress(f"<urlset>{listed}</urlset>".encode()), kind="application/gzip"
+            gzip.compress(f"<urlset>{listed}</urlset>".encode()), type="application/gzip"
         ),
     }.get(path)
 

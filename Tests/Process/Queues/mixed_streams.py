@@ -1,8 +1,6 @@
 """Streams with mixed traffic."""
 
 import json
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlsplit
 
 from Queues.streams import (
@@ -17,6 +15,7 @@ from Queues.streams import (
     wait_for_results,
     wait_until,
 )
+from serving import Reply
 
 
 def test_started_tasks_finish_before_new_ones_begin(lab):
@@ -77,32 +76,17 @@ def test_a_restart_keeps_a_blocked_tasks_result_and_a_hosts_share_of_the_backlog
 def test_a_result_follows_its_items_and_names_a_refusal(lab):
     accepted, outages = [], [503, 503]
 
-    class Hook(BaseHTTPRequestHandler):
-        def do_POST(self):
-            rows = [
-                json.loads(line) for line in self.rfile.read(int(self.headers["Content-Length"])).splitlines()
-            ]
-            status = 200
-            if self.path == "/items" and rows:
-                status = (
-                    outages.pop()
-                    if outages
-                    else 413
-                    if any(row["task_id"] == "large" or row["url"].endswith("/long/2/0") for row in rows)
-                    else 200
-                )
-            accepted.extend((self.path, row) for row in rows if status == 200)
-            self.send_response(status)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
+    def hook(request):
+        rows, status = [json.loads(line) for line in request.body.splitlines()], 200
+        if request.path == "/items" and rows:
+            if outages:
+                status = outages.pop()
+            elif any(row["task_id"] == "large" or row["url"].endswith("/long/2/0") for row in rows):
+                status = 413
+        accepted.extend((request.path, row) for row in rows if status == 200)
+        return Reply(type=None, status=status)
 
-        def log_message(self, *_):
-            pass
-
-    hook = ThreadingHTTPServer(("127.0.0.1", 0), Hook)
-    threading.Thread(target=hook.serve_forever, daemon=True).start()
-    lab.callback(hook.shutdown)
-    url = f"http://127.0.0.1:{hook.server_port}"
+    url = lab.serve(hook, keep_alive=False).base_url
     sinks = [{"type": "http", "name": name, "url": f"{url}/{name}"} for name in ("items", "results")]
     origin, node = lab.origin(), ready(stream_node(lab, {"sinks": sinks}))
     verdicts(node, [{"id": "small", "url": origin.url(1)}, {"id": "large", "url": origin.url(2)}])

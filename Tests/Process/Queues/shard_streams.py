@@ -4,10 +4,8 @@ Run it with a Python that has msgpack.
 """
 
 import contextlib
-import http.server
 import itertools
 import json
-import threading
 import time
 from collections import Counter
 from datetime import UTC, datetime
@@ -16,6 +14,7 @@ import pytest
 from harness import Cluster, wait_until
 from Queues.brokers import NATS, Kafka
 from Queues.streams import published, reload, result, send, stream_module, verdicts
+from serving import Reply
 from sharding import STOPPED, sharded, wait_balanced
 
 pytestmark = pytest.mark.queues
@@ -48,31 +47,13 @@ def redirector(lab, clients=None):
     `clients` gets the source address of the last request for each target.
     """
 
-    class Handler(http.server.BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
+    def redirect(request):
+        target = request.path.partition("?")[2]
+        if clients is not None:
+            clients[target] = request.client
+        return Reply(type=None, status=302, headers={"Location": target})
 
-        def handle(self):
-            # Tests kill nodes that have open connections.
-            with contextlib.suppress(OSError):
-                super().handle()
-
-        def do_GET(self):
-            target = self.path.partition("?")[2]
-            if clients is not None:
-                clients[target] = self.client_address[0]
-            self.send_response(302)
-            self.send_header("Location", target)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.2.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, args=[0.05]).start()
-    lab.callback(server.server_close)
-    lab.callback(server.shutdown)
-    return f"http://127.0.2.1:{server.server_port}/to?"
+    return lab.serve(redirect, "127.0.2.1").base_url + "/to?"
 
 
 def wait_for_results(broker, count, timeout=60):

@@ -9,12 +9,12 @@ import random
 import threading
 import time
 from collections import defaultdict
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from harness import Unreachable, merged, wait_until
 from Queues.brokers import NATS, Kafka
 from Queues.streams import ready, reload, stream_module
+from serving import Reply
 
 pytestmark = [pytest.mark.slow, pytest.mark.queues]
 
@@ -22,38 +22,27 @@ ACCOUNTS, HOSTS, ROUNDS, TASKS_PER_ROUND = 12, 16, 24, 40
 FAULTS = ["host", "sink", "reload", "cancel", "kill", "join", "host", "leave"]
 
 
-class Hook(BaseHTTPRequestHandler):
+class Sinks:
     """Takes results, and the items of tasks whose ids do not end in 7."""
 
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        rows = [json.loads(line) for line in body.splitlines(keepends=True) if line.endswith(b"\n")]
-        is_items, status = self.path == "/items", 200
-        if is_items and time.monotonic() < self.server.down_until:
-            status = 503
-        elif is_items and any(row["task_id"].endswith("7") for row in rows):
-            status = 413
-        for row in rows if status == 200 else []:
-            items = self.server.items[row["task_id"]]
+    def __init__(self, lab):
+        self.down_until, self.items, self.results = 0, defaultdict(set), defaultdict(list)
+        self.url = lab.serve(self.respond, keep_alive=False).base_url
+
+    def respond(self, request):
+        rows = [json.loads(line) for line in request.body.splitlines()]
+        is_items = request.path == "/items"
+        if is_items and time.monotonic() < self.down_until:
+            return Reply(type=None, status=503)
+        if is_items and any(row["task_id"].endswith("7") for row in rows):
+            return Reply(type=None, status=413)
+        for row in rows:
+            items = self.items[row["task_id"]]
             if is_items:
                 items.add(row["url"])
             else:
-                self.server.results[row["task_id"]].append(row | {"delivered": len(items)})
-        with contextlib.suppress(OSError):
-            self.send_response(status)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-def start_sinks(lab):
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Hook)
-    server.down_until, server.items, server.results = 0, defaultdict(set), defaultdict(list)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
-    return server
+                self.results[row["task_id"]].append(row | {"delivered": len(items)})
+        return Reply(type=None)
 
 
 class Faults:
@@ -63,7 +52,7 @@ class Faults:
 
     def join(self):
         self.joined += 1
-        url = f"http://127.0.0.1:{self.sinks.server_port}"
+        url = self.sinks.url
         config = {
             "modules": [stream_module()],
             "sinks": [
@@ -119,7 +108,7 @@ def check_results(task, results, origin, faults):
 
 
 def soak(lab, broker):
-    rng, origin, sinks = random.Random(lab.options.seed or 1), lab.origin(), start_sinks(lab)
+    rng, origin, sinks = random.Random(lab.options.seed or 1), lab.origin(), Sinks(lab)
     faults, tasks = Faults(lab, broker, origin, sinks, rng), []
     faults.join()
     faults.join()

@@ -6,7 +6,7 @@ import threading
 import time
 
 import pytest
-from Reachability.network import FAST, Crawl, Reply, Resolver, Site, read_items, run, sites, wait_until
+from Reachability.network import FAST, Crawl, Reply, Resolver, read_items, run, wait_until
 
 
 class Web:
@@ -14,26 +14,12 @@ class Web:
 
     def __init__(self, lab, names, serve):
         self.lab, self.requests = lab, []
-        web = self
 
-        class Handler(sites.Handler):
-            def do_GET(self):
-                host = self.headers["Host"].partition(":")[0]
-                web.requests.append((host, self.path))
-                reply = serve(host, self.path) or Reply(status=404)
-                self.send_response(reply.status)
-                body = reply.body.encode() if isinstance(reply.body, str) else reply.body
-                for name, value in {
-                    "Content-Type": reply.type,
-                    "Content-Length": len(body),
-                    **reply.headers,
-                }.items():
-                    self.send_header(name, value)
-                self.end_headers()
-                self.wfile.write(body)
+        def respond(request):
+            self.requests.append((request.host, request.path))
+            return serve(request.host, request.path) or Reply(status=404)
 
-        site = Site(lab, {})
-        site.RequestHandlerClass, self.port = Handler, site.server_port
+        self.port = lab.serve(respond).port
         self.flags = (*FAST, *Resolver(lab, dict.fromkeys(names, "127.0.0.1")).flags, "-o", "items.jsonl")
 
     def url(self, host, path="/"):

@@ -30,13 +30,9 @@ LIST = ("--list", "--allow-private", "--disk-reserve", "0", "--delay", "0", "-o"
 
 def serve_sites(lab, count, home):
     """`count` sites, each with its own address. Returns their server, and the flags of their crawl."""
-
-    class Busy(Site):
-        request_queue_size = 2048
-
-    server = Busy(lab, {"/": home}, "0.0.0.0")
+    server = Site(lab, {"/": home}, "0.0.0.0")
     resolver = Resolver(lab, {f"site{n}.test": f"127.1.{n // 250}.{n % 250 + 1}" for n in range(count)})
-    urls = [f"http://{name}:{server.server_port}/" for name in resolver.addresses]
+    urls = [f"http://{name}:{server.port}/" for name in resolver.addresses]
     return server, ("--from", write_list(lab, urls), *LIST, *resolver.flags)
 
 
@@ -59,7 +55,7 @@ def shape_link(port, mbit):
 def test_a_full_link_fails_no_site(lab):
     """The pages need 15 s of the link, which is five times their timeout."""
     server, flags = serve_sites(lab, 150, Reply("x" * 48_000))
-    shape_link(server.server_port, 4)
+    shape_link(server.port, 4)
     summary = json.loads(run(lab, "crawl", *flags, "--set", "download_config.timeout=3", "--json").stdout)
     assert outcomes(lab) == {200: 150}
     assert summary["limited_by"] == "link" and not summary["warnings"], summary
@@ -87,7 +83,7 @@ def test_a_full_nat_table_fails_no_site(lab):
     sets = (
         "set mappings { type ipv4_addr . inet_service; flags dynamic, timeout; size 30; gc-interval 100ms; }"
     )
-    ours, key = f"tcp dport {server.server_port}", "{ ip daddr . tcp sport }"
+    ours, key = f"tcp dport {server.port}", "{ ip daddr . tcp sport }"
     rules = f"""{ours} tcp flags syn add @mappings {key} accept
         {ours} tcp flags syn drop
         {ours} tcp flags & (fin | rst) != 0 delete @mappings {key}"""

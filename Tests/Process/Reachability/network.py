@@ -98,14 +98,8 @@ def named_sites(lab, count, pages=None):
 
 def site_on_port(lab, pages, host, port):
     """A `Site` on a fixed port, such as 80."""
-
-    class Fixed(Site):
-        def server_bind(self):
-            self.server_address = (host, port)
-            super().server_bind()
-
     try:
-        return Fixed(lab, pages, host)
+        return Site(lab, pages, host, port=port)
     except PermissionError:
         raise Skip(f"port {port} needs root") from None
 
@@ -113,13 +107,7 @@ def site_on_port(lab, pages, host, port):
 def record_headers(site):
     """Returns a list that gets the path and the headers of each request."""
     seen = []
-
-    class Recording(sites.Handler):
-        def do_GET(self):
-            seen.append((self.path, self.headers))
-            super().do_GET()
-
-    site.RequestHandlerClass = Recording
+    site.observers.append(lambda request: seen.append((request.path, request.headers)))
     return seen
 
 

@@ -172,7 +172,7 @@ def test_retry_failed_fetches_only_transient_failures(lab):
     unreadable = Site(lab, {"/": Reply("behind"), "/robots.txt": Reply(status=500)}, "127.0.3.1")
     resolver = Resolver(lab, {"late.test": "127.0.0.1"})
     resolver.failing.add("late.test")
-    late = f"http://late.test:{site.server_port}/"
+    late = f"http://late.test:{site.port}/"
     urls = [site.url + path for path in (*pages, "/gone", "/secret")]
     urls += [unreadable.url + "/", late, "http://unknown.test/"]
     run(lab, "crawl", *urls, *STRICT, *resolver.flags, "--state", "state", code=3)

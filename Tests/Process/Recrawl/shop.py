@@ -3,15 +3,14 @@
 import json
 import os
 import random
-import threading
 import time
 import zlib
 from collections.abc import Callable, Iterable
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
 from harness import Config, Lab, free_port
+from serving import Reply, Request
 
 Item = dict[str, Any]
 PER_PAGE = 4
@@ -34,33 +33,14 @@ class Shop:
         self.outage_prefix = "/"
         self.on_request: Callable[[str], None] = lambda _: None
         self.log: list[tuple[str, int, float]] = []
-        shop = self
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            wbufsize = 1 << 16
-
-            def do_GET(self) -> None:
-                shop.on_request(self.path)
-                status, headers, body = shop.respond(self.path, self.headers.get("If-None-Match"))
-                shop.log.append((self.path, status, time.time()))
-                self.send_response(status)
-                for name, value in (headers | {"Content-Length": str(len(body))}).items():
-                    self.send_header(name, value)
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_: Any) -> None:
-                pass
-
-        server = ThreadingHTTPServer((host, free_port()), Handler)
-        # A killed crawler resets its connections.
-        server.handle_error = lambda *_: None  # type: ignore[method-assign]
-        self.origin = f"http://{host}:{server.server_port}"
+        self.origin = lab.serve(self.reply, host, free_port()).base_url
         self.seed = self.origin + "/list/1"
-        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
-        lab.callback(server.server_close)
-        lab.callback(server.shutdown)
+
+    def reply(self, request: Request) -> Reply:
+        self.on_request(request.path)
+        status, headers, body = self.respond(request.path, request.headers.get("If-None-Match"))
+        self.log.append((request.path, status, time.time()))
+        return Reply(body, None, status, headers)
 
     def content(self, path: str) -> str | None:
         kind, _, number = path[1:].partition("/")

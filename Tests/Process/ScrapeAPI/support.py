@@ -6,7 +6,7 @@ import ssl
 import subprocess
 from typing import Any
 
-from Content.sites import Handler, Reply, Site, article, links, redirect
+from Content.sites import Reply, Site, article, links, redirect
 from harness import KEY, Config, Lab, Node, Skip, merged, wait_until
 
 __all__ = [
@@ -66,13 +66,7 @@ def chain(count: int) -> dict[str, Reply]:
 def record_headers(site: Site) -> dict[str, set[str]]:
     """The header names of all later requests, by path."""
     names: dict[str, set[str]] = {}
-
-    class Recorder(Handler):
-        def do_GET(self) -> None:
-            names.setdefault(self.path, set()).update(self.headers.keys())
-            super().do_GET()
-
-    site.RequestHandlerClass = Recorder
+    site.observers.append(lambda request: names.setdefault(request.path, set()).update(request.headers))
     return names
 
 
@@ -81,15 +75,7 @@ def untrusted(lab: Lab) -> str:
     lab.mocra("cluster", "certs", "--dir", lab.directory / "tls", "--cluster", "test", "site")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(lab.directory / "tls/site.pem", lab.directory / "tls/site.key")
-    site = Site(lab, {"/": links()})
-    accept = site.get_request
-
-    def accept_tls() -> tuple[Any, Any]:
-        connection, address = accept()
-        return context.wrap_socket(connection, server_side=True), address
-
-    site.get_request, site.handle_error = accept_tls, lambda *_: None
-    return site.url.replace("http:", "https:")
+    return Site(lab, {"/": links()}, tls=context).url
 
 
 class Served:

@@ -151,7 +151,7 @@ class Logins(Case):
             redirect("/welcome"),
             redirect("/signin"),
             refresh,
-            Reply("<title>Login</title>" + box, 403),
+            Reply("<title>Login</title>" + box, status=403),
         ):
             members = Members(lifetime=6)
 

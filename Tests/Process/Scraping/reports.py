@@ -34,7 +34,7 @@ class Reports(Case):
         self.assertEqual((len(run.items), self.unmatched(run)), (2, ["page --select i"]), run.log)
 
     def test_failed_select(self):
-        site = self.site(lambda request: Reply("[" * 2_000 + "]" * 2_000, kind="application/json"))
+        site = self.site(lambda request: Reply("[" * 2_000 + "]" * 2_000, type="application/json"))
         self.assertIn("selector_failed", self.crawl(site.url, "--select", "id=json:$.id").warnings)
 
     def test_follow_rel(self):
@@ -54,7 +54,7 @@ class Reports(Case):
 
     def test_fetch_writes_a_large_file(self):
         body = bytes(range(256)) * (48 << 10)
-        site = self.site(lambda request: Reply(body, kind="application/pdf"))
+        site = self.site(lambda request: Reply(body, type="application/pdf"))
         run = self.mocra("fetch", site.url, "--allow-private")
         self.assertEqual((run.code, run.output == body), (0, True), run.log)
         cut = self.mocra("fetch", site.url, "--allow-private", "--show", "body", "--show", "timing")

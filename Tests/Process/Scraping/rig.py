@@ -5,31 +5,22 @@ import os
 import re
 import subprocess
 import tempfile
-import threading
 import unittest
-from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 from harness import MOCRA
-
-
-@dataclass
-class Reply:
-    body: str | bytes = ""
-    status: int = 200
-    headers: dict = field(default_factory=dict)
-    kind: str = "text/html; charset=utf-8"
+from serving import Reply, Server
 
 
 def page(body, title="Page", encoding="utf-8", **headers):
     text = f"<!doctype html><title>{title}</title><body>{body}"
-    return Reply(text.encode(encoding), kind=f"text/html; charset={encoding}", headers=headers)
+    return Reply(text.encode(encoding), type=f"text/html; charset={encoding}", headers=headers)
 
 
 def data(value, **headers):
-    return Reply(json.dumps(value), kind="application/json", headers=headers)
+    return Reply(json.dumps(value), type="application/json", headers=headers)
 
 
 def redirect(target, status=302, cookie=None):
@@ -42,56 +33,32 @@ def rows(values):
 
 
 class Request:
-    def __init__(self, handler):
-        self.method, self.target, self.headers = handler.command, handler.path, handler.headers
-        self.path, self.raw_query = urlsplit(handler.path)[2:4]
-        self.body = handler.rfile.read(int(handler.headers.get("Content-Length", 0)))
-        self.cookies = dict(re.findall(r"(\w+)=([^;]*)", handler.headers.get("Cookie", "")))
+    def __init__(self, sent):
+        self.method, self.target, self.headers, self.body = sent.method, sent.path, sent.headers, sent.body
+        self.path, self.raw_query = urlsplit(sent.path)[2:4]
+        self.cookies = dict(re.findall(r"(\w+)=([^;]*)", sent.headers.get("Cookie", "")))
         self.query, self.form = dict(parse_qsl(self.raw_query)), self.fields("utf-8")
 
     def fields(self, encoding):
         return dict(parse_qsl(self.body.decode("latin-1"), keep_blank_values=True, encoding=encoding))
 
 
-class Site:
+class Site(Server):
     """`answer(request)` returns a Reply, or None for 404. `seen` has every request but robots.txt."""
 
     def __init__(self, answer, robots=None):
-        self.seen = seen = []
+        self.answer, self.robots, self.seen = answer, robots, []
+        super().__init__(self.respond)
+        self.url = self.base_url
 
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True
-
-            def serve(self):
-                request = Request(self)
-                if request.path == "/robots.txt":
-                    reply = robots and Reply(robots, kind="text/plain")
-                else:
-                    seen.append(request)
-                    reply = answer(request)
-                reply = reply or Reply("Not found", 404)
-                body = reply.body if isinstance(reply.body, bytes) else reply.body.encode()
-                self.send_response(reply.status)
-                for name, value in {"Content-Type": reply.kind, **reply.headers}.items():
-                    self.send_header(name, value)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            do_GET = do_POST = serve
-
-            def log_message(self, *arguments):
-                pass
-
-        self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.server.handle_error = lambda *arguments: None  # A killed crawl resets its connections.
-        self.url = f"http://127.0.0.1:{self.server.server_port}"
-        threading.Thread(target=self.server.serve_forever, args=(0.02,), daemon=True).start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
+    def respond(self, sent):
+        request = Request(sent)
+        if request.path == "/robots.txt":
+            reply = self.robots and Reply(self.robots, "text/plain")
+        else:
+            self.seen.append(request)
+            reply = self.answer(request)
+        return reply or Reply("Not found", status=404)
 
 
 @dataclass

@@ -1,12 +1,9 @@
 """JSON Lines, webhooks, Postgres and NATS."""
 
-import contextlib
 import json
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any
 
 from Queues import brokers
+from serving import Reply, Request, Server
 from Sinks.adapter import Adapter, Config, Item, Lab, free_port
 
 
@@ -23,25 +20,6 @@ class JSONLines(Adapter):
     def items(self, target: str) -> list[Item]:
         (path,) = self.lab.directory.glob(f"{target}*.jsonl")
         return [json.loads(line) for line in path.read_bytes().splitlines()]
-
-
-class WebhookHandler(BaseHTTPRequestHandler):
-    server: Any
-
-    def handle(self) -> None:
-        # Either side may be killed in the middle of a request.
-        with contextlib.suppress(OSError):
-            super().handle()
-
-    def do_POST(self) -> None:
-        size = int(self.headers["Content-Length"])
-        if len(body := self.rfile.read(size)) == size:
-            self.server.received.extend((self.path, json.loads(line)) for line in body.splitlines())
-            self.send_response(204)
-            self.end_headers()
-
-    def log_message(self, *_: Any) -> None:
-        pass
 
 
 class Webhook(Adapter):
@@ -65,13 +43,15 @@ class Webhook(Adapter):
         return [item for path, item in self.received if path == f"/{target}"]
 
     def kill(self) -> None:
-        self.server.shutdown()
-        self.server.server_close()
+        self.server.close()
 
     def start(self) -> None:
-        self.server: Any = ThreadingHTTPServer(("127.0.0.1", self.port), WebhookHandler)
-        self.server.received = self.received
-        threading.Thread(target=self.server.serve_forever, args=(0.02,), daemon=True).start()
+        # An open connection would outlive `kill`.
+        self.server = Server(self.receive, port=self.port, keep_alive=False)
+
+    def receive(self, request: Request) -> Reply:
+        self.received.extend((request.path, json.loads(line)) for line in request.body.splitlines())
+        return Reply(type=None, status=204)
 
 
 class Postgres(Adapter):

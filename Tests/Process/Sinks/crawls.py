@@ -7,10 +7,10 @@ import subprocess
 import tempfile
 import threading
 from collections.abc import Sequence
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+from serving import Reply, Request
 from Sinks.adapter import Item, Lab, wait_until
 
 FAST = ("--allow-private", "--delay", "0", "--robots", "ignore", "--disk-reserve", "0", "--loops", "1")
@@ -24,52 +24,30 @@ TITLES = [
 ]
 
 
-class Handler(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-    server: "Chain"
-
-    def handle(self) -> None:
-        # Tests kill crawls in the middle of a request.
-        with contextlib.suppress(OSError):
-            super().handle()
-
-    def do_GET(self) -> None:
-        site, page = self.server, int(self.path[1:])
-        with site.changed:
-            site.requested = max(site.requested, page)
-            site.changed.notify_all()
-            site.changed.wait_for(lambda: page < site.allowed)
-        title = html.escape(site.title(page))
-        link = f'<a href="/{page + 1}">next</a>' if page + 1 < site.pages else ""
-        text = f"<title>{title}</title><h1>{title}</h1><p>{site.paragraphs.get(page, '')}</p>{link}"
-        body = text.encode().replace("\ufffd".encode(), b"\xff")
-        self.send_response(200)
-        self.send_header("Content-Type", "text/html; charset=utf-8")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_: Any) -> None:
-        pass
-
-
-class Chain(ThreadingHTTPServer):
+class Chain:
     """Page N links to page N + 1. Only the first `allowed` pages respond."""
 
     def __init__(self, lab: Lab, pages: int, allowed: int | None = None) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
         self.pages, self.allowed = pages, pages if allowed is None else allowed
         self.paragraphs: dict[int, str] = {}
         self.requested = -1
         self.changed = threading.Condition()
-        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
-        lab.callback(self.server_close)
-        lab.callback(self.shutdown)
+        self.port = lab.serve(self.respond).port
         lab.callback(self.allow, pages)
 
+    def respond(self, request: Request) -> Reply:
+        page = int(request.path[1:])
+        with self.changed:
+            self.requested = max(self.requested, page)
+            self.changed.notify_all()
+            self.changed.wait_for(lambda: page < self.allowed)
+        title = html.escape(self.title(page))
+        link = f'<a href="/{page + 1}">next</a>' if page + 1 < self.pages else ""
+        text = f"<title>{title}</title><h1>{title}</h1><p>{self.paragraphs.get(page, '')}</p>{link}"
+        return Reply(text.encode().replace("\ufffd".encode(), b"\xff"))
+
     def url(self, page: int = 0) -> str:
-        return f"http://127.0.0.1:{self.server_port}/{page}"
+        return f"http://127.0.0.1:{self.port}/{page}"
 
     def title(self, page: int) -> str:
         return f"{page} {TITLES[page % len(TITLES)]}"

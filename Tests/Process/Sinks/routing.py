@@ -1,16 +1,15 @@
 """Named sinks: routing, their own settings, and the queues of modules."""
 
-import http.server
 import json
 import re
 import ssl
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
 from Cluster.operator_tools import make_certificate, series, write
 from harness import Config, Lab, Node, free_port, merged, site_module, wait_until
+from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
 
@@ -20,26 +19,14 @@ class Webhook:
     def __init__(self, lab: Lab, tls: ssl.SSLContext | None = None) -> None:
         self.items: list[Config] = []
         self.is_down, self.refusals = False, 0
-        webhook = self
+        self.url = lab.serve(self.receive, tls=tls, keep_alive=False).base_url + "/"
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_POST(self) -> None:
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                is_down = webhook.is_down
-                webhook.refusals += is_down
-                webhook.items += [] if is_down else [json.loads(line) for line in body.splitlines()]
-                self.send_response(503 if is_down else 204)
-                self.end_headers()
-
-            def log_message(self, *_: Any) -> None:
-                pass
-
-        server = http.server.ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
-        if tls:
-            server.socket = tls.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        lab.callback(server.shutdown)
-        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}/"
+    def receive(self, request: Request) -> Reply:
+        if self.is_down:
+            self.refusals += 1
+            return Reply(type=None, status=503)
+        self.items += [json.loads(line) for line in request.body.splitlines()]
+        return Reply(type=None, status=204)
 
     def sink(self, name: str, **keys: Any) -> Config:
         return {"type": "http", "name": name, "url": self.url, "retry_base_ms": 5, "retry_max_ms": 20, **keys}

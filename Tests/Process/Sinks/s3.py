@@ -3,7 +3,6 @@
 import csv
 import gzip
 import hashlib
-import http.server
 import io
 import json
 import os
@@ -16,6 +15,7 @@ from typing import Any
 from urllib.parse import quote
 
 import pytest
+import serving
 from harness import Cluster, Lab, site_module, wait_until
 from sharding import NATS, STOPPED, sharded, wait_balanced
 from Sinks.s3_servers import (
@@ -76,22 +76,11 @@ def urls(items: list[dict[str, Any]]) -> list[str]:
 def serve_files(lab: Lab, files: dict[str, bytes]) -> str:
     """Serves `files` by their paths, and a page that links to them all."""
 
-    class Files(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            body = files.get(self.path) or "".join(f'<a href="{path}">a</a>' for path in files).encode()
-            self.send_response(200)
-            self.send_header("Content-Type", "application/pdf" if self.path in files else "text/html")
-            self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
+    def respond(request: serving.Request) -> serving.Reply:
+        body = files.get(request.path) or "".join(f'<a href="{path}">a</a>' for path in files)
+        return serving.Reply(body, "application/pdf" if request.path in files else "text/html")
 
-        def log_message(self, *_: Any) -> None:
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Files)
-    threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
-    lab.callback(server.shutdown)
-    return f"http://127.0.0.1:{server.server_port}"
+    return lab.serve(respond, keep_alive=False).base_url
 
 
 def check_formats(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
