@@ -101,7 +101,7 @@ def test_circuit_breakers(lab: Lab) -> None:
     for _ in range(2):
         node.wait_for_run(acme.dispatch("strict", *broken), "limited")
     held = acme.dispatch("strict", origin.url(1))
-    node.wait_for_run(zeta.dispatch("strict", origin.url(1)), timeout=20)
+    node.wait_for_run(zeta.dispatch("strict", origin.url(1)))
     assert "circuit breaker" in node.run(held)["waits_for"]
     assert 'mocra_breaker_state{limit_id="strict",state="open"} 1' in node.get("/metrics")
     node.call("PUT", "/control/readiness/module:strict", {"state": "ready"})
@@ -227,7 +227,7 @@ def test_probes_report_a_full_disk(lab: Lab) -> None:
     with open(ballast, "wb", buffering=0) as file, contextlib.suppress(OSError):
         while file.write(bytes(1 << 20)):
             pass
-    wait_until("readiness to fail", lambda: node.request("GET", "/ready").status == 503, timeout=10)
+    wait_until("readiness to fail", lambda: node.request("GET", "/ready").status == 503)
     ready, health = node.request("GET", "/ready"), node.request("GET", "/health")
     assert (ready.status, health.status) == (503, 503), (ready.body, health.body)
     assert "is full" in ready.body["checks"]["disk"]["error"]

@@ -28,7 +28,7 @@ def check_locks(lab: Lab, node: Node) -> None:
     origin, acme, zeta = lab.origin(), Client(node, "acme"), Client(node, "zeta")
     first = node.wait_for_run(acme.dispatch("continuous", origin.url(1)), "running")["id"]
     second = acme.dispatch("continuous", origin.url(2))
-    node.wait_for_run(zeta.dispatch("continuous", origin.url(3)), "running", timeout=20)
+    node.wait_for_run(zeta.dispatch("continuous", origin.url(3)), "running")
     assert "lock" in node.run(second)["waits_for"]
     acme.call("POST", f"/runs/{first}/cancel")
     node.wait_for_run(second, "running")
@@ -51,7 +51,7 @@ def check_turns(lab: Lab, node: Node) -> None:
         node.wait_for_run(run, "running")
     late = zeta.dispatch("pages", origin.url(9))
     origin.release("first")
-    node.wait_for_run(late, timeout=20)
+    node.wait_for_run(late)
     node.wait_for_run(backlog[2], "running")
     assert node.run(backlog[3])["state"] == "queued"
 

@@ -193,7 +193,6 @@ def walk(victim: Victim, nodes: list[Node]) -> None:
             wait_until(
                 f"{route} to show the owner its data",
                 lambda route=route: any(reveals(Client(n, "acme"), route) == (200, True) for n in nodes),
-                timeout=20,
             )
         for intruder in (Client(node, "zeta") for node in nodes):
             if scope == "node":

@@ -19,6 +19,7 @@ class Sites:
 
     def __init__(self, lab: Lab) -> None:
         self.is_shop_visited = threading.Event()
+        lab.callback(self.is_shop_visited.set)
         self.rules_times: list[float] = []
         self.port = lab.serve(self.reply, keep_alive=False).port
 
@@ -45,7 +46,7 @@ class Sites:
         if host not in BLOGS:
             self.is_shop_visited.set()
             return 200, "<h1>shop</h1>"
-        self.is_shop_visited.wait(20)
+        self.is_shop_visited.wait()
         return (
             200,
             f'<h1>blog</h1><a href="/private"></a><a href="{self.url("shop.brand.localhost", "/" + host)}">',

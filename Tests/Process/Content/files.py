@@ -219,7 +219,11 @@ def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
             time.sleep(0.1)
             yield b"x"
 
-    pages = {"/file": Reply(trickle, BINARY, length=30), "/page": Reply(trickle, length=30)}
+    def endless() -> Iterable[bytes]:
+        while True:
+            yield from trickle()
+
+    pages = {"/file": Reply(trickle, BINARY, length=30), "/page": Reply(endless, length=100_000)}
     site = Site(lab, pages | {"/": links(*pages, "/cut"), "/cut": Reply("short", BINARY, length=100)})
     flags = ("--set", "download_config.timeout=2", "--set", "crawler.request_max_retries=0")
     items, _ = crawl(lab, site, "--save", "files", "--concurrency", "4", *flags)

@@ -1,6 +1,7 @@
 """Encrypted directories hide their content, survive kills, convert both ways, and refuse bad keys."""
 
 import json
+import math
 import os
 import random
 import shutil
@@ -146,6 +147,7 @@ def test_kills_lose_nothing(lab: Lab) -> None:
 
 def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
     web, key, chance = MarkedWeb(lab, hosts=2, pages=60), new_key(lab), random.Random(7)
+    web.limit = 20
     node = marked_node(lab, "node", web, None, {"politeness": {"delay_ms": 40}}).start()
     run_id = node.dispatch("pages")
     keyring, own = node.data / "mocra-key.json", node.data / "notes.txt"
@@ -154,8 +156,8 @@ def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
     for number in range(150):
         (node.data / "runs" / run_id / f"part-{number}.jsonl").write_text(f"{ITEM_MARK} {number}\n")
 
-    def convert(direction: str, pages: int) -> None:
-        wait_until("progress", lambda: len(web.log) >= pages, interval=0.01)
+    def convert(direction: str) -> None:
+        wait_until("progress", lambda: len(web.log) >= web.limit)
         command = ["encryption", direction, "--data-dir", node.data]
         refused(lab, "in use", *command, env=variables(key), code=USAGE)
         node.kill()
@@ -180,12 +182,14 @@ def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
         refused_node(node, f"finish with `mocra encryption {direction}`")
         run(lab, *command, env=variables(key))
 
-    convert("enable", 20)
+    convert("enable")
     assert own.read_text() == "the user's"
     own.unlink()
     check_encrypted(node.data)
+    web.limit = len(web.log) + 20
     node.start()
-    convert("disable", len(web.log) + 20)
+    convert("disable")
+    web.limit = math.inf
     assert not keyring.exists() and not any(data.startswith(MAGICS) for data in contents(node.data).values())
     for number in range(150):
         assert (node.data / "runs" / run_id / f"part-{number}.jsonl").read_text() == f"{ITEM_MARK} {number}\n"

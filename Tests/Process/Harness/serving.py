@@ -1,12 +1,13 @@
 """The HTTP server behind the suites' sites and webhooks. A function scripts its responses."""
 
 import contextlib
+import math
 import socket
 import ssl
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from email.message import Message
 from http.server import BaseHTTPRequestHandler
@@ -134,3 +135,32 @@ class Server(ThreadingTCPServer):
             self.socket.shutdown(socket.SHUT_RDWR)
             self.thread.join()
             self.server_close()
+
+
+class Gate:
+    """Holds a crawl at a chosen request, so that a kill cannot come late. Scripts call `enter`."""
+
+    def __init__(self) -> None:
+        self.remaining, self.changed = math.inf, threading.Condition()
+
+    def enter(self, *_: Any) -> None:
+        with self.changed:
+            self.remaining -= 1
+            if self.remaining <= 0:
+                self.changed.notify_all()
+                self.changed.wait_for(lambda: self.remaining > 0)
+
+    @contextlib.contextmanager
+    def after(self, count: int) -> Iterator[None]:
+        """Holds the `count`th request from now, and all later ones, until the block ends."""
+        self.remaining = count
+        try:
+            yield
+        finally:
+            with self.changed:
+                self.remaining = math.inf
+                self.changed.notify_all()
+
+    def wait(self) -> None:
+        with self.changed:
+            assert self.changed.wait_for(lambda: self.remaining <= 0, 300), "the crawl did not reach the gate"

@@ -7,6 +7,7 @@ page P of another host. The first pages of the hosts form a tree as well, so one
 import collections
 import contextlib
 import itertools
+import math
 import selectors
 import socket
 import struct
@@ -35,6 +36,8 @@ class Web:
         self.broken: set[tuple[int, int]] = set()
         # Hosts that respond with 429, and ask for a pause of an hour.
         self.busy: set[int] = set()
+        # Requests after this many get no response, so a crawl cannot finish before its kill.
+        self.limit = math.inf
         self.selector, self.stopping = selectors.DefaultSelector(), threading.Event()
         for host, address in enumerate(self.addresses):
             listener = socket.create_server((address, self.port))
@@ -94,7 +97,8 @@ class Web:
                 seconds, nanoseconds = struct.unpack("qq", ancillary[0][2])
                 page = int(request.split()[1][1:].partition(b"?")[0])
                 self.log.append(Hit(seconds + nanoseconds / 1e9, host, page, client))
-                connection.sendall(self.response(host, page))
+                if len(self.log) <= self.limit:
+                    connection.sendall(self.response(host, page))
                 return True
         return False
 

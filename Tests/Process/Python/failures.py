@@ -116,7 +116,8 @@ def test_a_crash_a_hang_or_garbage_costs_one_page(lab):
         ("yield response.follow('/', headers={'A': 'b\\r\\nC: d'})", "control characters"),
     ]:
         spider = failing_spider(lab, url, statement)
-        run = crawl(lab, spider, "--concurrency", 8, "--fresh", *NO_RETRY, *SHORT_DEADLINE, code=3)
+        deadline = SHORT_DEADLINE if "sleep" in statement else []
+        run = crawl(lab, spider, "--concurrency", 8, "--fresh", *NO_RETRY, *deadline, code=3)
         is_kept = statement.startswith("yield")
         assert numbers(run.items) == [n for n in range(15) if n != 9 or is_kept], run.log
         assert message in run.log and "dead 1," in run.log, run.log
@@ -197,5 +198,5 @@ def parse(self, response):
             process.send_signal(signal.SIGKILL)
         process.wait(60)
         pids = path.read_text().split()
-        wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)), timeout=10)
+        wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)))
         path.unlink()

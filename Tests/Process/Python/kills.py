@@ -64,7 +64,7 @@ def parse(self, response, n):
         assert process.poll() is None, "the crawl has ended too early"
         process.kill()
         process.wait()
-        wait_until("the workers' end", lambda workers=workers: not any(map(is_running, workers)), timeout=10)
+        wait_until("the workers' end", lambda workers=workers: not any(map(is_running, workers)))
     before = len(output.read_text().splitlines())
     (lab.directory / "calm").touch()
     process = start(lab, *command)

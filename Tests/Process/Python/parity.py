@@ -7,7 +7,7 @@ import gzip
 import json
 import re
 import subprocess
-import time
+import threading
 from pathlib import Path
 
 import pytest
@@ -139,9 +139,12 @@ def test_sitemap(lab):
 
 
 def test_errbacks(lab):
+    ended = threading.Event()
+    lab.callback(ended.set)
+
     def answer(request):
         if request.path == "/slow":
-            time.sleep(2)
+            ended.wait()
         if request.path == "/refresh":
             return page('<meta http-equiv="refresh" content="0; url=/status/201">')
         return Reply("text", status=int(request.path.partition("/status/")[2] or 200))

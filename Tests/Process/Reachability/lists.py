@@ -6,6 +6,7 @@ import json
 import random
 import sqlite3
 import subprocess
+import threading
 import time
 
 import pytest
@@ -24,6 +25,7 @@ from Reachability.network import (
     wait_until,
     write_list,
 )
+from serving import Gate
 from sharding import NATS, sharded, wait_balanced
 
 pytestmark = pytest.mark.reachability
@@ -258,8 +260,11 @@ def test_a_bare_domain_falls_back_to_http_but_not_after_a_tls_error(lab):
 
 
 def test_timeouts_fail_a_host_early_and_a_retry_supersedes_its_rows(lab):
+    ended = threading.Event()
+    lab.callback(ended.set)
+
     def stall():
-        time.sleep(3)
+        ended.wait()
         yield b"late"
 
     site = Site(lab, {f"/{n}": Reply(stall) for n in range(10)})
@@ -300,13 +305,16 @@ def test_kills_neither_lose_nor_repeat_a_row(lab):
     inputs = [f"{dice.choice(servers).url}/{dice.randrange(55)}" for _ in range(count)]
     inputs[7::97] = ["invalid"] * len(inputs[7::97])
     first = ("--from", write_list(lab, inputs), *LIST[:-2], "-o", "rows.sqlite", "--concurrency", "2")
+    gate = Gate()
+    for server in servers:
+        server.observers.append(gate.enter)
     for kill in range(1, kills + 1):
-        crawl = Crawl(lab, "--resume", "state", "--quiet", *(first if kill == 1 else ()))
-        goal = count * kill // (kills + 2)
-        wait_until("progress", lambda goal=goal: sum(len(s.requests) for s in servers) > goal, 300, 0.01)
-        assert crawl.process.poll() is None, crawl.path.read_text()
-        crawl.process.kill()
-        crawl.process.wait()
+        with gate.after(count // (kills + 2)):
+            crawl = Crawl(lab, "--resume", "state", "--quiet", *(first if kill == 1 else ()))
+            gate.wait()
+            assert crawl.process.poll() is None, crawl.path.read_text()
+            crawl.process.kill()
+            crawl.process.wait()
     run(lab, "crawl", "--resume", "state")
     for found in (rows(lab), stored(lab)):
         assert sorted((row["input_line"], row["input"]) for row in found) == list(enumerate(inputs, 1))

@@ -8,6 +8,7 @@ import time
 import pytest
 from Reachability.frontier import Web, flat, page
 from Reachability.network import Crawl, run, wait_until
+from serving import Gate
 
 PATIENT = ["--set", "download_config.first_byte_timeout_ms=300000", "--set", "download_config.timeout=300"]
 
@@ -126,17 +127,18 @@ def test_weights_survive_a_resume(lab):
 def test_blocks_and_the_ledger_hold_through_kills(lab):
     kills, count = (50, 600) if lab.options.full else (4, 60)
     names = [f"{sub}.d{n}.test" for n in range(4) for sub in ("x", "y")]
-    web, rng = Web(lab, names, flat(count)), random.Random(1)
+    gate, rng = Gate(), random.Random(1)
+    web = Web(lab, names, lambda host, path: gate.enter() or flat(count)(host, path))
     web.crawl(*map(web.url, names), "--state", "state", "--max-pages", "8", "--loops", "2", code=4)
     for _ in range(kills):
         blocked = f"d{rng.randrange(4)}.test"
         domains(lab, "block", blocked)
         before = len(web.requests)
-        crawl = Crawl(lab, *web.flags, "--resume", "state", "--max-pages", "-", "--delay", "20")
-        goal = before + rng.randrange(1, 40)
-        wait_until("some requests", lambda goal=goal: len(web.requests) >= goal)
-        crawl.process.kill()
-        crawl.process.wait()
+        with gate.after(rng.randrange(1, 40)):
+            crawl = Crawl(lab, *web.flags, "--resume", "state", "--max-pages", "-", "--delay", "20")
+            gate.wait()
+            crawl.process.kill()
+            crawl.process.wait()
         assert not any(host.endswith(blocked) for host, _ in web.requests[before + len(names) :])
         domains(lab, "unblock", blocked)
     ledger = web.resume("--delay", "0")["ledger"]

@@ -217,8 +217,8 @@ def test_a_restored_continuous_crawl_corrects_its_table(lab: Lab) -> None:
     node.start().dispatch("shop")
 
     def wait_for_table() -> None:
-        wait_until("the table", lambda: node.runs()[0]["figures"]["items"], timeout=30)
-        wait_until("the prices", lambda: current_prices(lab) == shop.products(), timeout=30)
+        wait_until("the table", lambda: node.runs()[0]["figures"]["items"])
+        wait_until("the prices", lambda: current_prices(lab) == shop.products())
 
     wait_for_table()
     node.stop()
@@ -357,7 +357,7 @@ def check_cancelled_upload(lab: Lab, is_down_at_start: bool) -> None:
     gateway.fault = None
     if is_down_at_start:
         node.start()
-    wait_until("the upload", lambda: "the cancelled run is uploaded" in node.log, timeout=30)
+    wait_until("the upload", lambda: "the cancelled run is uploaded" in node.log)
     found = objects(store, bucket)
     fetched = sorted(shop.origin + path for path, _, _ in shop.log[:8])
     assert sorted(url for key in found if key.endswith(".jsonl") for url in urls(found[key])) == fetched
@@ -395,9 +395,7 @@ def test_a_cancelled_sharded_run_is_uploaded_after_a_restart(lab: Lab) -> None:
     node.kill()
     gateway.fault = None
     node.start()
-    wait_until(
-        "the upload", lambda: len(set(urls(b"".join(objects(store, bucket).values())))) == 8, timeout=30
-    )
+    wait_until("the upload", lambda: len(set(urls(b"".join(objects(store, bucket).values())))) == 8)
 
 
 @pytest.mark.slow

@@ -314,7 +314,7 @@ def test_a_restored_continuous_crawl_removes_its_stale_rows(lab: Lab) -> None:
     node.kill()
     del shop.prices[8]
     restore(lab, node, lab.directory / "backups")
-    wait_until("the removals", is_current, timeout=30)
+    wait_until("the removals", is_current)
     wait_until(
         "only these removals",
         lambda: sum(item["change"] == "removed" for item in table(lab.directory / "all.sqlite")) == 2,

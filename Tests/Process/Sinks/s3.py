@@ -255,7 +255,7 @@ def test_a_streams_messages_are_acknowledged_after_the_upload(lab: Lab) -> None:
     gateway.fault = fault
     broker.publish([json.dumps({"module": "pages", "url": origin.url(1)}).encode()], "stream")
     wait_until("repeated uploads", lambda: sum(c.target.endswith("00001.jsonl") for c in gateway.log) > 3)
-    wait_until("the unacknowledged message", lambda: node.metric("mocra_queue_lag") == 1, timeout=10)
+    wait_until("the unacknowledged message", lambda: node.metric("mocra_queue_lag") == 1)
     is_open.set()
     wait_until("the acknowledgement", lambda: node.metric("mocra_queue_lag") == 0)
     assert [key[-11:] for key in gateway.store.keys(bucket)] == ["00001.jsonl"]
