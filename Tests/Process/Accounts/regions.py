@@ -1,25 +1,23 @@
-"""Two regions of one node each: regions.py PATH_OF_MOCRA [--only REGEX]."""
+"""Two regions of one node each."""
 
-import http.server
 import json
 import socket
-import threading
 from typing import Any
 
-from support import (
+from Accounts.support import (
     Client,
     Cluster,
     Config,
     Lab,
     Node,
     base_config,
-    main,
     refusal,
     start,
     start_error,
     wait_until,
     write_directory,
 )
+from serving import Reply, Request
 
 
 def two_regions(lab: Lab) -> tuple[Node, Node, Config]:
@@ -39,27 +37,12 @@ def serve(lab: Lab, replies: dict[str, tuple[int, Config, Any]]) -> tuple[str, l
     """A server with fixed responses by path. Returns its address and the paths that were requested."""
     requested: list[str] = []
 
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            requested.append(self.path)
-            self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            status, headers, value = replies[self.path]
-            body = json.dumps(value).encode()
-            self.send_response(status)
-            for name, text in (headers | {"Content-Length": len(body)}).items():
-                self.send_header(name, str(text))
-            self.end_headers()
-            self.wfile.write(body)
+    def respond(request: Request) -> Reply:
+        requested.append(request.path)
+        status, headers, value = replies[request.path]
+        return Reply(json.dumps(value), None, status, headers)
 
-        do_POST = do_GET
-
-        def log_message(self, *_: Any) -> None:
-            pass
-
-    server = http.server.HTTPServer(("127.0.0.1", 0), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
-    return f"http://127.0.0.1:{server.server_port}", requested
+    return lab.serve(respond, keep_alive=False).base_url, requested
 
 
 def test_regions_route_and_report(lab: Lab) -> None:
@@ -225,7 +208,3 @@ def test_a_node_of_another_region_cannot_join(lab: Lab) -> None:
     second.start()
     cluster.wait_healthy()
     assert second.get("/regions/local")["live_nodes"] == 2
-
-
-if __name__ == "__main__":
-    main([test for name, test in globals().items() if name.startswith("test_")])

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from support import Client, Lab, Node, refusal, wait_until
+from Accounts.support import Client, Lab, Node, refusal, wait_until
 
 SHARED = re.compile(
     r"GET /v2/team/credit-usage|GET /\.well-known/http-message-signatures-directory|"
@@ -193,7 +193,6 @@ def walk(victim: Victim, nodes: list[Node]) -> None:
             wait_until(
                 f"{route} to show the owner its data",
                 lambda route=route: any(reveals(Client(n, "acme"), route) == (200, True) for n in nodes),
-                timeout=20,
             )
         for intruder in (Client(node, "zeta") for node in nodes):
             if scope == "node":

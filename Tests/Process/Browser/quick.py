@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Rendered crawls give exact items."""
 
 import gzip
@@ -7,18 +6,18 @@ import subprocess
 import time
 from pathlib import Path
 
-from scripted import (
+import pytest
+from Browser.scripted import (
     FAST,
     HEADING,
     Lab,
     Reply,
-    Seen,
+    Request,
     Site,
     Skip,
     browser,
     crawl,
     data,
-    main,
     module,
     page,
     read_items,
@@ -38,7 +37,7 @@ def test_client_side_routing(lab: Lab) -> None:
         });"""
     code = Reply(script, "text/javascript", headers={"Cache-Control": "max-age=600"})
 
-    def api(seen: Seen) -> Reply:
+    def api(seen: Request) -> Reply:
         path = seen.path.partition("?")[2]
         return data({"title": f"é {path}", "links": ["/a", "/old", "/moved"] if path == "/" else []})
 
@@ -72,7 +71,7 @@ def test_scroll_more_and_shadow_dom(lab: Lab) -> None:
         more.onclick = event => event.isTrusted && load();
         load();"""
 
-    def rows(seen: Seen) -> Reply:
+    def rows(seen: Request) -> Reply:
         first = 3 * int(seen.path.partition("?")[2])
         return data({"rows": [first, first + 1, first + 2]})
 
@@ -140,12 +139,13 @@ def test_login_and_cookies(lab: Lab) -> None:
     assert "a secret is not sent" in done.stderr and not other.seen("/session"), done.stderr
 
 
+@pytest.mark.variants
 def test_python_documentation_search(lab: Lab) -> None:
     root = Path("/usr/share/doc/python3/html")
     if not os.path.exists(root):
         raise Skip("python3-doc is not installed: run scripts/bootstrap --test")
 
-    def file(seen: Seen) -> Reply:
+    def file(seen: Request) -> Reply:
         path = root / seen.path.partition("?")[0].lstrip("/")
         types = {
             ".js": "text/javascript",
@@ -171,6 +171,7 @@ def test_python_documentation_search(lab: Lab) -> None:
     assert sorted(item["link"] for item in items) == sorted(expected), (items, expected)
 
 
+@pytest.mark.variants
 def test_a_failed_data_request_removes_nothing(lab: Lab) -> None:
     # The first request fails on every visit, which must not prevent removals.
     script = "await fetch('/robots.txt');"
@@ -200,7 +201,3 @@ def test_swift_requests_and_a_registered_downloader(lab: Lab) -> None:
     }, found
     first, second = site.seen("/slow")
     assert second.at - first.at >= 0.2 and not site.seen("/private")
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

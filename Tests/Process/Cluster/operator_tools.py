@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Configuration checks, certificates, probes, counters, logs and traces, as an operator meets them.
-
-usage: operator_tools.py MOCRA
-"""
+"""Configuration checks, certificates, probes, counters, logs and traces, as an operator meets them."""
 
 import contextlib
 import http.client
@@ -13,14 +9,9 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
-import threading
 import time
 from pathlib import Path
-from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Harness", "Queues")]
-from brokers import NATS
 from harness import (
     KEY,
     RAFT_CONFIG,
@@ -29,12 +20,13 @@ from harness import (
     Lab,
     Node,
     free_port,
-    main,
     merged,
     site_module,
     toml,
     wait_until,
 )
+from Queues.brokers import NATS
+from serving import Reply, Request
 
 WRONG_USE = 2
 EXPIRY = "mocra_certificate_expiry_timestamp_seconds"
@@ -275,21 +267,12 @@ def test_log_levels_and_formats(lab: Lab) -> None:
 
 
 def collector(lab: Lab, spans: list[Config]) -> str:
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            export = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            spans.extend(s for r in export["resourceSpans"] for c in r["scopeSpans"] for s in c["spans"])
-            self.send_response(200)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
+    def collect(request: Request) -> Reply:
+        export = json.loads(request.body)
+        spans.extend(s for r in export["resourceSpans"] for c in r["scopeSpans"] for s in c["spans"])
+        return Reply(type=None)
 
-        def log_message(self, *_: Any) -> None:
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
-    return f"http://127.0.0.1:{server.server_port}"
+    return lab.serve(collect, keep_alive=False).base_url
 
 
 def test_traces(lab: Lab) -> None:
@@ -319,7 +302,3 @@ def test_traces(lab: Lab) -> None:
     assert 0 < len(urls(spans, "fetch")) < 60
     assert not trace(1, 1, {}, OTEL_ENABLED="false")
     assert not trace(1, 1, {}, OTEL_ENABLED="true", OTEL_SDK_DISABLED="TRUE")
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,23 +1,20 @@
-#!/usr/bin/env python3
 """Modules written in Swift give the same results on one node and on the shards of three.
-
-usage: shard_modules.py MOCRA
 
 The nodes are the program ModuleNode, which must be beside MOCRA.
 """
 
-import http.server
+import functools
 import json
 import re
 import shutil
 import signal
-import sys
 import threading
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Cluster, Config, Lab, Node, Skip, free_port, main, wait_until
+import pytest
+from harness import Cluster, Config, Lab, Node, Skip, free_port, wait_until
+from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
 HOSTS, PAGES = 12, 6
@@ -36,36 +33,15 @@ class Shop:
         self.login_gate.set()
         lab.callback(self.login_gate.set)
         self.reset()
-        shop = self
+        for host, address in enumerate(self.addresses):
+            lab.serve(functools.partial(self.reply, host), address, self.port, keep_alive=False)
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self) -> None:
-                body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-                host = shop.addresses.index(self.server.server_address[0])
-                with shop.lock:
-                    status, cookie, text = shop.respond(host, self.path, self.headers, body)
-                if self.path == "/login":
-                    shop.login_gate.wait()
-                self.send_response(status)
-                if cookie:
-                    self.send_header("Set-Cookie", cookie)
-                self.send_header("Content-Type", "text/html")
-                self.send_header("Content-Length", str(len(text)))
-                self.end_headers()
-                self.wfile.write(text.encode())
-
-            do_POST = do_GET
-
-            def log_message(self, *_: object) -> None:
-                pass
-
-        servers = [
-            http.server.ThreadingHTTPServer((address, self.port), Handler) for address in self.addresses
-        ]
-        for server in servers:
-            threading.Thread(target=server.serve_forever, args=[0.05]).start()
-            lab.callback(server.server_close)
-            lab.callback(server.shutdown)
+    def reply(self, host: int, request: Request) -> Reply:
+        with self.lock:
+            status, cookie, text = self.respond(host, request.path, request.headers, request.body.decode())
+        if request.path == "/login":
+            self.login_gate.wait()
+        return Reply(text, "text/html", status, {"Set-Cookie": cookie} if cookie else {})
 
     def reset(self) -> None:
         self.passwords: list[str] = []
@@ -166,6 +142,7 @@ def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
     check_modules(start_cluster(lab, shop).nodes, shop)
 
 
+@pytest.mark.variants
 def test_a_link_that_overtakes_a_seed_gets_the_login(lab: Lab) -> None:
     shop = Shop(lab)
     nodes = start_cluster(lab, shop).nodes
@@ -180,6 +157,7 @@ def test_a_link_that_overtakes_a_seed_gets_the_login(lab: Lab) -> None:
         assert shop.anonymous == []
 
 
+@pytest.mark.variants
 def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
     shop = Shop(lab)
     node = start_cluster(lab, shop).nodes[0]
@@ -198,6 +176,7 @@ def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
         assert shop.passwords == ["wrong"]
 
 
+@pytest.mark.variants
 def test_post_process_is_called_again_for_work_added_while_it_ran(lab: Lab) -> None:
     shop = Shop(lab)
     nodes = start_cluster(lab, shop).nodes
@@ -220,6 +199,7 @@ def test_post_process_is_called_again_for_work_added_while_it_ran(lab: Lab) -> N
         assert nodes[2].wait_for_run(run)["figures"]["items"] == HOSTS + 1
 
 
+@pytest.mark.variants
 def test_large_requests_reach_their_shards_or_fail_the_run(lab: Lab) -> None:
     shop = Shop(lab)
     nodes = start_cluster(lab, shop).nodes
@@ -247,6 +227,7 @@ def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> 
     return len(crashes)
 
 
+@pytest.mark.variants
 def test_hooks_and_logins_do_not_crash_nodes_without_end(lab: Lab) -> None:
     shop = Shop(lab)
     cluster = start_cluster(lab, shop)
@@ -295,7 +276,3 @@ def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
     assert (letter["url"], letter["kind"]) == (shop.url(0, f"/public/{PAGES - 1}"), "poison"), letter
     expected = page_headings() + [str(host) for host in range(HOSTS)]
     assert sorted(postgres.query("SELECT item->>'text' FROM items")) == sorted(expected)
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,38 +1,30 @@
-#!/usr/bin/env python3
-"""Sitemaps, and redirects of seed URLs and of robots.txt, work across shards.
+"""Sitemaps, and redirects of seed URLs and of robots.txt, work across shards."""
 
-usage: shard_redirects.py MOCRA
-"""
-
-import http.server
 import itertools
 import json
-import sys
 import threading
 import time
-from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
-from harness import Lab, Node, main, site_module
+import pytest
+from harness import Lab, Node, site_module
+from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
 DELAY_MS = 300
 BLOGS = [f"blog{number}.localhost" for number in range(8)]
 
 
-class Sites(http.server.ThreadingHTTPServer):
+class Sites:
     """A brand redirects to its shop, to which the blogs link. Their robots.txt files share another host."""
 
     def __init__(self, lab: Lab) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
         self.is_shop_visited = threading.Event()
+        lab.callback(self.is_shop_visited.set)
         self.rules_times: list[float] = []
-        threading.Thread(target=self.serve_forever, args=[0.05]).start()
-        lab.callback(self.server_close)
-        lab.callback(self.shutdown)
+        self.port = lab.serve(self.reply, keep_alive=False).port
 
     def url(self, host: str, path: str = "/") -> str:
-        return f"http://{host}:{self.server_port}{path}"
+        return f"http://{host}:{self.port}{path}"
 
     def respond(self, host: str, path: str) -> tuple[int, str]:
         """Returns a status, and a location or a body."""
@@ -54,24 +46,17 @@ class Sites(http.server.ThreadingHTTPServer):
         if host not in BLOGS:
             self.is_shop_visited.set()
             return 200, "<h1>shop</h1>"
-        self.is_shop_visited.wait(20)
+        self.is_shop_visited.wait()
         return (
             200,
             f'<h1>blog</h1><a href="/private"></a><a href="{self.url("shop.brand.localhost", "/" + host)}">',
         )
 
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self) -> None:
-        status, text = self.server.respond(self.headers["Host"].partition(":")[0], self.path)
-        self.send_response(status)
-        self.send_header(*(("Location", text) if status == 301 else ("Content-Type", "text/html")))
-        self.send_header("Content-Length", str(len(text)))
-        self.end_headers()
-        self.wfile.write(text.encode())
-
-    def log_message(self, *_: object) -> None:
-        pass
+    def reply(self, request: Request) -> Reply:
+        status, text = self.respond(request.host, request.path)
+        if status == 301:
+            return Reply(text, None, status, {"Location": text})
+        return Reply(text, "text/html", status)
 
 
 def item_urls(nodes: list[Node]) -> list[str]:
@@ -79,6 +64,7 @@ def item_urls(nodes: list[Node]) -> list[str]:
     return sorted(json.loads(line)["url"] for path in paths for line in path.read_text().splitlines())
 
 
+@pytest.mark.variants
 def test_sitemaps_across_shards(lab: Lab) -> None:
     sites = Sites(lab)
     start = [{"sitemap": sites.url(BLOGS[0], "/index.xml")}]
@@ -106,7 +92,3 @@ def test_redirects_across_shards(lab: Lab) -> None:
     assert run["figures"]["skipped"] == {"robots": len(BLOGS)}, run
     gaps = [later - earlier for earlier, later in itertools.pairwise(sites.rules_times)]
     assert len(gaps) == len(BLOGS) - 1 and min(gaps) > DELAY_MS / 2000, gaps
-
-
-if __name__ == "__main__":
-    main([test_sitemaps_across_shards, test_redirects_across_shards])

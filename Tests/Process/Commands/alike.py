@@ -1,4 +1,4 @@
-"""Every command that fetches, the scrape API and MCP behave alike: alike.py PATH_OF_MOCRA [--only REGEX]."""
+"""Every command that fetches, the scrape API and MCP behave alike."""
 
 import contextlib
 import http.client
@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from support import (
+import pytest
+from Commands.support import (
     FAST,
     NO_RETRIES,
     Lab,
@@ -23,7 +24,6 @@ from support import (
     record_headers,
     redirect,
     run,
-    run_tests,
     site_on_port,
     sites,
     write,
@@ -102,15 +102,7 @@ def tls_site(lab: Lab, pages: dict[str, Reply]) -> Site:
     subprocess.run(["openssl", *request.split(), *names], cwd=lab.directory, check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(lab.directory / "ca.pem", lab.directory / "site.key")
-    site = Site(lab, pages)
-    accept = site.get_request
-
-    def accept_tls() -> tuple[Any, Any]:
-        connection, address = accept()
-        return context.wrap_socket(connection, server_side=True), address
-
-    site.get_request, site.handle_error = accept_tls, lambda *_: None
-    return site
+    return Site(lab, pages, tls=context)
 
 
 def own_address() -> str:
@@ -135,7 +127,7 @@ def test_every_entrance_takes_the_same_options(lab: Lab) -> None:
     site, secure = site_on_port(lab, {"/": page}, address, 80), tls_site(lab, {"/": page})
     proxy, seen = Site(lab, {"http://proxied.test/": sites.article("proxies")}), record_headers(site)
     resolver = Resolver(lab, {"plain.test": address, "proxied.test": address, "secure.test": "127.0.0.1"})
-    secure_url = f"https://secure.test:{secure.server_port}/"
+    secure_url = f"https://secure.test:{secure.port}/"
     local = ("--allow-private", "--dns-server", resolver.server, *NO_RETRIES)
     write(lab, "settings.toml", '[download_config]\naddress_policy = "any"\ncontact = "file.example"\n')
     write(lab, "cookies.txt", "plain.test\tFALSE\t/\tFALSE\t0\tsaved\t2\n")
@@ -224,6 +216,7 @@ def test_callers_cannot_change_how_the_node_connects(lab: Lab) -> None:
     assert not site.requests and not proxy.requests
 
 
+@pytest.mark.variants
 def test_a_bare_domain_falls_back_to_http_without_credentials(lab: Lab) -> None:
     plain, broken = own_address(), own_address()
     pages = {"/": sites.links("/", "/a"), "/a": sites.article("a"), "/listed": sites.article("listed")}
@@ -321,7 +314,3 @@ def test_one_page_may_have_a_long_url(lab: Lab) -> None:
     site = Site(lab, {path: sites.article("bees"), "/": redirect(path)})
     for url in (site.url + path, site.url):
         assert "bees" in run(lab, "scrape", url, "--allow-private", env=CLEAN).stdout
-
-
-if __name__ == "__main__":
-    run_tests(globals())

@@ -1,6 +1,5 @@
-"""Saving files: files.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""Saving files."""
 
-import argparse
 import gzip
 import hashlib
 import os
@@ -12,7 +11,8 @@ import time
 from collections.abc import Callable, Iterable
 from urllib.parse import quote
 
-from sites import (
+import pytest
+from Content.sites import (
     FAST,
     Item,
     Lab,
@@ -21,7 +21,6 @@ from sites import (
     crawl,
     files_in,
     links,
-    main,
     read_items,
     redirect,
     run,
@@ -220,7 +219,11 @@ def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
             time.sleep(0.1)
             yield b"x"
 
-    pages = {"/file": Reply(trickle, BINARY, length=30), "/page": Reply(trickle, length=30)}
+    def endless() -> Iterable[bytes]:
+        while True:
+            yield from trickle()
+
+    pages = {"/file": Reply(trickle, BINARY, length=30), "/page": Reply(endless, length=100_000)}
     site = Site(lab, pages | {"/": links(*pages, "/cut"), "/cut": Reply("short", BINARY, length=100)})
     flags = ("--set", "download_config.timeout=2", "--set", "crawler.request_max_retries=0")
     items, _ = crawl(lab, site, "--save", "files", "--concurrency", "4", *flags)
@@ -258,6 +261,7 @@ def test_a_full_disk_stops_the_crawl(lab: Lab) -> None:
     assert list(saved(lab, read_items(lab.directory / "items.jsonl")).values()) == [bytes(12 << 20)]
 
 
+@pytest.mark.variants
 def test_memory_does_not_grow_with_a_file(lab: Lab) -> None:
     block = random.Random(1).randbytes(1 << 20)
 
@@ -337,11 +341,3 @@ def test_files_survive_kills(lab: Lab) -> None:
     assert len(items) == count + 1
     assert saved(lab, items) == {site.url + path: body for path, body in bodies.items()}
     print(f"{count} files, {kills} kills, {len(site.requests)} requests")
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument(
-        "--full", action="store_true", help="a file of 2 GiB, and 1,000 files through 50 kills"
-    )
-    main([test for name, test in globals().items() if name.startswith("test_")], parser)

@@ -1,21 +1,16 @@
-#!/usr/bin/env python3
-"""Encrypted directories hide their content, survive kills, convert both ways, and refuse bad keys.
+"""Encrypted directories hide their content, survive kills, convert both ways, and refuse bad keys."""
 
-usage: encryption.py MOCRA [--full] [--only REGEX]
-"""
-
-import argparse
-import http.server
 import json
+import math
 import os
 import random
 import shutil
 import stat
-import threading
 import time
 from pathlib import Path
 
-from marked import (
+import pytest
+from Encryption.marked import (
     ITEM_MARK,
     MAGICS,
     MARKS,
@@ -31,7 +26,6 @@ from marked import (
     contents,
     flip,
     items,
-    main,
     marks_in,
     merged,
     new_key,
@@ -43,6 +37,9 @@ from marked import (
     variables,
     wait_until,
 )
+from serving import Reply
+
+pytestmark = pytest.mark.encryption
 
 
 def marked_node(
@@ -150,6 +147,7 @@ def test_kills_lose_nothing(lab: Lab) -> None:
 
 def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
     web, key, chance = MarkedWeb(lab, hosts=2, pages=60), new_key(lab), random.Random(7)
+    web.limit = 20
     node = marked_node(lab, "node", web, None, {"politeness": {"delay_ms": 40}}).start()
     run_id = node.dispatch("pages")
     keyring, own = node.data / "mocra-key.json", node.data / "notes.txt"
@@ -158,8 +156,8 @@ def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
     for number in range(150):
         (node.data / "runs" / run_id / f"part-{number}.jsonl").write_text(f"{ITEM_MARK} {number}\n")
 
-    def convert(direction: str, pages: int) -> None:
-        wait_until("progress", lambda: len(web.log) >= pages, interval=0.01)
+    def convert(direction: str) -> None:
+        wait_until("progress", lambda: len(web.log) >= web.limit)
         command = ["encryption", direction, "--data-dir", node.data]
         refused(lab, "in use", *command, env=variables(key), code=USAGE)
         node.kill()
@@ -184,12 +182,14 @@ def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
         refused_node(node, f"finish with `mocra encryption {direction}`")
         run(lab, *command, env=variables(key))
 
-    convert("enable", 20)
+    convert("enable")
     assert own.read_text() == "the user's"
     own.unlink()
     check_encrypted(node.data)
+    web.limit = len(web.log) + 20
     node.start()
-    convert("disable", len(web.log) + 20)
+    convert("disable")
+    web.limit = math.inf
     assert not keyring.exists() and not any(data.startswith(MAGICS) for data in contents(node.data).values())
     for number in range(150):
         assert (node.data / "runs" / run_id / f"part-{number}.jsonl").read_text() == f"{ITEM_MARK} {number}\n"
@@ -338,19 +338,9 @@ def test_outputs_that_cannot_be_encrypted_are_refused(lab: Lab) -> None:
 
 
 def test_refused_items_are_encrypted_and_counted_on_resume(lab: Lab) -> None:
-    class Refusing(http.server.BaseHTTPRequestHandler):
-        def do_POST(self) -> None:
-            self.rfile.read(int(self.headers["Content-Length"]))
-            self.send_error(422)
-
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = lab.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Refusing))
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    lab.callback(server.shutdown)
+    refusing = lab.serve(lambda _: Reply("Unprocessable", status=422), keep_alive=False)
     web, state = MarkedWeb(lab, hosts=1, pages=7), lab.directory / "state"
-    flags = ["-o", f"http://127.0.0.1:{server.server_port}/", "--max-pages", "3"]
+    flags = ["-o", refusing.base_url + "/", "--max-pages", "3"]
     run(lab, *web.crawl(state, *flags), env=variables(new_key(lab)), code=4)
     summary = json.loads(run(lab, "crawl", "--resume", state, "--max-pages", "100", "--json", code=3)[0])
     assert [(w["code"], w["count"]) for w in summary["warnings"]] == [("items_refused", 7)]
@@ -394,9 +384,3 @@ def test_a_key_command_may_fail(lab: Lab) -> None:
     rotate = ["encryption", "rotate", "--data-dir", node.data, "--to", "wrap_command=echo x"]
     refused(lab, "cannot be wrapped", *rotate, env=variables(key))
     assert items(lab, item_file, variables(key)) == web.urls()
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="100 kills, and more damage")
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

@@ -1,4 +1,4 @@
-"""Spiders on the command line, in scripts and on a node: commands.py MOCRA [--only REGEX]."""
+"""Spiders on the command line, in scripts and on a node."""
 
 import csv
 import json
@@ -8,7 +8,8 @@ import subprocess
 import sys
 
 import pyarrow.parquet
-from support import (
+import pytest
+from Python.support import (
     ENVIRONMENT,
     FLAGS,
     ROOT,
@@ -17,7 +18,6 @@ from support import (
     children,
     crawl,
     environment,
-    main,
     mocra,
     numbers,
     page,
@@ -150,13 +150,14 @@ def test_a_spider_gets_the_encoding_that_mocra_detects(lab):
         "/0": ("Мы продаём свежий чай и кофе с доставкой по всему городу. ", "cp1251"),
         "/1": ("これはおいしいお茶です。", "shift_jis"),
     }
-    replies = {path: Reply(text.encode(name) * 9, kind="text/html") for path, (text, name) in texts.items()}
+    replies = {path: Reply(text.encode(name) * 9, type="text/html") for path, (text, name) in texts.items()}
     url = site(lab, lambda request: replies[request.path]).url
     body = "def parse(self, response):\n    yield {'text': response.text}\n    yield response.follow('/1')\n"
     items = crawl(lab, write_spider(lab, body, url)).items
     assert [item["text"] for item in items] == [text * 9 for text, _ in texts.values()], items
 
 
+@pytest.mark.variants
 def test_each_scheduled_run_loads_the_spider_again(lab):
     server = tree(lab, 1)
     body = PLAIN + "custom_settings = {'USER_AGENT': open('agent').read()}\n"
@@ -272,7 +273,3 @@ def parse(self, response):
     for fields in ({"module": marker}, {"module": "test", "spider": marker}):
         assert node.request("POST", "/tasks/dispatch", fields).status in (400, 404, 422)
     assert not (lab.directory / "ran").exists()
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

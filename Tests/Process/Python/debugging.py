@@ -1,11 +1,12 @@
-"""One callback on one page: debugging.py MOCRA [--only REGEX]."""
+"""One callback on one page."""
 
 import os
 import pty
 import shutil
 from pathlib import Path
 
-from support import crawl, environment, main, mocra, page, site, write_spider
+import pytest
+from Python.support import crawl, environment, mocra, page, site, write_spider
 
 BODY = """
 custom_settings = {"USER_AGENT": "teapot/1"}
@@ -62,6 +63,7 @@ def test_a_breakpoint_stops_in_a_terminal_but_not_in_a_crawl(lab):
     assert run.items == [{"name": "Assam"}] and "mocra parse --spider" in run.log, run.log
 
 
+@pytest.mark.variants
 def test_a_scrapy_project_s_pipelines_run_only_on_request(lab):
     shutil.copytree(Path(__file__).with_name("project"), lab.directory, dirs_exist_ok=True)
     server = site(lab, lambda request: page("<h1>Tee</h1>"))
@@ -71,7 +73,3 @@ def test_a_scrapy_project_s_pipelines_run_only_on_request(lab):
         assert run.items == [{"name": "Tea", "depth": 0, "source": "tea/1"}], run.log
         assert (lab.directory / "archive.txt").exists() == bool(flags)
     assert server.seen[0].headers["X-Token"] == "Site.Map"
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,14 +1,14 @@
-"""What a broken spider or worker costs: failures.py MOCRA [--only REGEX]."""
+"""What a broken spider or worker costs."""
 
 import signal
 
-from support import (
+import pytest
+from Python.support import (
     FLAGS,
     WALK,
     Reply,
     crawl,
     is_running,
-    main,
     mocra,
     numbers,
     parsed,
@@ -50,6 +50,7 @@ def test_an_exception_is_a_dead_letter_until_the_spider_is_fixed(lab):
     assert "200" in mocra(lab, "why", f"{url}/9").output
 
 
+@pytest.mark.variants
 def test_a_callback_that_remembers_is_not_retried(lab):
     server, output = tree(lab, 3), lab.directory / "items.jsonl"
     body = """
@@ -115,7 +116,8 @@ def test_a_crash_a_hang_or_garbage_costs_one_page(lab):
         ("yield response.follow('/', headers={'A': 'b\\r\\nC: d'})", "control characters"),
     ]:
         spider = failing_spider(lab, url, statement)
-        run = crawl(lab, spider, "--concurrency", 8, "--fresh", *NO_RETRY, *SHORT_DEADLINE, code=3)
+        deadline = SHORT_DEADLINE if "sleep" in statement else []
+        run = crawl(lab, spider, "--concurrency", 8, "--fresh", *NO_RETRY, *deadline, code=3)
         is_kept = statement.startswith("yield")
         assert numbers(run.items) == [n for n in range(15) if n != 9 or is_kept], run.log
         assert message in run.log and "dead 1," in run.log, run.log
@@ -143,6 +145,7 @@ def parse(self, response):
     assert numbers(parsed(output)) == list(range(200)) and len(server.seen) == 200, log
 
 
+@pytest.mark.variants
 def test_seeds_continue_in_a_new_worker(lab):
     server = tree(lab, 0)
     body = """
@@ -195,9 +198,5 @@ def parse(self, response):
             process.send_signal(signal.SIGKILL)
         process.wait(60)
         pids = path.read_text().split()
-        wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)), timeout=10)
+        wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)))
         path.unlink()
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,17 +1,19 @@
-"""Five typical spiders: parity.py MOCRA [--scrapy PYTHON] [--only REGEX].
+"""Five typical spiders.
 
 With --scrapy, each also runs under Scrapy, with only its imports changed, and must give the same items.
 """
 
-import argparse
 import gzip
 import json
 import re
 import subprocess
-import time
+import threading
 from pathlib import Path
 
-from support import Reply, crawl, data, environment, main, page, parsed, redirect, site
+import pytest
+from Python.support import Reply, crawl, data, environment, page, parsed, redirect, site
+
+pytestmark = pytest.mark.python
 
 SCRAPY_MODULES = {
     "DownloadTimeoutError": "scrapy.exceptions",
@@ -123,13 +125,13 @@ def test_sitemap(lab):
     def answer(request):
         if request.path == "/index.xml":
             rows = [("/products.xml.gz", ""), ("/other.xml", "")]
-            return Reply(sitemap("sitemapindex", "sitemap", rows), kind="application/xml")
+            return Reply(sitemap("sitemapindex", "sitemap", rows), type="application/xml")
         if request.path == "/other.xml":
-            return Reply(sitemap("urlset", "url", [("/product/9", "")]), kind="application/xml")
+            return Reply(sitemap("urlset", "url", [("/product/9", "")]), type="application/xml")
         if request.path == "/products.xml.gz":
             rows = [(f"/product/{n}", f"<lastmod>{2018 + n}-01-01</lastmod>") for n in range(5)]
             body = sitemap("urlset", "url", [*rows, ("/about/7", "")])
-            return Reply(gzip.compress(body), kind="application/x-gzip")
+            return Reply(gzip.compress(body), type="application/x-gzip")
         return product(request)
 
     url = site(lab, answer, robots="User-agent: *\nDisallow:\nSitemap: /index.xml\n").url
@@ -137,21 +139,18 @@ def test_sitemap(lab):
 
 
 def test_errbacks(lab):
+    ended = threading.Event()
+    lab.callback(ended.set)
+
     def answer(request):
         if request.path == "/slow":
-            time.sleep(2)
+            ended.wait()
         if request.path == "/refresh":
             return page('<meta http-equiv="refresh" content="0; url=/status/201">')
-        return Reply("text", int(request.path.partition("/status/")[2] or 200))
+        return Reply("text", status=int(request.path.partition("/status/")[2] or 200))
 
     url = site(lab, answer).url
     handled = [("status/200", 200), ("status/410", 410), ("refresh", 201)]
     items = [{"path": path, "status": status, "url": f"{url}/status/{status}"} for path, status in handled]
     items += [{"path": f"status/{status}", "error": status} for status in (404, 500, 503)]
     check(lab, "errbacks", url, [*items, {"path": "slow", "error": "timeout"}])
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--scrapy", metavar="PYTHON", help="an interpreter that has Scrapy")
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)

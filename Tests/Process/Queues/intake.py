@@ -1,4 +1,4 @@
-"""What a stream takes, when, and how it ends: intake.py PATH_OF_MOCRA [--only REGEX].
+"""What a stream takes, when, and how it ends.
 
 Run it with a Python that has msgpack.
 """
@@ -8,9 +8,10 @@ import time
 from collections import Counter
 from datetime import datetime, timedelta, timezone
 
-from brokers import NATS, Kafka
-from harness import main, wait_until
-from streams import (
+import pytest
+from harness import wait_until
+from Queues.brokers import NATS, Kafka
+from Queues.streams import (
     broker_node,
     lines,
     message,
@@ -160,6 +161,7 @@ def test_a_slow_host_holds_up_no_other_on_nats(lab):
     check_slow_host(lab, NATS(lab))
 
 
+@pytest.mark.variants
 def test_a_slow_host_holds_up_no_other_on_kafka(lab):
     check_slow_host(lab, Kafka(lab))
 
@@ -230,9 +232,6 @@ def test_a_second_node_shares_a_backlog_on_nats(lab):
     check_second_node(lab, NATS(lab))
 
 
+@pytest.mark.variants
 def test_a_second_node_shares_a_backlog_on_kafka(lab):
     check_second_node(lab, Kafka(lab))
-
-
-if __name__ == "__main__":
-    main([test for name, test in list(globals().items()) if name.startswith("test_")])

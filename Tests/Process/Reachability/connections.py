@@ -1,7 +1,4 @@
-"""Connections and proxies that fail while their sites work.
-
-connections.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Connections and proxies that fail while their sites work."""
 
 import json
 import os
@@ -9,9 +6,10 @@ import socketserver
 import ssl
 import threading
 
-from authority import Certificate
-from http2_server import Request, ScriptedServer
-from network import FAST, Reply, Resolver, Site, firewall, isolated, rows, run, run_suite, write_list
+import pytest
+from Reachability.authority import Certificate
+from Reachability.http2_server import Request, ScriptedServer
+from Reachability.network import FAST, Reply, Resolver, Site, firewall, isolated, rows, run, write_list
 
 BARE, WWW = "site.test", "www.site.test"
 # Without retries, one failure that is charged to a site shows in its row.
@@ -51,6 +49,7 @@ def test_a_lost_http2_connection_costs_no_attempt(lab):
     assert len({port for _, port in server.requests}) == 2
 
 
+@pytest.mark.variants
 def test_a_slow_page_on_a_working_http2_connection_is_a_timeout(lab):
     server = serve_http2(lab, succeed, lambda _: None, succeed)
     flags = ("--set", "download_config.first_byte_timeout_ms=6000")
@@ -58,6 +57,7 @@ def test_a_slow_page_on_a_working_http2_connection_is_a_timeout(lab):
     assert len({port for _, port in server.requests}) == 1
 
 
+@pytest.mark.variants
 @isolated
 def test_a_connection_that_a_nat_has_forgotten_costs_no_attempt(lab):
     class Forgetful(Site):
@@ -94,7 +94,3 @@ def test_a_proxy_that_fails_fast_is_avoided_and_named(lab):
     assert [row.get("status") for row in rows(lab)] == [200] * 60
     warnings = json.loads(done.stdout)["warnings"]
     assert [(warning["code"], warning["subject"]) for warning in warnings] == [("bad_proxy", f"http://{bad}")]
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=())

@@ -1,11 +1,12 @@
-"""Order, blocks, budgets and shared rate limits: frontier.py PATH_OF_MOCRA [--full] [--only REGEX]."""
+"""Order, blocks, budgets and shared rate limits."""
 
 import json
 import re
 import threading
 import time
 
-from network import FAST, Crawl, Reply, Resolver, Site, read_items, run, run_suite, sites, wait_until
+import pytest
+from Reachability.network import FAST, Crawl, Reply, Resolver, read_items, run, wait_until
 
 
 class Web:
@@ -13,26 +14,12 @@ class Web:
 
     def __init__(self, lab, names, serve):
         self.lab, self.requests = lab, []
-        web = self
 
-        class Handler(sites.Handler):
-            def do_GET(self):
-                host = self.headers["Host"].partition(":")[0]
-                web.requests.append((host, self.path))
-                reply = serve(host, self.path) or Reply(status=404)
-                self.send_response(reply.status)
-                body = reply.body.encode() if isinstance(reply.body, str) else reply.body
-                for name, value in {
-                    "Content-Type": reply.type,
-                    "Content-Length": len(body),
-                    **reply.headers,
-                }.items():
-                    self.send_header(name, value)
-                self.end_headers()
-                self.wfile.write(body)
+        def respond(request):
+            self.requests.append((request.host, request.path))
+            return serve(request.host, request.path) or Reply(status=404)
 
-        site = Site(lab, {})
-        site.RequestHandlerClass, self.port = Handler, site.server_port
+        self.port = lab.serve(respond).port
         self.flags = (*FAST, *Resolver(lab, dict.fromkeys(names, "127.0.0.1")).flags, "-o", "items.jsonl")
 
     def url(self, host, path="/"):
@@ -93,6 +80,7 @@ def test_a_bad_block_list_stops_the_crawl_before_any_request(lab):
     assert not web.requests
 
 
+@pytest.mark.variants
 def test_a_running_crawl_obeys_changes_to_its_block_list(lab):
     finish = threading.Event()
 
@@ -236,7 +224,3 @@ def test_a_domain_that_takes_most_of_an_open_crawl_is_named(lab):
     web = Web(lab, ["large.test", "small.test"], serve)
     summary = web.crawl(web.url("large.test"), "--allow-host", "*", "--no-state", "--robots", "ignore")
     assert warning(summary, "dominant_domain")["subject"] == "large.test"
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=[])

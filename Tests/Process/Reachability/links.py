@@ -1,7 +1,4 @@
-"""Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row.
-
-links.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row."""
 
 import collections
 import json
@@ -10,7 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from network import (
+import pytest
+from Reachability.network import (
     Crawl,
     Reply,
     Resolver,
@@ -20,24 +18,21 @@ from network import (
     isolated,
     rows,
     run,
-    run_suite,
     shell,
     wait_until,
     write_list,
 )
+
+pytestmark = pytest.mark.reachability
 
 LIST = ("--list", "--allow-private", "--disk-reserve", "0", "--delay", "0", "-o", "rows.jsonl")
 
 
 def serve_sites(lab, count, home):
     """`count` sites, each with its own address. Returns their server, and the flags of their crawl."""
-
-    class Busy(Site):
-        request_queue_size = 2048
-
-    server = Busy(lab, {"/": home}, "0.0.0.0")
+    server = Site(lab, {"/": home}, "0.0.0.0")
     resolver = Resolver(lab, {f"site{n}.test": f"127.1.{n // 250}.{n % 250 + 1}" for n in range(count)})
-    urls = [f"http://{name}:{server.server_port}/" for name in resolver.addresses]
+    urls = [f"http://{name}:{server.port}/" for name in resolver.addresses]
     return server, ("--from", write_list(lab, urls), *LIST, *resolver.flags)
 
 
@@ -60,7 +55,7 @@ def shape_link(port, mbit):
 def test_a_full_link_fails_no_site(lab):
     """The pages need 15 s of the link, which is five times their timeout."""
     server, flags = serve_sites(lab, 150, Reply("x" * 48_000))
-    shape_link(server.server_port, 4)
+    shape_link(server.port, 4)
     summary = json.loads(run(lab, "crawl", *flags, "--set", "download_config.timeout=3", "--json").stdout)
     assert outcomes(lab) == {200: 150}
     assert summary["limited_by"] == "link" and not summary["warnings"], summary
@@ -77,6 +72,7 @@ def test_a_bandwidth_cap_holds_over_all_loops(lab):
     assert "50Mbit" in run(lab, "crawl", *flags, "--max-bandwidth", "10", code=2).stderr
 
 
+@pytest.mark.slow
 @isolated
 def test_a_full_nat_table_fails_no_site(lab):
     def slowly():
@@ -87,7 +83,7 @@ def test_a_full_nat_table_fails_no_site(lab):
     sets = (
         "set mappings { type ipv4_addr . inet_service; flags dynamic, timeout; size 30; gc-interval 100ms; }"
     )
-    ours, key = f"tcp dport {server.server_port}", "{ ip daddr . tcp sport }"
+    ours, key = f"tcp dport {server.port}", "{ ip daddr . tcp sport }"
     rules = f"""{ours} tcp flags syn add @mappings {key} accept
         {ours} tcp flags syn drop
         {ours} tcp flags & (fin | rst) != 0 delete @mappings {key}"""
@@ -97,6 +93,7 @@ def test_a_full_nat_table_fails_no_site(lab):
     assert summary["limited_by"] == "connections", summary
 
 
+@pytest.mark.variants
 @isolated
 def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
     """Half of the sites are refused until each has used up its retries."""
@@ -119,6 +116,7 @@ def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
     assert outcomes(lab) == {200: 200}
 
 
+@pytest.mark.slow
 @isolated
 def test_a_run_that_cannot_confirm_its_failures_warns(lab):
     server, flags = serve_sites(lab, 300, Reply("page"))
@@ -133,6 +131,7 @@ def test_a_run_that_cannot_confirm_its_failures_warns(lab):
     assert outcomes(lab)[200] >= 295
 
 
+@pytest.mark.slow
 @isolated
 def test_bodies_in_flight_fit_a_memory_limit(lab):
     page = b"<script>" + b"x" * 2_000_000
@@ -157,7 +156,3 @@ def test_bodies_in_flight_fit_a_memory_limit(lab):
     summary = json.loads(run(lab, "crawl", *flags, "--json", preexec_fn=join).stdout)
     assert outcomes(lab) == {200: 300}
     assert summary["limited_by"] == "memory", summary
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=("nat_table", "cannot_confirm", "memory_limit"))

@@ -1,12 +1,10 @@
-"""Outages of our own resolver, proxy and network, and failures that are the sites'.
-
-outages.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Outages of our own resolver, proxy and network, and failures that are the sites'."""
 
 import json
 import time
 
-from network import (
+import pytest
+from Reachability.network import (
     FAST,
     Crawl,
     Proxy,
@@ -19,10 +17,11 @@ from network import (
     redirect,
     rows,
     run,
-    run_suite,
     wait_until,
     write_list,
 )
+
+pytestmark = pytest.mark.reachability
 
 # Without retries, a single failure that is charged to a site shows in its row.
 STRICT = (*FAST, "--depth", "0", "-o", "rows.jsonl", "--set", "crawler.request_max_retries=0")
@@ -88,6 +87,7 @@ def test_dead_domains_are_no_outage(lab):
         assert PAUSED not in run(lab, "crawl", f"http://{name}/", *STRICT, *resolver.flags, code=1).stderr
 
 
+@pytest.mark.variants
 def test_a_proxy_outage_pauses_the_crawl(lab):
     proxy = Proxy(lab)
     pages = {f"/{n}": Reply("page") for n in range(15)}
@@ -114,6 +114,7 @@ def node_config(resolver, **more):
     return {"modules": [list_module()], "download_config": download, "crawler": crawler, **more}
 
 
+@pytest.mark.variants
 def test_a_node_reports_an_outage_and_keeps_waiting(lab):
     addresses, urls, _ = named_sites(lab, 10)
     resolver = Resolver(lab, addresses, "silent")
@@ -135,6 +136,7 @@ def test_a_node_reports_an_outage_and_keeps_waiting(lab):
     assert figures["status_classes"] == {"2xx": 10} and not figures["errors"], figures
 
 
+@pytest.mark.slow
 def test_a_cluster_moves_a_run_to_a_node_whose_resolver_works(lab):
     addresses, urls, _ = named_sites(lab, 10)
     resolvers = [Resolver(lab, addresses, "silent") for _ in range(3)]
@@ -170,7 +172,7 @@ def test_retry_failed_fetches_only_transient_failures(lab):
     unreadable = Site(lab, {"/": Reply("behind"), "/robots.txt": Reply(status=500)}, "127.0.3.1")
     resolver = Resolver(lab, {"late.test": "127.0.0.1"})
     resolver.failing.add("late.test")
-    late = f"http://late.test:{site.server_port}/"
+    late = f"http://late.test:{site.port}/"
     urls = [site.url + path for path in (*pages, "/gone", "/secret")]
     urls += [unreadable.url + "/", late, "http://unknown.test/"]
     run(lab, "crawl", *urls, *STRICT, *resolver.flags, "--state", "state", code=3)
@@ -208,6 +210,7 @@ def test_endless_and_oversized_downloads_end(lab):
     assert [path.name for path in (lab.directory / "files").rglob("*") if path.is_file()] == ["small.png"]
 
 
+@pytest.mark.slow
 @isolated
 def test_a_network_outage_charges_no_host(lab):
     pages = {f"/{n}": Reply("page") for n in range(20)}
@@ -223,6 +226,7 @@ def test_a_network_outage_charges_no_host(lab):
     assert statuses(lab) == [200] * 120
 
 
+@pytest.mark.slow
 @isolated
 def test_a_dead_address_trips_one_breaker_and_is_no_outage(lab):
     firewall("ip daddr 127.0.5.1 drop")
@@ -234,7 +238,3 @@ def test_a_dead_address_trips_one_breaker_and_is_no_outage(lab):
     assert PAUSED not in done.stderr
     refused = [row for row in rows(lab) if "no host at 127.0.5.1" in row.get("message", "")]
     assert len(rows(lab)) == 508 and len(refused) > 400, len(refused)
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=("test_a_cluster_", "test_a_network_", "test_a_dead_address_"))

@@ -1,13 +1,11 @@
-"""Outages behind Unbound and dnsmasq, and a resolver that is replaced.
-
-resolvers.py PATH_OF_MOCRA [--full] [--only REGEX]
-"""
+"""Outages behind Unbound and dnsmasq, and a resolver that is replaced."""
 
 import json
 import socket
 import subprocess
 
-from network import FAST, Resolver, free_port, isolated, named_sites, run_suite, shell, wait_until
+import pytest
+from Reachability.network import FAST, Resolver, free_port, isolated, named_sites, shell, wait_until
 
 PAUSED = "the DNS resolver does not work: fetching is paused"
 UNBOUND = """server:
@@ -89,6 +87,7 @@ def test_unbound_answers_from_its_cache_during_an_outage(lab):
     check_outage(lab, "unbound", "servfail", cached=8)
 
 
+@pytest.mark.variants
 def test_dnsmasq_answers_from_its_cache_during_an_outage(lab):
     check_outage(lab, "dnsmasq", "silent", cached=8)
 
@@ -126,7 +125,3 @@ def test_a_changed_resolv_conf_is_read(lab):
     path.write_text("nameserver 127.0.0.30\n")
     crawl.send(urls[4:])
     assert crawl.read(4) == [200] * 4
-
-
-if __name__ == "__main__":
-    run_suite(globals(), slow=())

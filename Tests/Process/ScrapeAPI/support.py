@@ -4,14 +4,10 @@ import http.client
 import json
 import ssl
 import subprocess
-import sys
-from pathlib import Path
 from typing import Any
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("Harness", "Content")]
-
-from harness import KEY, Config, Lab, Node, Skip, main, merged, wait_until  # noqa: E402
-from sites import Handler, Reply, Site, article, links, redirect  # noqa: E402
+from Content.sites import Reply, Site, article, links, redirect
+from harness import KEY, Config, Lab, Node, Skip, merged, wait_until
 
 __all__ = [
     "KEY",
@@ -22,7 +18,6 @@ __all__ = [
     "Skip",
     "article",
     "links",
-    "main",
     "redirect",
     "wait_until",
 ]
@@ -71,13 +66,7 @@ def chain(count: int) -> dict[str, Reply]:
 def record_headers(site: Site) -> dict[str, set[str]]:
     """The header names of all later requests, by path."""
     names: dict[str, set[str]] = {}
-
-    class Recorder(Handler):
-        def do_GET(self) -> None:
-            names.setdefault(self.path, set()).update(self.headers.keys())
-            super().do_GET()
-
-    site.RequestHandlerClass = Recorder
+    site.observers.append(lambda request: names.setdefault(request.path, set()).update(request.headers))
     return names
 
 
@@ -86,15 +75,7 @@ def untrusted(lab: Lab) -> str:
     lab.mocra("cluster", "certs", "--dir", lab.directory / "tls", "--cluster", "test", "site")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(lab.directory / "tls/site.pem", lab.directory / "tls/site.key")
-    site = Site(lab, {"/": links()})
-    accept = site.get_request
-
-    def accept_tls() -> tuple[Any, Any]:
-        connection, address = accept()
-        return context.wrap_socket(connection, server_side=True), address
-
-    site.get_request, site.handle_error = accept_tls, lambda *_: None
-    return site.url.replace("http:", "https:")
+    return Site(lab, {"/": links()}, tls=context).url
 
 
 class Served:
