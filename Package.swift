@@ -168,7 +168,7 @@ let package = Package(
 
         // libxml2's XPath behind a header that does not include libxml2's: those pull in the system's ICU,
         // which clashes with Foundation's.
-        .target(name: "CMocraXML", dependencies: ["CLibXML2"], cSettings: cSettings),
+        .target(name: "CMocraXML", dependencies: ["CLibXML2"], cSettings: hotCSettings),
 
         // toml++ behind plain C: it alone says where each key of a TOML file stands.
         .target(name: "CTOML", cSettings: cSettings),
