@@ -17,7 +17,8 @@ EXPECTED = {"/de": "de", "/ru": "ru", "/numbers": None}
 
 def test_items_archives_and_replays_have_the_language_of_the_text(lab: Lab) -> None:
     site = Site(lab, {**PAGES, "/": links(*PAGES)})
-    items, _ = crawl(lab, site, "--detect-language", "--content", "text", "-o", "pages.warc.gz")
+    flags = ("--detect-language", "--content", "text")
+    items, _ = crawl(lab, site, *flags, "-o", "pages.warc.gz")
     assert {path: items[path]["detected_language"] for path in PAGES} == EXPECTED
     assert items["/de"]["language"] == "en-US"
     archived = {}
@@ -28,7 +29,7 @@ def test_items_archives_and_replays_have_the_language_of_the_text(lab: Lab) -> N
                 path = record.rec_headers["WARC-Target-URI"].removeprefix(site.url)
                 archived[path] = dict(line.split(": ", 1) for line in lines).get("mocra-detected-language")
     assert {path: archived[path] for path in PAGES} == EXPECTED
-    run(lab, "replay", "--warc", "pages.warc.gz", "--detect-language", "--content", "text", "-o", "again.jsonl")
+    run(lab, "replay", "--warc", "pages.warc.gz", *flags, "-o", "again.jsonl")
     again = read_items(lab.directory / "again.jsonl")
     assert {item["url"].removeprefix(site.url): item for item in again} == items
 
