@@ -24,10 +24,11 @@ struct LanguageDetectorTests {
 
     @Test func `controls, noncharacters and broken bytes do not hide a text`() throws {
         var random = SeededRandom(seed: 1)
-        let odd = "\u{0}\u{1}\u{7F}\u{85}\u{FDD0}\u{FFFE}\u{1FFFF}\u{10FFFF}".utf8
+        let scalars: [UInt32] = [0, 1, 0x7F, 0x85, 0xFDD0, 0xFFFE, 0x1FFFF, 0x10FFFF]
+        let odd: [UInt8] = scalars.compactMap { Unicode.Scalar($0) }.flatMap { Array($0.utf8) }
         for _ in 0..<200 {
             let noise = (0..<6).map { _ in UInt8.random(in: 0...255, using: &random) }
-            let text = Array(odd) + String(repeating: german, count: 5).utf8 + noise
+            let text = odd + Array(String(repeating: german, count: 5).utf8) + noise
             #expect(try language(text, isHTML: random.next() % 2 == 0) == "de")
         }
     }
