@@ -3,7 +3,7 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, Lab, site_module, wait_until
+from harness import STEADY_RAFT, Cluster, Lab, site_module, wait_until
 from origin import Origin
 
 
@@ -91,7 +91,8 @@ def check_status(cluster: Cluster) -> None:
 def test_every_route_works_through_any_node(lab: Lab) -> None:
     origin = lab.origin()
     config = {"modules": [site_module("pages", origin.url(1, pages=5))]}
-    cluster = lab.cluster(3, config | {"policy": {"overrides": [{"kind": "parse", "dlq": "always"}]}}, True)
+    config |= {"policy": {"overrides": [{"kind": "parse", "dlq": "always"}]}}
+    cluster = lab.cluster(3, config | STEADY_RAFT, tls=True)
     check_status(cluster)
     check_runs(cluster, origin)
     check_pause_and_settings(cluster, origin)
@@ -107,7 +108,7 @@ def test_cron_lock_and_rate_limit_hold_across_nodes(lab: Lab) -> None:
         site_module("paced", origin.url(1), options={"rate_limit": rate, "hosts": hosts}),
         site_module("tick", origin.url(4, "tick"), cron="*/2 * * * * *"),
     ]
-    cluster = lab.cluster(3, {"modules": modules, "raft": {"lease_ms": 20_000}}, tls=True)
+    cluster = lab.cluster(3, {"modules": modules} | STEADY_RAFT, tls=True)
     first = cluster.nodes[0]
 
     def dispatch_everywhere(module: str, pages: int) -> list[str]:

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness import Cluster, Config, Lab, Node, Skip, free_port, wait_until
+from harness import STEADY_RAFT, Cluster, Config, Lab, Node, Skip, free_port, wait_until
 from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
@@ -139,7 +139,7 @@ def check_modules(nodes: list[Node], shop: Shop) -> None:
 def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
     shop = Shop(lab)
     check_modules([lab.node("alone", prefix=shop.launcher(lab)).start()], shop)
-    check_modules(start_cluster(lab, shop).nodes, shop)
+    check_modules(start_cluster(lab, shop, STEADY_RAFT).nodes, shop)
 
 
 @pytest.mark.variants

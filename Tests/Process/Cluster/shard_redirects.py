@@ -6,7 +6,7 @@ import threading
 import time
 
 import pytest
-from harness import Lab, Node, site_module
+from harness import STEADY_RAFT, Lab, Node, site_module
 from serving import Reply, Request
 from sharding import NATS, sharded, wait_balanced
 
@@ -69,7 +69,7 @@ def test_sitemaps_across_shards(lab: Lab) -> None:
     sites = Sites(lab)
     start = [{"sitemap": sites.url(BLOGS[0], "/index.xml")}]
     config = {"modules": [site_module("pages", start=start, options={"hosts": BLOGS})]}
-    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config, STEADY_RAFT))
     wait_balanced(cluster)
     for nodes in ([lab.node("alone", config).start()], cluster.nodes):
         nodes[0].wait_for_run(nodes[0].dispatch("pages"))
@@ -82,7 +82,7 @@ def test_redirects_across_shards(lab: Lab) -> None:
         "modules": [site_module("pages", *map(sites.url, ["brand.localhost", *BLOGS]))],
         "politeness": {"robots": "obey", "delay_ms": DELAY_MS},
     }
-    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config, STEADY_RAFT))
     wait_balanced(cluster)
     run = cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))
 

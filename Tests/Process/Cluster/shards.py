@@ -3,7 +3,7 @@
 import json
 from urllib.parse import urlsplit
 
-from harness import Config, Lab, Node, merged, site_module, wait_until
+from harness import STEADY_RAFT, Config, Lab, Node, merged, site_module, wait_until
 from sharding import NATS, STOPPED, Kafka, check_exact, sharded, wait_balanced
 from web import Web
 
@@ -191,7 +191,7 @@ def test_runs_and_their_data_are_served_by_any_node(lab: Lab) -> None:
         "modules": [web.module(), paced, workflow(web)],
         "policy": {"overrides": [{"kind": "parse", "dlq": "always"}]},
     }
-    cluster = lab.cluster(3, sharded(Kafka(lab), 6, config))
+    cluster = lab.cluster(3, sharded(Kafka(lab), 6, config, STEADY_RAFT))
     wait_balanced(cluster)
     assert "lost with its disk" in cluster.nodes[0].log
     check_dead_letters(cluster.nodes, web)
@@ -224,7 +224,7 @@ def test_nodes_divide_the_delay_of_an_address(lab: Lab) -> None:
     origin, delay_ms = lab.origin("127.0.0"), 50
     seeds = [origin.url(1, pages=9).replace("127.0.0.1", f"blog{number}.localhost") for number in range(24)]
     config = {"modules": [site_module("pages", *seeds)], "politeness": {"per_address_delay_ms": delay_ms}}
-    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config, STEADY_RAFT))
     wait_balanced(cluster)
     assert cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))["figures"]["items"] == 24 * 9
     assert all(node.metric("mocra_fetch_requests_total") for node in cluster.nodes)

@@ -50,6 +50,8 @@ RAFT_CONFIG: Config = {
     "raft": {"heartbeat_interval_ms": 50, "election_timeout_ms": 600, "lease_ms": 3000, "grace_ms": 1000},
     "cache": {"backend": "raft_rocksdb"},
 }
+# For tests in which no node fails. On an overloaded machine, the timeouts above cause elections without end.
+STEADY_RAFT: Config = {"raft": {"election_timeout_ms": 3000, "lease_ms": 30_000}}
 
 
 class Skip(unittest.SkipTest):

@@ -11,7 +11,7 @@ from collections import Counter
 from datetime import UTC, datetime
 
 import pytest
-from harness import Cluster, wait_until
+from harness import STEADY_RAFT, Cluster, wait_until
 from Queues.brokers import NATS, Kafka
 from Queues.streams import published, reload, result, send, stream_module, verdicts
 from serving import Reply
@@ -67,7 +67,7 @@ def wait_for_results(broker, count, timeout=60):
 
 def test_tasks_get_their_outcomes_from_any_node(lab):
     origin, broker, detour = lab.origin(), NATS(lab), redirector(lab)
-    first, second, third = start_cluster(lab, broker, max_pages=4).nodes
+    first, second, third = start_cluster(lab, broker, STEADY_RAFT, max_pages=4).nodes
     kinds = {
         "one": (lambda host: origin.url(host), ("completed", 1, 1)),
         "site": (lambda host: origin.url(host, pages=3), ("completed", 3, 3)),

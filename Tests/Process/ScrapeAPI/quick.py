@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from harness import STEADY_RAFT
 from ScrapeAPI.support import (
     ENABLED,
     FAST,
@@ -286,7 +287,7 @@ def test_a_stopping_node_answers_its_scrapes(lab: Lab) -> None:
 
 def test_any_member_serves_a_job(lab: Lab) -> None:
     site = Site(lab, chain(5) | {"/robots.txt": Reply("User-agent: *\nDisallow: /4", "text/plain")})
-    nodes = lab.cluster(2, ENABLED).nodes
+    nodes = lab.cluster(2, ENABLED | STEADY_RAFT).nodes
     body = {"url": site.url + "/0", "crawlEntireDomain": True, "scrapeOptions": {"headers": {"A": "secret"}}}
     # An election can interrupt the request.
     job = wait_until("a job", lambda: nodes[0].call("POST", "/v2/crawl", body, {"x-idempotency-key": "1"}))
