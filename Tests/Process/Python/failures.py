@@ -20,7 +20,8 @@ from Python.support import (
 )
 
 NO_RETRY = ["--set", "crawler.request_max_retries=0"]
-SHORT_DEADLINE = ["--set", "crawler.module_locker_ttl=2"]
+# A worker must also start within this time.
+SHORT_DEADLINE = ["--set", "crawler.module_locker_ttl=8"]
 
 
 def failing_spider(lab, url, statement):
@@ -110,7 +111,7 @@ def test_a_crash_a_hang_or_garbage_costs_one_page(lab):
     url = tree(lab, 15).url
     for statement, message in [
         ("os.kill(os.getpid(), signal.SIGKILL)", "was killed by signal 9"),
-        ("time.sleep(600)", "did not return within 2"),
+        ("time.sleep(600)", "did not return within 8"),
         ("os.write(4, b'\\xff' * 8)", "broke the protocol"),
         ("yield {'link': response.follow('/')}", "an item cannot hold a Request"),
         ("yield response.follow('/', headers={'A': 'b\\r\\nC: d'})", "control characters"),
@@ -131,14 +132,14 @@ def start(self):
 def parse(self, response):
     if not os.path.exists("go"):
         open("seen", "a").write("x")
-        time.sleep(0.5)
+        time.sleep(1.5)
     yield {"n": int(response.url.rpartition("/")[2])}
 """
     arguments = ["--spider", write_spider(lab, body), "-a", f"site={server.url}", "--concurrency", 4]
     process = start(lab, "crawl", *arguments, *FLAGS, *NO_RETRY, *SHORT_DEADLINE)
     seen = lab.directory / "seen"
     # The pages behind these have waited longer than the deadline.
-    wait_until("six callbacks", lambda: seen.exists() and len(seen.read_text()) >= 6)
+    wait_until("seven callbacks", lambda: seen.exists() and len(seen.read_text()) >= 7)
     assert len(server.seen) <= len(seen.read_text()) + 32 + 4, "there is no backpressure"
     (lab.directory / "go").touch()
     output, log = process.communicate(timeout=120)
