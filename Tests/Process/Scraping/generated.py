@@ -9,6 +9,7 @@ import random
 import shutil
 from urllib.parse import urlencode
 
+import pytest
 from Scraping.logins import VALUES, Members
 from Scraping.rig import Case, Reply, edge, page, redirect, step
 
@@ -123,6 +124,7 @@ fields = { term = { value = "{{input.term}}" }, title = { value = "{{input.title
         )
 
 
+@pytest.mark.variants
 class GeneratedSites(Case):
     def test_items_equal_the_truth_or_the_summary_warns(self):
         first, last = map(int, os.environ.get("SCRAPING_SEEDS", "1-40").split("-"))
