@@ -14,7 +14,8 @@ struct LanguageDetectorTests {
         let script = String(repeating: "the quick function returns the value of this element; ", count: 20)
         let page = "<html lang=en-US><script>\(script)</script><p>\(String(repeating: german, count: 5))"
         #expect(try language(page.utf8, isHTML: true) == "de")
-        #expect(try language(page.utf8) == "en")
+        #expect(try language("<\(german)>".utf8, isHTML: true) == nil)
+        #expect(try language("<\(german)>".utf8) == "de")
     }
 
     @Test func `codes are current, and an unknown language has none`() throws {
