@@ -93,8 +93,8 @@ extension CrawlPlan {
             + (detectsLanguage == true ? [SiteFeatures.languageField] : [])
             + (try content?.content(index: nil).fieldNames ?? [])
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: names.contains) {
-            throw Ending(
-                Ending.wrongUse, "--select: --content or --save writes \(taken); choose another name")
+            let flag = taken == SiteFeatures.languageField ? "--detect-language" : "--content or --save"
+            throw Ending(Ending.wrongUse, "--select: \(flag) writes \(taken); choose another name")
         }
         return names + (changes == nil ? [] : ChangeItem.fieldNames)
     }

@@ -116,6 +116,16 @@ struct DomainOrderTests {
         }
     }
 
+    @Test func `a domain's count survives partitions that write out of order`() throws {
+        let (domains, store) = (DomainBudgets(pagesMax: 3), MemoryStore())
+        var batches = [StoreBatch(), StoreBatch(), StoreBatch()]
+        for index in 0..<3 { domains.budget(ofHost: "a.test").commitPage(partition: index, &batches[index]) }
+        for _ in 0..<9 { domains.budget(ofHost: "a.test-b").commitPage(partition: 0, &batches[0]) }
+        for batch in batches.reversed() { try store.write(batch, durably: false) }
+        #expect(try StoredDomain("a.test", in: store)?.pages == 3)
+        #expect(try StoredDomain("a.tes", in: store) == nil)
+    }
+
     @Test func onlyTheDomainsInUseStayInMemory() {
         let domains = DomainBudgets(pagesMax: 3)
         let held = domains.budget(ofHost: "www.held.test")

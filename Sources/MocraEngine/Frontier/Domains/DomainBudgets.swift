@@ -129,10 +129,10 @@ final class DomainBudget: Sendable {
         }
     }
 
-    /// Counts a page in its commit. Where two partitions write the row at once, the next page corrects it.
-    func commitPage(_ batch: inout StoreBatch) {
+    /// Counts a page in its commit.
+    func commitPage(partition: Int, _ batch: inout StoreBatch) {
         let pages = committedPages.add(1, ordering: .relaxed).newValue
-        StoredDomain(pages: pages, standing: weights?[key]).put(at: rowKey, &batch)
+        StoredDomain(pages: pages, standing: weights?[key]).put(at: rowKey, partition: partition, &batch)
     }
 
     fileprivate func setBudget(_ pages: Int) { pagesMax.store(pages, ordering: .relaxed) }

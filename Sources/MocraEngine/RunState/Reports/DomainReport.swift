@@ -62,9 +62,13 @@ package struct DomainReport: Sendable {
     private func topRows(_ limit: Int, by order: DomainOrder) throws(StoreError) -> [DomainSummary] {
         var top: [DomainSummary] = []
         try queue.frontier.store.scanMeta(StoredDomain.prefix) { name, value throws(RowError) in
-            let domain = String(decoding: name.dropFirst(StoredDomain.prefix.utf8.count + 1), as: UTF8.self)
-            top.append(DomainSummary(domain, try StoredDomain(value)))
+            let summary = DomainSummary(StoredDomain.name(inKey: name), try StoredDomain(value))
+            if let last = top.last, last.domain == summary.domain {
+                if summary.pages > last.pages { top[top.count - 1] = summary }
+                return true
+            }
             if top.count > 2 * limit + 64 { top = order.first(limit, of: top) }
+            top.append(summary)
             return true
         }
         return order.first(limit, of: top)

@@ -520,7 +520,7 @@ final class DurableRun: Sendable {
                 candidate.payload.place?.lastLog = log
             }
             try frontier.update(candidate, page.tries, notBefore: notBefore, &batch)
-            page.chargeBudgets(&batch)
+            page.chargeBudgets(in: frontier, &batch)
             frontier.count(page.delta, &batch)
         } then: { [self] in
             rewriteCookies(of: page)

@@ -107,16 +107,16 @@ final class PageCommit: @unchecked Sendable {
             let row = SeenRow(fate: .done, depth: candidate.depth, parentLog: place.parentLog, lastLog: log)
             try frontier.putSeen(alias, of: plain, row, &batch)
         }
-        chargeBudgets(&batch)
+        chargeBudgets(in: frontier, &batch)
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
         if settlement == .done, let record, record.status > 0 { frontier.count(page: record) }
         for change in changes { try change(frontier, &batch, &items) }
         return log
     }
 
-    func chargeBudgets(_ batch: inout StoreBatch) {
+    func chargeBudgets(in frontier: FrontierStore, _ batch: inout StoreBatch) {
         if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
-        domain?.commitPage(&batch)
+        domain?.commitPage(partition: frontier.outbox.router.partition, &batch)
     }
 
     func log(_ end: LogRow.End, in frontier: FrontierStore, _ batch: inout StoreBatch) -> UInt64? {
