@@ -142,7 +142,7 @@ import CRocksDB
     }
 
     /// Keeps filters and indexes in the block cache, since they grow with the keys. They are partitioned, so
-    /// that a miss reads 4 KiB. Whole ones evict each other above 6 million keys, and a hit then takes 190 µs.
+    /// that a miss reads 4 KiB. Whole ones evict each other above 6 million keys, and a hit takes 190 µs.
     private static func boundFilters(_ blocks: OpaquePointer) {
         unsafe rocksdb_block_based_options_set_index_type(blocks, twoLevelIndex)
         unsafe rocksdb_block_based_options_set_partition_filters(blocks, 1)

@@ -7,8 +7,8 @@ enum HygieneChecks {
             + uncheckedSendable(source) + lockedClosures(source)
     }
 
-    /// Each `withLock` wraps such a closure in more thunks, until a call overflows the stack. Those in an array
-    /// or a struct are not affected.
+    /// Each `withLock` wraps such a closure in more thunks, until a call overflows the stack. Those in an
+    /// array or a struct are not affected.
     static func lockedClosures(_ source: SourceText) -> [Violation] {
         guard source.isIn("Sources"), source.language == .swift else { return [] }
         return source.violations("locked closure", in: source.code) { line in

@@ -82,7 +82,7 @@ extension RunSummary {
         }
         if progress.noticesLeftOut > 0 {
             lines.append(
-                "note     and \(HumanText.count(progress.noticesLeftOut)) more: see the items, or mocra why URL"
+                "note     and \(HumanText.count(progress.noticesLeftOut)) more: see the items or mocra why"
             )
         }
         lines += warnings.map { "warning  \($0)" }

@@ -9,8 +9,8 @@ package struct LanguageDetector: Sendable {
         package let description: String
     }
 
-    /// `CLD2::ExtDetectLanguageSummaryCheckUTF8`. The library has only a C++ interface, whose arguments here are
-    /// all plain C types.
+    /// `CLD2::ExtDetectLanguageSummaryCheckUTF8`. The library has only a C++ interface, but these arguments
+    /// are all plain C types.
     private typealias Detect =
         @convention(c) (
             _ text: UnsafePointer<UInt8>, _ length: Int32, _ isPlainText: Bool, _ hints: UnsafeRawPointer?,

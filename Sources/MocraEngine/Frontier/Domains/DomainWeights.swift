@@ -87,8 +87,8 @@ final class DomainWeights: Sendable {
 
     /// The pages of a visit to one of the domain's hosts.
     ///
-    /// A long visit takes the domain far beyond its share, and the pages are then missing elsewhere. The shares
-    /// grow with the crawl, so later visits can be longer. Below the minimum, handshakes cost too much.
+    /// A long visit takes the domain far beyond its share, at the expense of others. The shares grow
+    /// with the crawl, so later visits can be longer. Below the minimum, handshakes cost too much.
     func visitPages(of domain: UInt64) -> Int {
         let standing = self[domain]
         let pages = isOpen ? max(Int(standing.weight / 2), Int(standing.spent / 4)) : Int(2 * standing.weight)
