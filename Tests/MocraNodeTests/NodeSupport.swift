@@ -117,6 +117,8 @@ final class TestNode: Sendable {
         configuration.caFile = tls?.authority
         configuration.clientCert = tls?.own.certificatePath
         configuration.clientKey = tls?.own.keyPath
+        configuration.timeoutMs = 120_000
+        configuration.firstByteTimeoutMs = 120_000
         fetcher = try Fetcher(configuration)
         try #require(try await eventually { service.port != nil })
         if waitsForWarmup { try #require(await service.isReady()) }
