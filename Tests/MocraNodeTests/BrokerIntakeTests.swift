@@ -159,6 +159,18 @@ private struct Simulation {
         #expect(node.finished.count == 11_000)
     }
 
+    @Test func aBatchIsSharedBetweenHosts() throws {
+        var intake = BrokerIntakeMachine(canPostpone: true)
+        let now = BrokerIntakeMachine.Time(
+            loop: LoopInstant(nanoseconds: 0), wall: WallClockInstant(milliseconds: 0))
+        for number in 0..<200 as Range<Int64> {
+            let content = try StreamMessage(single("\(number)", host: "h\(number % 10).test", at: number))
+            _ = intake.receive(content, wasParked: false, at: now)
+        }
+        let batch = intake.take(for: stream, limit: 50, at: now.loop)
+        #expect(batch.count == 50 && Set(batch.map(\.host)).count == 10)
+    }
+
     @Test func aSlowStartLeavesNoIdleTime() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
         for number in 0..<2_000 { node.publish { single("\(number)", host: "h\(number % 10).test", at: $0) } }

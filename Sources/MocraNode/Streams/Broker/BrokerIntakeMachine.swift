@@ -32,6 +32,8 @@ struct BrokerIntakeMachine: Sendable {
     static let capacity: (tasks: Int, bytes: Int) = (10_000, 32 << 20)
     /// The same for the deferred batches that it holds, on a broker that cannot take them back.
     private static let parkedBytesMax: Int = 256 << 20
+    /// The tasks that a host may add to a batch, however many hosts wait.
+    private static let shareMin: Int = 4
     /// A scheduled task goes to its run this long before its time.
     private static let leadMs: Int64 = 10_000
 
@@ -175,8 +177,11 @@ struct BrokerIntakeMachine: Sendable {
     /// The next batch for a stream's run. Each of its tasks must reach `left`.
     mutating func take(for stream: NodeStreams.Name, limit: Int, at now: LoopInstant) -> [BrokerTask] {
         var batch: [BrokerTask] = []
-        for kind in waitingHosts[stream] ?? [] where batch.count < limit {
-            let free = limit - batch.count
+        let kinds = waitingHosts[stream] ?? []
+        // If the first hosts filled the batch, the others would seem slow, and their tasks would be deferred.
+        let share = max(Self.shareMin, limit / max(1, kinds.count))
+        for kind in kinds where batch.count < limit {
+            let free = min(share, limit - batch.count)
             batch += change(BrokerTask.Host(stream: stream, kind: kind)) { $0.take(limit: free, at: now) }
         }
         return batch
