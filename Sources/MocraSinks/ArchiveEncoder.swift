@@ -57,9 +57,9 @@ package final class ArchiveEncoder: Sendable {
         -> EncodedPage
     {
         let records = ArchivedRecords(page, payload: payload.digest, earlier: earlier, ids: ids)
-        // Below this size, the record's headers are worth compressing.
+        // Below this size, the page's headers and other records are worth compressing.
         let isPacked = page.coding != nil && earlier == nil && page.body.count >= 8 << 10
-        let others = records.others.compactMap { bytes(of: $0) }
+        let others = records.others.compactMap { bytes(of: $0, isPacked: isPacked) }
         let answer =
             others.count == records.others.count ? bytes(of: records.answer, isPacked: isPacked) : nil
         return EncodedPage(
@@ -75,18 +75,32 @@ package final class ArchiveEncoder: Sendable {
 package final class ArchiveQueue: Sendable {
     package typealias Page = (page: EncodedPage, receipt: ArchiveReceipt)
 
+    private static let batchPages: Int = 32
+
     package let encoder: ArchiveEncoder
     private let jobs: OrderedJobs<Page> = OrderedJobs()
+    /// The finished jobs that have not been taken. It may lag, until their `onEncoded`.
+    private let encodedCount: Atomic<Int> = Atomic(0)
 
     package init(isCompressed: Bool) { encoder = ArchiveEncoder(isCompressed: isCompressed) }
 
-    package var hasEncoded: Bool { jobs.hasFinished }
+    /// Whether to write now. A sync costs the writer as much as several pages, so it lets half of a backlog
+    /// gather, and syncs that while the other half is encoded.
+    package var hasBatch: Bool {
+        jobs.hasFinished && encodedCount.load(ordering: .acquiring) >= min(Self.batchPages, jobs.count / 2)
+    }
+
     package var isEmpty: Bool { jobs.count == 0 }
 
-    /// - Parameter onEncoded: Called on another thread, when `takeEncoded` may have more.
+    /// - Parameter onEncoded: Called on another thread, when `hasBatch` may have become true.
     package func add(_ page: ArchivedPage, onEncoded: @escaping @Sendable () -> Void) -> ArchiveReceipt {
         let receipt = ArchiveReceipt()
-        jobs.submit({ [encoder] in (encoder.encode(page), receipt) }, onFinish: onEncoded)
+        jobs.submit { [encoder] in
+            (encoder.encode(page), receipt)
+        } onFinish: { [self] in
+            encodedCount.add(1, ordering: .releasing)
+            onEncoded()
+        }
         return receipt
     }
 
@@ -94,6 +108,7 @@ package final class ArchiveQueue: Sendable {
     package func takeEncoded(waiting: Bool = false) -> [Page] {
         var pages: [Page] = []
         while let page = waiting ? jobs.waitForNext() : jobs.takeFinished() { pages.append(page) }
+        encodedCount.subtract(pages.count, ordering: .releasing)
         return pages
     }
 }

@@ -26,6 +26,7 @@ package struct WARCFiles: ~Copyable {
     private var number: Int
     private var file: JSONLinesFile
     private var index: JSONLinesFile
+    private var indexedFile: WARCIndex.File
     /// Length of the file.
     private var offset: Int
     private var hasOldFiles: Bool
@@ -44,6 +45,7 @@ package struct WARCFiles: ~Copyable {
         let offset = appending ? try Self.recover(place, file, index) : 0
         (self.path, self.options, self.numbered, self.number) = (path, options, numbered, number)
         (self.file, self.index, self.offset) = (file, index, offset)
+        indexedFile = WARCIndex.File(name: Self.name(place))
         hasOldFiles = numbered != nil && !appending
     }
 
@@ -85,7 +87,7 @@ package struct WARCFiles: ~Copyable {
         let start = offset
         try write(page.bytes?.answer)
         if let entry = page.indexEntry {
-            try index.write(entry.line(offset: start, length: offset - start, file: Self.name(file.path)))
+            try index.write(entry.line(offset: start, length: offset - start, file: indexedFile))
         }
         try write(page.bytes?.others)
     }
@@ -112,6 +114,7 @@ package struct WARCFiles: ~Copyable {
         number += 1
         file = try Self.open(numbered.path(number), appending: false)
         index = try JSONLinesFile(path: Self.indexPath(numbered.path(number)))
+        indexedFile = WARCIndex.File(name: Self.name(file.path))
         offset = 0
     }
 
@@ -153,6 +156,7 @@ package struct WARCFiles: ~Copyable {
         // An index that points past the end belongs to another file, and is rebuilt.
         let isRight = known.offset <= length
         try index.rewind(to: UInt64(isRight ? known.bytes : 0))
+        let indexedFile = WARCIndex.File(name: name(path))
         var end = isRight ? known.offset : 0
         do throws(WARCError) {
             // The index needs only each record's headers.
@@ -161,7 +165,7 @@ package struct WARCFiles: ~Copyable {
                 guard let length = entry.length else { break }
                 end = entry.offset + length
                 let line = WARCIndex.Entry(entry.record)?
-                    .line(offset: entry.offset, length: length, file: name(path))
+                    .line(offset: entry.offset, length: length, file: indexedFile)
                 if let line {
                     do throws(SinkError) { try index.write(line) } catch {
                         throw .cannotRead(path: index.path, reason: "\(error)")

@@ -33,17 +33,30 @@ enum WARCIndex {
             self.start = start
         }
 
-        func line(offset: Int, length: Int, file: String) -> [UInt8] {
+        func line(offset: Int, length: Int, file: File) -> [UInt8] {
+            var line: [UInt8] = []
+            line.reserveCapacity(start.count + file.end.count + 64)
+            line += start
+            line += ",\"length\":\"".utf8
+            line += String(length).utf8
+            line += "\",\"offset\":\"".utf8
+            line += String(offset).utf8
+            line += "\",".utf8
+            line += file.end
+            return line
+        }
+    }
+
+    /// An archive's name, as the end of its index lines.
+    struct File: Sendable {
+        fileprivate let end: [UInt8]
+
+        init(name: String) {
             var writer = JSONWriter(capacity: 128)
             writer.beginObject()
-            writer.field("length", String(length))
-            writer.field("offset", String(offset))
-            writer.field("filename", file)
+            writer.field("filename", name)
             writer.endObject()
-            var line = start + [UInt8(ascii: ",")]
-            line += writer.bytes.dropFirst()
-            line.append(0x0A)
-            return line
+            end = Array(writer.bytes.dropFirst()) + [0x0A]
         }
     }
 
@@ -89,9 +102,13 @@ enum WARCIndex {
         var bytes = Array(text.utf8)
         // Decode repeatedly, because a double-escaped URL is the same page.
         while let fewer = unescaped(bytes) { bytes = fewer }
+        let isSafe = { (byte: UInt8) in
+            byte > 0x20 && byte < 0x7F && byte != UInt8(ascii: "%") && byte != UInt8(ascii: "#")
+        }
+        if bytes.allSatisfy(isSafe) { return String(decoding: bytes, as: UTF8.self) }
         var plain = ""
         for byte in bytes {
-            if byte > 0x20, byte < 0x7F, byte != UInt8(ascii: "%"), byte != UInt8(ascii: "#") {
+            if isSafe(byte) {
                 plain.unicodeScalars.append(Unicode.Scalar(byte))
             } else {
                 let digits = String(byte, radix: 16, uppercase: true)
@@ -102,6 +119,7 @@ enum WARCIndex {
     }
 
     private static func unescaped(_ bytes: [UInt8]) -> [UInt8]? {
+        guard bytes.contains(UInt8(ascii: "%")) else { return nil }
         var result: [UInt8] = []
         var index = 0
         while index < bytes.count {

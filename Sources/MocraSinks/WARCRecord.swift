@@ -28,8 +28,10 @@ package struct WARCRecord: Sendable {
 
     /// The first field of that name, in any case.
     package func field(_ name: String) -> String? {
-        let name = name.lowercased()
-        return fields.first { $0.name.lowercased() == name }?.value
+        let count = name.utf8.count
+        return fields.first {
+            $0.name.utf8.count == count && ($0.name == name || $0.name.lowercased() == name.lowercased())
+        }?.value
     }
 
     package var blockBytes: Int { block.count }
@@ -38,12 +40,12 @@ package struct WARCRecord: Sendable {
 
     /// The serialized, uncompressed record.
     var bytes: [UInt8] {
-        var text = "WARC/1.1\r\n"
-        for (name, value) in fields { text += "\(name): \(value)\r\n" }
-        text += "Content-Length: \(block.count)\r\n\r\n"
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(text.utf8.count + block.count + 4)
-        bytes += text.utf8
+        bytes.reserveCapacity(fields.reduce(block.count + 64) { $0 + $1.0.utf8.count + $1.1.utf8.count + 4 })
+        bytes += "WARC/1.1\r\n".utf8
+        for (name, value) in fields { Self.append(name, value, to: &bytes) }
+        Self.append("Content-Length", String(block.count), to: &bytes)
+        bytes += "\r\n".utf8
         bytes += block
         bytes += "\r\n\r\n".utf8
         return bytes
@@ -60,11 +62,19 @@ package struct WARCRecord: Sendable {
     /// Encodes fields as `application/warc-fields`. Line breaks in values become spaces, or they would start
     /// new fields.
     static func block(_ fields: [(name: String, value: String)]) -> [UInt8] {
-        var text = ""
+        var bytes: [UInt8] = []
         for (name, value) in fields {
-            text += "\(name): \(String(value.map { $0.isNewline ? " " : $0 }))\r\n"
+            let isPrintable = value.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F }
+            append(name, isPrintable ? value : String(value.map { $0.isNewline ? " " : $0 }), to: &bytes)
         }
-        return Array(text.utf8)
+        return bytes
+    }
+
+    private static func append(_ name: String, _ value: String, to bytes: inout [UInt8]) {
+        bytes += name.utf8
+        bytes += ": ".utf8
+        bytes += value.utf8
+        bytes += "\r\n".utf8
     }
 
     /// Parses an `application/warc-fields` block.

@@ -13,6 +13,7 @@ enum WARCSessionIDs {
 
     /// Cookieless ASP.NET sessions: `/(s(id))/page.aspx` and `/(id)/page.aspx`.
     static func strip(segments: [Substring]) -> [Substring] {
+        guard segments.contains(where: { $0.utf8.first == token.first }) else { return segments }
         var segments = segments
         for isLabelled in [true, false] {
             var precedesPage = false
@@ -30,6 +31,7 @@ enum WARCSessionIDs {
     }
 
     static func strip(query: String) -> String {
+        guard !query.isEmpty else { return query }
         var parts = query.split(separator: "&", omittingEmptySubsequences: false)
         /// Replaces a range of parameters by `rest`, which runs into the parameter after them.
         func remove(_ range: ClosedRange<Int>, leaving rest: Substring) {

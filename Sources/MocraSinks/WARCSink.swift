@@ -106,17 +106,17 @@ public final class WARCSink: Sink, ArchiveSink {
 
     private func wakeWriter() {
         state.withLock { state in
-            guard !state.isClosed, !state.isWriting, queue.hasEncoded else { return }
+            guard !state.isClosed, !state.isWriting, queue.hasBatch else { return }
             state.isWriting = true
             thread.post { [self] in writeAll() }
         }
     }
 
-    /// Writes encoded pages until none are left, with one commit per group.
+    /// Writes batches of encoded pages while there are any, with one commit each.
     private func writeAll() {
         while true {
             let isIdle = state.withLock { state in
-                state.isWriting = queue.hasEncoded
+                state.isWriting = queue.hasBatch
                 return !state.isWriting
             }
             if isIdle { return }

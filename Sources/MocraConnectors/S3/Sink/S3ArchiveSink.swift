@@ -32,6 +32,7 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
 
     func add(_ page: ArchivedPage) -> ArchiveReceipt {
         spool.pages.add(page) { [events, spool, name] in
+            guard spool.pages.hasBatch else { return }
             if case .terminated = events.yield(.pages) { spool.refuseWaitingPages(.closed(path: name)) }
         }
     }
@@ -110,7 +111,7 @@ private actor ArchiveSpool {
 
     /// Writes the waiting pages with one sync. With `waiting`, it includes those that are not encoded yet.
     private func writePages(waiting: Bool = false) async throws(SinkError) {
-        guard waiting ? !pages.isEmpty : pages.hasEncoded else { return }
+        guard waiting ? !pages.isEmpty : pages.hasBatch else { return }
         try begin()
         try uploader.start()
         if part?.byteCount ?? 0 >= uploader.destination.rotateBytes {
