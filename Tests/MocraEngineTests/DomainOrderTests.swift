@@ -61,6 +61,64 @@ struct DomainOrderTests {
         #expect(weights.visitPages(of: domain) == WorkingSetMachine.visitPages)
     }
 
+    @Test func `a seed's domain comes before those with a few links, also after a restart`() throws {
+        let (weights, resumed) = (DomainWeights(), DomainWeights())
+        let (seed, linked) = (WebURL.domainKey(ofHost: "seed.test"), WebURL.domainKey(ofHost: "linked.test"))
+        try vote(for: "linked.test", from: (1...5).map { "192.0.2.\($0)" }, in: weights)
+        for _ in 0..<3 { weights.addSeed(seed) }
+        #expect(weights[seed].weight == DomainWeights.seedWeight && weights[seed].rank < weights[linked].rank)
+        for domain in [seed, linked] {
+            resumed.restore(weights[domain], of: domain)
+            #expect(abs(resumed[domain].weight - weights[domain].weight) < 0.01)
+        }
+    }
+
+    @Test(arguments: [(true, 0, 8), (true, 1, 8), (true, 2, 128), (false, 60, 6)])
+    func `a shortage of CPU lengthens only the visits of weighty domains`(
+        isSeed: Bool, busySeconds: Int, expected: Int
+    ) {
+        let weights = DomainWeights()
+        var set = WorkingSetMachine(poolSize: 1_024, weights: weights)
+        if isSeed { weights.addSeed(0) }
+        for host in 0..<100 {
+            set.register(host, domain: UInt64(host))
+            _ = set.added(to: host, needsRobots: false, at: start)
+        }
+        for _ in 0..<busySeconds { set.sample(isLimitedByCPU: true) }
+        var pages = 0
+        while set.contains(0) {
+            set.leased(0)
+            set.fetched(0, at: start)
+            set.released(0)
+            pages += 1
+        }
+        #expect(pages == expected)
+    }
+
+    @Test func `hosts that have fetched get most of a crowded address, and newcomers the rest`() throws {
+        let address = try #require(InternetAddress("192.0.2.1"))
+        let place = AddressPlace(address, fetchesMax: 1, turns: AddressTurnMachine(delayMs: 0))
+        for host in 0...200 { _ = place.begin(for: .init(lane: 0, host: host), isReturning: host > 100) }
+        let served = (0..<200).compactMap { _ in place.end()?.host }
+        #expect(served.prefix(16).filter { $0 <= 100 } == [1, 2])
+        #expect(served.sorted() == Array(1...200) && place.end() == nil)
+    }
+
+    @Test func `pages wait while the commits hold too many links, and all resume in order`() {
+        var (backlog, commits, resumed) = (CommitBacklog<Int>(), [Int](), [Int]())
+        func begin(_ page: Int?) {
+            guard let page else { return }
+            resumed.append(page)
+            commits.append(page.isMultiple(of: 3) ? 10_000 : 0)
+            #expect(commits.reduce(0, +) < CommitBacklog<Int>.urlsMax + 10_000)
+            begin(backlog.add(commits[commits.count - 1]))
+        }
+        for page in 0..<100 { if backlog.isFull { backlog.wait(page) } else { begin(page) } }
+        #expect(resumed.count == 10)
+        while !commits.isEmpty { begin(backlog.add(-commits.removeFirst())) }
+        #expect(resumed == Array(0..<100))
+    }
+
     /// Returns the pages in flight after a minute, of which there would be 1,000 without a limit.
     private func settledLoad(responseMs: (_ inFlight: Int) -> Int) -> Int {
         var (machine, now, inFlight) = (SharedQueueMachine(), start, 40)

@@ -180,6 +180,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             seen[identity] = id.slot
         }
         ledger.queued += 1
+        if candidate.depth == 0 { workingSet.weights?.addSeed(workingSet.domain(of: host)) }
         let needsRobots = hosts[host].waitsForRobots(origin)
         if workingSet.added(to: host, needsRobots: needsRobots, at: latest) {
             idleHosts.remove(host)

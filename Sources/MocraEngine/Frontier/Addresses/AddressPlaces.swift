@@ -57,7 +57,8 @@ final class AddressPlaces: Sendable {
 }
 
 /// Limits the concurrent fetches at one IP address. A *place* is one slot, and waiting hosts get freed slots
-/// in FIFO order.
+/// in FIFO order. Those that have fetched before get most of them. Otherwise, at an address with thousands of
+/// hosts, all would fetch robots.txt before any page, and their connections would close meanwhile.
 ///
 /// Isolation: any thread.
 final class AddressPlace: Sendable {
@@ -69,13 +70,16 @@ final class AddressPlace: Sendable {
 
     private struct State {
         var running = 0
-        var waiting: [Host] = []
-        /// The number of entries at the front of `waiting` that have already got a slot.
-        var served = 0
+        var newcomers: FirstInFirstOut<Host> = FirstInFirstOut()
+        var returning: FirstInFirstOut<Host> = FirstInFirstOut()
+        /// The slots that returning hosts have got since a newcomer's.
+        var returningStreak: Int = 0
         var turns: AddressTurnMachine
         /// Circuit breakers by port. Only ports that have failed since their last response have one.
         var breakers: [UInt16: AddressBreakerMachine] = [:]
     }
+
+    private static let returningStreakMax: Int = 7
 
     let address: InternetAddress
     private let fetchesMax: Int
@@ -129,10 +133,10 @@ final class AddressPlace: Sendable {
     }
 
     /// Takes a slot for `host`. If none is free, queues the host and returns false; `end` serves it later.
-    func begin(for host: Host) -> Bool {
+    func begin(for host: Host, isReturning: Bool) -> Bool {
         state.withLock { state in
             guard state.running < fetchesMax else {
-                state.waiting.append(host)
+                if isReturning { state.returning.append(host) } else { state.newcomers.append(host) }
                 return false
             }
             state.running += 1
@@ -144,17 +148,15 @@ final class AddressPlace: Sendable {
     func end() -> Host? {
         state.withLock { state in
             precondition(state.running > 0, "more fetches ended at an address than began")
-            guard state.served < state.waiting.count else {
-                state.running -= 1
-                return nil
+            if state.returningStreak < Self.returningStreakMax || state.newcomers.isEmpty,
+                let next = state.returning.popFirst()
+            {
+                state.returningStreak += 1
+                return next
             }
-            let next = state.waiting[state.served]
-            state.served += 1
-            // Compacting only when half are served keeps removal amortized O(1).
-            if state.served * 2 >= state.waiting.count {
-                state.waiting.removeFirst(state.served)
-                state.served = 0
-            }
+            state.returningStreak = 0
+            let next = state.newcomers.popFirst()
+            if next == nil { state.running -= 1 }
             return next
         }
     }

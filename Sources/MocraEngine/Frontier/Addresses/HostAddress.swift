@@ -60,7 +60,7 @@ struct HostAddress: Sendable {
         case .lookupRuns: preconditionFailure("a fetch of a host whose address is being looked up")
         case .none: break
         case .known(let place):
-            guard hasPlace || place.begin(for: host) else {
+            guard hasPlace || place.begin(for: host, isReturning: begunAt.nanoseconds > 0) else {
                 isWaiting = true
                 return .waits
             }

@@ -40,11 +40,14 @@ struct DomainStanding: Sendable {
         weight += voterCount - before
     }
 
+    mutating func raiseInitialWeight(to initial: Float) { weight = max(weight, initial + voterCount) }
+
     /// Adds what an earlier process, or an earlier stay in memory, has learnt.
     mutating func merge(_ stored: DomainStanding) {
         let before = voterCount
         for index in 0..<4 { voters[index] |= stored.voters[index] }
         weight += voterCount - before
+        raiseInitialWeight(to: min(stored.weight - stored.voterCount, DomainWeights.seedWeight))
         spent = max(spent, stored.spent)
     }
 
@@ -68,6 +71,9 @@ final class DomainWeights: Sendable {
         var name: String = ""
         var pages: Int = 0
     }
+
+    /// The initial weight of a seed's domain, unless the seeds have ranks. Few link farms reach it.
+    static let seedWeight: Float = 16
 
     private let domains: SharedRecentTable<DomainStanding> = SharedRecentTable(generationMax: 1 << 18)
     private let pages: Atomic<Int> = Atomic(0)
@@ -96,7 +102,13 @@ final class DomainWeights: Sendable {
     }
 
     private func initial(_ domain: UInt64) -> DomainStanding {
-        DomainStanding(weight: (isOpen ? 1 : 16) * (ranks?.weight(of: domain) ?? 1))
+        DomainStanding(weight: (isOpen ? 1 : Self.seedWeight) * (ranks?.weight(of: domain) ?? 1))
+    }
+
+    /// The operator chose the domain, which counts for more than the first links to another.
+    func addSeed(_ domain: UInt64) {
+        guard ranks == nil else { return }
+        domains.update(domain, default: initial(domain)) { $0.raiseInitialWeight(to: Self.seedWeight) }
     }
 
     func restore(_ stored: DomainStanding, of domain: UInt64) {

@@ -73,6 +73,9 @@ struct WorkingSetMachine: Sendable {
     /// What a visit's handshake and robots.txt, and a page of a wasteful pattern, cost their domain.
     private static let visitCost: Int = 2
     private static let wasteCost: Int = 8
+    /// What a second at the CPU's limit adds to `cpuPressure`, and its maximum. Other seconds subtract one.
+    private static let cpuPressureStep: Int = 10
+    private static let cpuPressureMax: Int = 60
 
     /// Whether other hosts wait in the store. A host whose visit ends must then queue behind them.
     var hasHostsOnDisk = false
@@ -98,6 +101,8 @@ struct WorkingSetMachine: Sendable {
     private var ranksAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Visits begun since the waiting hosts were last ranked.
     private var admissions: Int = 0
+    /// Above one step, the lane is short of CPU. It falls slowly, since longer visits relieve that shortage.
+    private var cpuPressure: Int = 0
 
     /// - Parameters:
     ///   - poolSize: The loop's connections; nil for round robin with any number of hosts.
@@ -153,6 +158,9 @@ struct WorkingSetMachine: Sendable {
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
         weights?.charge(hosts[host].domain, isWasteful ? Self.wasteCost : 1)
+        if hosts[host].pages == hosts[host].visitPages, deservesFullVisit(host) {
+            hosts[host].visitPages = Int32(Self.visitPages)
+        }
         guard
             hosts[host].pages >= hosts[host].visitPages || now >= startedAt.advanced(byMs: Self.visitMs)
                 || isWasteful && weights != nil
@@ -228,6 +236,12 @@ struct WorkingSetMachine: Sendable {
         (admissions, ranksAt) = (0, now.advanced(byMs: max(500, hosts.count / 20)))
     }
 
+    /// Call it once a second.
+    mutating func sample(isLimitedByCPU: Bool) {
+        let change = isLimitedByCPU ? Self.cpuPressureStep : -1
+        cpuPressure = min(max(0, cpuPressure + change), Self.cpuPressureMax)
+    }
+
     /// For the next second, admits hosts only in place of those that leave.
     mutating func pauseGrowth(at now: LoopInstant) {
         capacity = max(memberCount, Self.poolSizeMin)
@@ -284,6 +298,13 @@ struct WorkingSetMachine: Sendable {
     }
 
     // MARK: Helpers
+
+    /// A handshake takes the CPU of several pages. When that is scarce, short visits lose more pages than
+    /// their better order gains. A domain of low weight may be spam, so its visits stay short.
+    private func deservesFullVisit(_ host: Int) -> Bool {
+        guard cpuPressure > Self.cpuPressureStep, let weights else { return false }
+        return weights[hosts[host].domain].weight >= DomainWeights.seedWeight
+    }
 
     private func hasCandidate(_ canFetchRobots: Bool) -> Bool {
         waitingForPage.count > 0 || canFetchRobots && waitingForRobots.count > 0

@@ -14,6 +14,7 @@ final class PersistentCommitPath: CommitPath {
     private var hosts: HostRecords
     private var submitted: SubmittedURLs
     private var leases: ModuleLeases?
+    private var backlog: CommitBacklog<Awaiter<Void>> = CommitBacklog()
     /// The marks that are also in a shard's journal, by their slot.
     private var watched: [Int: CrashWatch.Entry] = [:]
     /// The modules whose first seed origins `announce` has sent.
@@ -33,12 +34,17 @@ final class PersistentCommitPath: CommitPath {
     // MARK: Pages
 
     func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
+        if backlog.isFull { await waitForBacklog(on: lane) }
         let (id, commit) = (page.id, prepare(page, on: lane))
+        let urlCount = commit.found.count
+        backlog.add(urlCount)?.resume(())
         let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
             try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
+            backlog.add(-urlCount)?.resume(())
             endSpan?(false)
         } catch {
+            backlog.add(-urlCount)?.resume(())
             endSpan?(true)
             return .failRun(.store(error))
         }
@@ -46,6 +52,13 @@ final class PersistentCommitPath: CommitPath {
         if page.entry.holdsSession { await awaitDeliveries(on: lane) }
         finish(page, consume commit, on: lane)
         return nil
+    }
+
+    @inline(never)
+    private func waitForBacklog(on lane: isolated CrawlLane) async {
+        lane.saturatedStages += 1
+        await Awaiter<Void>.wait { backlog.wait($0) }
+        lane.saturatedStages -= 1
     }
 
     /// Starts what a committed page has led to.

@@ -32,6 +32,7 @@ final class BottleneckWatch {
         alarm.fired()
         let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
         samples.record(hasWork ? find(on: lane) : nil, pages: exchange(&pages, with: 0))
+        lane.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu)
         if hasWork { beginInterval() }
     }
 
