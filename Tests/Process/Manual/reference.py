@@ -67,7 +67,12 @@ def commands(text: str) -> Iterator[list[str]]:
             lexer = shlex.shlex(line[match.end() :], posix=True, punctuation_chars=True)
             lexer.whitespace_split = True
             words = [*lexer, ";"]
-            yield words[: next(index for index, word in enumerate(words) if word[0] in "();<>|&")]
+            words = words[: next(index for index, word in enumerate(words) if word[0] in "();<>|&")]
+            if words[0] == "mocra-bench" and "--" in words:
+                # A benchmark passes the rest to mocra crawl.
+                yield ["mocra", "crawl", *words[words.index("--") + 1 :]]
+                words = words[: words.index("--")]
+            yield words
 
 
 def flags_of(command: dict[str, Any]) -> set[str]:
