@@ -61,7 +61,7 @@ struct EngineDurableTests {
         }
     }
 
-    @Test(arguments: [1, 3]) func `broken off again and again, every page is in the file once`(lanes: Int)
+    @Test(arguments: [1, 3]) func `aborted again and again, every page is in the file once`(lanes: Int)
         async throws
     {
         let directory = try TemporaryDirectory()

@@ -306,7 +306,7 @@ struct EngineWorkflowTests {
 
     /// The engine is cancelled at random moments, as if the process had ended, and goes on with the store.
     @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
-    func `a run that is broken off joins everything once`(seed: UInt64) async throws {
+    func `an aborted run joins everything once`(seed: UInt64) async throws {
         let store = MemoryStore()
         let site = Shop.site(0..<60)
         site.set("http://reviews.test/7", .status(404))
