@@ -35,8 +35,11 @@ extension FrontierMachine {
     }
 
     /// The payload at the head of the host's first non-empty origin queue. Delayed requests are ignored.
-    mutating func firstPayload(ofHost host: Int) -> Payload? {
+    ///
+    /// - Parameter origin: Nil for any.
+    mutating func firstPayload(ofHost host: Int, origin: String? = nil) -> Payload? {
         for index in hosts[host].origins.indices {
+            if let origin, hosts[host].origins[index].origin != origin { continue }
             if let first = hosts[host].firstRecord(ofOrigin: index, table) { return table[first.id].payload }
         }
         return nil

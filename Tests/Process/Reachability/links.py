@@ -40,6 +40,11 @@ def outcomes(lab):
     return collections.Counter(row.get("error") or row["status"] for row in rows(lab))
 
 
+def refusals():
+    """The count of the firewall's first counter."""
+    return int(subprocess.check_output(["nft", "list", "ruleset"], text=True).split("packets ")[1].split()[0])
+
+
 def shape_link(port, mbit):
     """Queues the server's packets as a router does. A queue at the sender would report each drop to it."""
     if subprocess.run("ip link add router up type ifb".split()).returncode:
@@ -59,6 +64,38 @@ def test_a_full_link_fails_no_site(lab):
     summary = json.loads(run(lab, "crawl", *flags, "--set", "download_config.timeout=3", "--json").stdout)
     assert outcomes(lab) == {200: 150}
     assert summary["limited_by"] == "link" and not summary["warnings"], summary
+
+
+@isolated
+def test_one_host_can_fill_the_link(lab):
+    server = Site(lab, {f"/{n}": Reply("x" * 100_000) for n in range(20)})
+    shape_link(server.port, 3)
+    name = write_list(lab, [server.url + path for path in server.pages])
+    summary = json.loads(run(lab, "crawl", "--from", name, *LIST, "--json").stdout)
+    assert outcomes(lab) == {200: 20} and summary["limited_by"] == "link", summary
+
+
+@isolated
+@pytest.mark.parametrize("robots", ["obey", "ignore"])
+def test_bare_domains_that_refuse_https_fall_back_without_retries(lab, robots):
+    Site(lab, {"/": Reply("plain")}, "0.0.0.0", port=80)
+    resolver = Resolver(lab, {f"site{n}.test": f"127.1.0.{n + 1}" for n in range(20)})
+    flags = ("--from", write_list(lab, resolver.addresses), *LIST, *resolver.flags, "--robots", robots)
+    summary = json.loads(run(lab, "crawl", *flags, "--json").stdout)
+    assert outcomes(lab) == {200: 20} and summary["retries"] == 0, summary
+
+
+@isolated
+def test_a_firewall_that_rejects_both_ports_fails_no_bare_domain(lab):
+    """It is lifted once each site could have been refused on both ports, twice."""
+    Site(lab, {"/": Reply("plain")}, "0.0.0.0", port=80)
+    resolver = Resolver(lab, {f"site{n}.test": f"127.1.0.{n + 1}" for n in range(20)})
+    firewall("tcp dport { 80, 443 } counter reject with tcp reset")
+    crawl = Crawl(lab, "--from", write_list(lab, resolver.addresses), *LIST, *resolver.flags)
+    wait_until("the refusals", lambda: refusals() >= 80 or crawl.process.poll() is not None)
+    firewall("")
+    crawl.finish()
+    assert outcomes(lab) == {200: 20}
 
 
 @isolated
@@ -99,12 +136,6 @@ def test_a_partial_fault_outlasts_the_retries_and_a_kill(lab):
     """Half of the sites are refused until each has used up its retries."""
     server, flags = serve_sites(lab, 200, Reply("page"))
     firewall("ip daddr 127.1.0.1-127.1.0.100 meta l4proto tcp counter reject with tcp reset")
-
-    def refusals():
-        return int(
-            subprocess.check_output(["nft", "list", "ruleset"], text=True).split("packets ")[1].split()[0]
-        )
-
     crawl = Crawl(lab, *flags, "--state", "state", "--robots", "ignore")
     wait_until(
         "five attempts each", lambda: refusals() >= 500 or crawl.process.poll() is not None, timeout=120

@@ -1,4 +1,10 @@
 import MocraFastPath
+import Synchronization
+
+/// A run's `LinkUseMachine`, which its lanes share.
+final class LinkUseRecord: Sendable {
+    fileprivate let machine: Mutex<LinkUseMachine> = Mutex(LinkUseMachine())
+}
 
 /// Finds out once a second what limits a lane, for as long as the lane has URLs.
 ///
@@ -14,6 +20,7 @@ final class BottleneckWatch {
 
     private let loop: RingLoop?
     private var pages: Int = 0
+    private var transfers: LinkUseMachine.Transfers = LinkUseMachine.Transfers()
     private var sampledAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var busyUs: Int = 0
 
@@ -26,12 +33,19 @@ final class BottleneckWatch {
         if !alarm.isSet { beginInterval() }
     }
 
-    func pageArrived() { pages += 1 }
+    /// - Parameter delayMs: The politeness delay of the page's host.
+    func pageArrived(_ timing: DownloadTiming, bytes: Int, delayMs: Int) {
+        pages += 1
+        transfers.add(timing, bytes: bytes, delayMs: delayMs)
+    }
 
     func sample(on lane: isolated CrawlLane) {
         alarm.fired()
         let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
-        samples.record(hasWork ? find(on: lane) : nil, pages: exchange(&pages, with: 0))
+        let (ended, since) = (exchange(&transfers, with: LinkUseMachine.Transfers()), sampledAt)
+        let isLinkBusy = lane.context.linkUse.machine.withLock { $0.sampled(ended, since: since, at: .now()) }
+        samples.record(
+            hasWork ? find(isLinkBusy: isLinkBusy, on: lane) : nil, pages: exchange(&pages, with: 0))
         if hasWork { beginInterval() }
     }
 
@@ -41,7 +55,7 @@ final class BottleneckWatch {
         alarm.set(at: sampledAt.advanced(byMs: Self.intervalMs))
     }
 
-    private func find(on lane: isolated CrawlLane) -> Bottleneck? {
+    private func find(isLinkBusy: Bool, on lane: isolated CrawlLane) -> Bottleneck? {
         switch lane.reachability.outage?.part {
         case .resolver?: return .resolver
         case .network?: return .link
@@ -67,6 +81,7 @@ final class BottleneckWatch {
         // A worker without a fetch is parsing or committing.
         if lane.workers.isExhausted { return 2 * inFlight >= lane.workers.busyCount ? .connections : .cpu }
         // A window that is still growing limits nothing for long.
-        return lane.frontier.ledger.queued > 0 && loop?.hasWindowQueue != true ? .politeness : nil
+        guard lane.frontier.ledger.queued > 0, loop?.hasWindowQueue != true else { return nil }
+        return isLinkBusy ? .link : .politeness
     }
 }

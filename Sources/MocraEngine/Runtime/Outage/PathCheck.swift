@@ -21,6 +21,23 @@ struct PathCheck: Sendable {
         }
     }
 
+    /// Whether it is the host that refuses port 443, and not a local firewall that rejects everything. The
+    /// host must accept a connection on port 80 and then refuse again, in case a fault has just ended.
+    static func acceptsOnlyHTTP(_ url: WebURL, at address: InternetAddress?, on loop: RingLoop) async -> Bool
+    {
+        let host = address.map { $0.isIPv4 ? "\($0)" : "[\($0)]" } ?? String(url.host)
+        guard let plain = try? WebURL("http://\(host)/"), let secure = try? WebURL("http://\(host):443/")
+        else { return false }
+        let plainErrors = await failures(of: 1, staggerMs: 0) { _ throws(FetchError) in
+            try await loop.checkConnection(to: plain, proxy: .direct)
+        }
+        guard case .none = plainErrors else { return false }
+        let secureErrors = await failures(of: 1, staggerMs: 0) { _ throws(FetchError) in
+            try await loop.checkConnection(to: secure, proxy: .direct)
+        }
+        return secureErrors?.first?.code == "CONNECT_REFUSED"
+    }
+
     /// A resolver works if it answers for at least half of a few random names: one in the top-level domain
     /// of the failed host, and one beside each of these hosts. It needs its upstream servers for those. A
     /// single answer is not enough, since it can derive some from cached DNSSEC records (RFC 8198).

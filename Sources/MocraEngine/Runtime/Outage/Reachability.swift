@@ -11,6 +11,8 @@ final class Reachability {
         /// The caller queues the work again, at no cost and as often as it takes.
         case outage
         case provisional(ProvisionalFailure)
+        /// A bare domain refuses HTTPS and accepts HTTP. The failure is final, so that the fallback follows.
+        case onlyHTTP
 
         var provisional: ProvisionalFailure? {
             if case .provisional(let failure) = self { failure } else { nil }
@@ -127,18 +129,26 @@ final class Reachability {
     }
 
     /// Judges the failure of a fetch by the run's own client, which may take a check of its path.
+    ///
+    /// - Parameter page: The page that the fetch is for, or that waits for it.
     @inline(never)
     func examine(
-        _ error: FetchError, _ url: WebURL, host: Int, module: Int?, startedAt: LoopInstant,
-        on lane: isolated CrawlLane
+        _ error: FetchError, _ url: WebURL, for page: PendingRequest?, host: Int, module: Int?,
+        startedAt: LoopInstant, on lane: isolated CrawlLane
     ) async -> Finding {
         let place = lane.frontier.hosts[host].address.place
-        guard let loop, let failure = suspect(error, url, at: place?.address, module: module) else {
-            return .site
-        }
+        guard let loop else { return .site }
+        let failure = suspect(error, url, at: place?.address, module: module)
         let failedAt = LoopInstant.now()
-        if await isOutage(failure, startedAt: startedAt, loop, on: lane) { return .outage }
-        guard error.kind != .internal else { return .site }
+        if let failure, await isOutage(failure, startedAt: startedAt, loop, on: lane) { return .outage }
+        if error.code == "CONNECT_REFUSED", let page, url.origin == page.request.url.origin,
+            lane.pipeline.giveUp.contains(where: { $0.fallsBackToHTTP(page) }),
+            path(to: url, at: place?.address, module: module).part == .network,
+            await PathCheck.acceptsOnlyHTTP(url, at: place?.address, on: loop)
+        {
+            return .onlyHTTP
+        }
+        guard let failure, error.kind != .internal else { return .site }
         let provisional = confirmer.failed(error, url, at: place?.address, startedAt: startedAt)
         if provisional.concernsHost, !failure.isRefusal, FetchFailure(error).isConnectFailure {
             place?.connectFailed(url, startedAt: startedAt, at: failedAt)

@@ -93,7 +93,8 @@ struct PageFetcher: Sendable {
         }
         lane.statistics.hostTimings.record(host, fetchMs: fetchMs, at: now)
         lane.statistics.meter.fetched(timing)
-        lane.bottlenecks.pageArrived()
+        lane.bottlenecks.pageArrived(
+            timing, bytes: download.wireBytes, delayMs: lane.frontier.hosts[host].politeness.distanceMs)
         let response = Response(
             download, pending: attempt.page, depth: attempt.entry.depth, fetchMs: fetchMs,
             fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
@@ -122,11 +123,18 @@ struct PageFetcher: Sendable {
         var finding = Reachability.Finding.site
         if attempt.usesOwnPath, mayRepeat, let url = attempt.sent?.url {
             finding = await lane.reachability.examine(
-                error, url, host: host, module: attempt.module, startedAt: attempt.startedAt, on: lane)
+                error, url, for: attempt.entry.payload, host: host, module: attempt.module,
+                startedAt: attempt.startedAt, on: lane)
         }
         if case .outage = finding {
             lane.frontier.fetchEnded(id, sentAt: now)
             return .putBack(until: Reachability.retryTime())
+        }
+        if case .onlyHTTP = finding {
+            // A closed port says nothing about the host's health.
+            lane.frontier.fetchEnded(id, sentAt: now)
+            lane.pump()
+            return await lane.failures.hostFailed(attempt, failure, wasTried: true, on: lane)
         }
         let provisional = finding.provisional
         let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs

@@ -56,6 +56,12 @@ protocol FailureStage: AnyObject {
 /// Sees a page that gets no further attempt, before it becomes a dead letter or its step hears of it.
 protocol GiveUpStage: AnyObject {
     func giveUp(_ attempt: Attempt, after failure: FetchFailure) -> GiveUpResult?
+    /// Whether it would try the page over HTTP after a failed connection.
+    func fallsBackToHTTP(_ page: PendingRequest) -> Bool
+}
+
+extension GiveUpStage {
+    func fallsBackToHTTP(_ page: PendingRequest) -> Bool { false }
 }
 
 /// Reads a response before its step does.

@@ -124,15 +124,22 @@ struct RobotsFetcher: Sendable {
         lane.statistics.inFlight -= 1
         if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
         let (failedAt, host) = (LoopInstant.now(), lane.frontier.hostIndex(of: ticket.url))
+        let isFirstRequest = ticket.redirects == 0 && !ticket.isRefresh
+        let page = isFirstRequest ? lane.frontier.firstPayload(ofHost: host, origin: ticket.url.origin) : nil
         let finding = await lane.reachability.examine(
-            error, ticket.url, host: host, module: nil, startedAt: startedAt, on: lane)
+            error, ticket.url, for: page, host: host, module: nil, startedAt: startedAt, on: lane)
         lane.frontier.robotsFetchEnded(ticket, sentAt: failedAt)
         // The run is being aborted, and the origin's pages stay queued.
         if error.kind == .cancelled { return }
         if case .outage = finding {
             return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane)
         }
-        let step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
+        let step: OriginRobotsMachine.Step
+        if case .onlyHTTP = finding {
+            step = .failed(FetchFailure(error))
+        } else {
+            step = nextStep(ticket, FetchFailure(error), finding.provisional, on: lane)
+        }
         warn(of: step, ticket, reason: error.message, on: lane)
         perform(step, ticket, Found(), on: lane)
         lane.pump()

@@ -49,6 +49,7 @@ final class RunContext: Sendable {
     let cache: ModuleCache
     let errorWatch: ErrorWatch
     let laneWatch = LaneWatch()
+    let linkUse: LinkUseRecord = LinkUseRecord()
     /// Whether the run stays open until every approval is decided.
     let waitsForDecisions: Bool
     let lifeCycle: any RunLifeCycle
