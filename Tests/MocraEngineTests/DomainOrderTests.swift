@@ -95,6 +95,27 @@ struct DomainOrderTests {
         #expect(pages == expected)
     }
 
+    @Test func `a working set shrinks until its members are served in time`() {
+        let weights = DomainWeights(isOpen: false)
+        var (set, now) = (WorkingSetMachine(poolSize: 8_192, weights: weights), start)
+        for host in 0..<2_000 {
+            set.register(host, domain: UInt64(host))
+            _ = set.added(to: host, needsRobots: false, at: now)
+        }
+        for host in 0..<1_000 { set.expedite(host) }
+        var members = (0..<1_000).map { (host: $0, dueAt: start) }[...]
+        // The lane fetches 100 pages a second, and a host's delay is one second.
+        for _ in 0..<4_000 {
+            let (host, dueAt) = members.removeFirst()
+            now = max(dueAt, now.advanced(byMs: 10))
+            set.leased(host)
+            set.fetched(host, dueAt: dueAt, at: now)
+            set.released(host)
+            if set.contains(host) { members.append((host, now.advanced(byMs: 1_000))) }
+        }
+        #expect((100...300).contains(set.memberCount))
+    }
+
     @Test func `hosts that have fetched get most of a crowded address, and newcomers the rest`() throws {
         let address = try #require(InternetAddress("192.0.2.1"))
         let place = AddressPlace(address, fetchesMax: 1, turns: AddressTurnMachine(delayMs: 0))

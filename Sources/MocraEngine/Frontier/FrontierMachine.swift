@@ -248,7 +248,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 continue
             }
             if case .fetch(let id)? = step {
-                workingSet.fetched(host, isWasteful: table[id].isDemoted && limits.demotesWaste, at: now)
+                let isWasteful = table[id].isDemoted && limits.demotesWaste
+                workingSet.fetched(host, isWasteful: isWasteful, dueAt: at, at: now)
             } else if places != nil {
                 hosts[host].address.keepPlace()
             }

@@ -76,6 +76,8 @@ struct WorkingSetMachine: Sendable {
     /// What a second at the CPU's limit adds to `cpuPressure`, and its maximum. Other seconds subtract one.
     private static let cpuPressureStep: Int = 10
     private static let cpuPressureMax: Int = 60
+    /// With the default delay, a member that is this late nears the idle timeout of many servers, 5 s.
+    private static let lateMs: Int = 2_000
 
     /// Whether other hosts wait in the store. A host whose visit ends must then queue behind them.
     var hasHostsOnDisk = false
@@ -103,6 +105,7 @@ struct WorkingSetMachine: Sendable {
     private var admissions: Int = 0
     /// Above one step, the lane is short of CPU. It falls slowly, since longer visits relieve that shortage.
     private var cpuPressure: Int = 0
+    private var dismissesLateMember: Bool = false
 
     /// - Parameters:
     ///   - poolSize: The loop's connections; nil for round robin with any number of hosts.
@@ -152,8 +155,13 @@ struct WorkingSetMachine: Sendable {
 
     /// A member started to fetch a leased page, which may be the last of its visit.
     ///
-    /// - Parameter isWasteful: The host has only URLs left that were put behind its others.
-    mutating func fetched(_ host: Int, isWasteful: Bool = false, at now: LoopInstant) {
+    /// - Parameters:
+    ///   - isWasteful: The host has only URLs left that were put behind its others.
+    ///   - dueAt: When politeness allowed the fetch.
+    mutating func fetched(
+        _ host: Int, isWasteful: Bool = false, dueAt: LoopInstant? = nil, at now: LoopInstant
+    ) {
+        let isSurplus = hosts[host].pages > 0 && isSurplus(dueAt: dueAt ?? now, at: now)
         let startedAt = hosts[host].startedAt ?? now
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
@@ -163,7 +171,7 @@ struct WorkingSetMachine: Sendable {
         }
         guard
             hosts[host].pages >= hosts[host].visitPages || now >= startedAt.advanced(byMs: Self.visitMs)
-                || isWasteful && weights != nil
+                || isSurplus || isWasteful && weights != nil
         else { return }
         if waitingCount > 0 || hasHostsOnDisk {
             hosts[host].state = .finishing
@@ -298,6 +306,16 @@ struct WorkingSetMachine: Sendable {
     }
 
     // MARK: Helpers
+
+    /// Members that wait long for their turn are too many, and servers close their idle connections. Only
+    /// every other late one leaves, so that a single stall does not replace the whole set.
+    private mutating func isSurplus(dueAt: LoopInstant, at now: LoopInstant) -> Bool {
+        guard weights != nil, memberCount > roundRobinHosts, now > dueAt.advanced(byMs: Self.lateMs) else {
+            return false
+        }
+        dismissesLateMember.toggle()
+        return dismissesLateMember
+    }
 
     /// A handshake takes the CPU of several pages. When that is scarce, short visits lose more pages than
     /// their better order gains. A domain of low weight may be spam, so its visits stay short.
