@@ -56,11 +56,13 @@ size_t page_blocks(const page *page, uint8_t *out) {
 // Writes a row of features for each block.
 void page_describe(const page *page, uint8_t *rows) {
     select_batch batch;
-    for (uint32_t start = 0; start < page->outline.block_count; start += SELECT_LANES) {
-        unsigned count = mocra_select_describe(&page->layout, start, &batch);
-        for (unsigned lane = 0; lane < count; lane++)
-            for (unsigned feature = 0; feature < SELECT_FEATURES; feature++)
-                *rows++ = batch.values[feature][lane];
+    uint32_t total = page->outline.block_count, blocks[SELECT_LANES];
+    for (uint32_t start = 0; start < total; start += SELECT_LANES) {
+        unsigned count = total - start < SELECT_LANES ? total - start : SELECT_LANES;
+        for (unsigned lane = 0; lane < count; lane++) blocks[lane] = start + lane;
+        mocra_select_describe(&page->layout, blocks, count, &batch);
+        for (unsigned lane = 0; lane < count; lane++, rows += SELECT_FEATURES)
+            memcpy(rows, batch.rows[lane], SELECT_FEATURES);
     }
 }
 

@@ -5,13 +5,12 @@
 
 // Where a block's next feature goes.
 typedef struct feature_row {
-    select_batch *batch;
+    uint8_t *values;
     unsigned feature;
-    unsigned lane;
 } feature_row;
 
 static void put(feature_row *row, unsigned value) {
-    row->batch->values[row->feature++][row->lane] = value < UINT8_MAX ? (uint8_t)value : UINT8_MAX;
+    row->values[row->feature++] = value < UINT8_MAX ? (uint8_t)value : UINT8_MAX;
 }
 
 static void put_count(feature_row *row, uint32_t value) {
@@ -345,9 +344,9 @@ static void put_genre(feature_row *row, const select_layout *layout) {
 }
 
 // Inlining everything makes the position of each feature a constant.
-__attribute__((flatten)) void mocra_select_describe_block(const select_layout *layout, uint32_t index,
-                                                          select_batch *batch, unsigned lane) {
-    feature_row row = {.batch = batch, .lane = lane};
+__attribute__((flatten)) static void describe_block(const select_layout *layout, uint32_t index,
+                                                    uint8_t *restrict values) {
+    feature_row row = {.values = values};
     const select_block *block = &layout->outline->blocks[index];
     const uint8_t *strengths = select_strengths(layout, block->box);
     for (unsigned hint = 0; hint < HINT_COUNT; hint++) put(&row, strengths[hint]);
@@ -363,9 +362,7 @@ __attribute__((flatten)) void mocra_select_describe_block(const select_layout *l
     assert(row.feature == SELECT_FEATURES);
 }
 
-unsigned mocra_select_describe(const select_layout *layout, uint32_t start, select_batch *batch) {
-    unsigned lane = 0;
-    for (; lane < SELECT_LANES && start + lane < layout->outline->block_count; lane++)
-        mocra_select_describe_block(layout, start + lane, batch, lane);
-    return lane;
+void mocra_select_describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
+                           select_batch *batch) {
+    for (unsigned lane = 0; lane < count; lane++) describe_block(layout, blocks[lane], batch->rows[lane]);
 }

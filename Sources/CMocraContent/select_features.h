@@ -4,17 +4,15 @@
 
 #include "select_layout.h"
 
-enum { SELECT_FEATURES = 361, SELECT_LANES = 64 };
+enum { SELECT_FEATURES = 361, SELECT_ROW_BYTES = (SELECT_FEATURES + 63) / 64 * 64, SELECT_LANES = 64 };
 
-// The features of consecutive blocks, stored by feature so that one comparison serves many blocks.
+// A row of features for each block. The bytes after a row's features must be 0.
 typedef struct select_batch {
-    uint8_t values[SELECT_FEATURES][SELECT_LANES];
+    _Alignas(64) uint8_t rows[SELECT_LANES][SELECT_ROW_BYTES];
 } select_batch;
 
-void mocra_select_describe_block(const select_layout *layout, uint32_t index, select_batch *batch,
-                                 unsigned lane);
-
-// Describes up to SELECT_LANES blocks from `start` on, and returns their number.
-unsigned mocra_select_describe(const select_layout *layout, uint32_t start, select_batch *batch);
+// Describes the listed blocks, which are at most SELECT_LANES.
+void mocra_select_describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
+                           select_batch *batch);
 
 #endif

@@ -29,7 +29,7 @@ typedef struct select_tree {
 
 // The input for a feature F is the integer square root of 255 F. The neurons are rectified linear units.
 typedef struct select_network {
-    float weights[SELECT_FEATURES][SELECT_NEURONS];
+    _Alignas(64) float weights[SELECT_FEATURES][SELECT_NEURONS];
     float biases[SELECT_NEURONS];
     float output_weights[SELECT_NEURONS];
     float output_bias;
@@ -37,6 +37,22 @@ typedef struct select_network {
 
 extern const select_tree mocra_select_trees[SELECT_TREES];
 extern const select_network mocra_select_network;
+
+// All give the same results.
+typedef enum select_instructions {
+    SELECT_PORTABLE,
+#if defined(__x86_64__)
+    SELECT_AVX2,
+#endif
+} select_instructions;
+
+select_instructions mocra_select_best_instructions(void);
+
+// Both set the log-odds of the first `count` rows. Those of the trees are multiplied by SELECT_LEAF_SCALE.
+void mocra_select_score_by_trees(const select_batch *batch, unsigned count, select_instructions instructions,
+                                 int32_t scores[SELECT_LANES]);
+void mocra_select_score_by_network(const select_batch *batch, unsigned count,
+                                   select_instructions instructions, float scores[SELECT_LANES]);
 
 // Sets the probabilities, which are by block, of the `total` listed blocks. NULL lists all blocks.
 void mocra_select_predict(const select_layout *layout, const uint32_t *blocks, uint32_t total,
