@@ -3,35 +3,84 @@
 
 #include <assert.h>
 
+// Inlining everything makes the position of each feature a constant.
+#define INLINE __attribute__((always_inline)) static inline
+
+enum {
+    PAGE_FEATURES = 23 + PAGE_KIND_COUNT,
+    GENRE_FEATURES = 7 + 2 * GENRE_COUNT,
+    // Of a box's ratios, these are about its makeup, and as many more about its wording.
+    MAKEUP_RATIOS = 8,
+    RATIOS = 2 * MAKEUP_RATIOS,
+    BOX_SLOTS = 256,
+};
+
+typedef float ratio_terms __attribute__((vector_size(RATIOS * sizeof(float))));
+typedef int32_t ratio_integers __attribute__((vector_size(RATIOS * sizeof(int32_t))));
+typedef uint8_t ratio_bytes __attribute__((vector_size(RATIOS)));
+
+typedef struct box_features {
+    uint8_t ratios[RATIOS];
+    uint8_t size;
+    uint8_t block_size;
+    uint8_t twins;
+} box_features;
+
+// The features that the blocks of a batch share.
+typedef struct shared_features {
+    uint8_t page[PAGE_FEATURES];
+    uint8_t genre[GENRE_FEATURES];
+    // A cache of the blocks' ancestors. A slot's key is its box's index plus one.
+    uint32_t keys[BOX_SLOTS];
+    box_features boxes[BOX_SLOTS];
+} shared_features;
+
 // Where a block's next feature goes.
 typedef struct feature_row {
     uint8_t *values;
     unsigned feature;
 } feature_row;
 
-static void put(feature_row *row, unsigned value) {
+INLINE void put(feature_row *row, unsigned value) {
     row->values[row->feature++] = value < UINT8_MAX ? (uint8_t)value : UINT8_MAX;
 }
 
-static void put_count(feature_row *row, uint32_t value) {
+INLINE void put_count(feature_row *row, uint32_t value) {
     put(row, select_logarithm(value));
 }
 
-static void put_ratio(feature_row *row, float part, float whole) {
-    put(row, select_ratio(part, whole));
+INLINE void put_bytes(feature_row *row, const void *values, unsigned count) {
+    memcpy(row->values + row->feature, values, count);
+    row->feature += count;
 }
 
-static void put_flag(feature_row *row, bool is_set) {
+// As `select_ratio`, but without branches, and only for whole numbers that are not negative.
+INLINE void put_ratio(feature_row *row, float part, float whole) {
+    whole = whole > 1 ? whole : 1;
+    unsigned ratio = (unsigned)(int)(UINT8_MAX * (part < whole ? part : whole) / whole);
+    put(row, (uint8_t)(ratio | -(unsigned)(part >= whole)));
+}
+
+// As `put_ratio`, for several at once.
+INLINE void put_ratios(feature_row *row, const ratio_terms *parts, const ratio_terms *wholes) {
+    ratio_terms divisors = __builtin_elementwise_max(*wholes, (ratio_terms){0} + 1);
+    ratio_terms quotients = UINT8_MAX * __builtin_elementwise_min(*parts, divisors) / divisors;
+    ratio_integers ratios = __builtin_convertvector(quotients, ratio_integers) | (*parts >= divisors);
+    ratio_bytes bytes = __builtin_convertvector(ratios, ratio_bytes);
+    put_bytes(row, &bytes, sizeof bytes);
+}
+
+INLINE void put_flag(feature_row *row, bool is_set) {
     put(row, is_set ? UINT8_MAX : 0);
 }
 
 // A fraction in eight steps.
-static void put_coarse(feature_row *row, float part, float whole) {
+INLINE void put_coarse(feature_row *row, float part, float whole) {
     put(row, select_ratio(part, whole) & 0xe0);
 }
 
 // Above 128 if `position` is after `origin`, on a logarithmic scale.
-static void put_offset(feature_row *row, uint32_t position, uint32_t origin) {
+INLINE void put_offset(feature_row *row, uint32_t position, uint32_t origin) {
     put(row, position >= origin ? 128u + select_logarithm(position - origin) / 2
                                 : 128u - select_logarithm(origin - position) / 2);
 }
@@ -71,7 +120,7 @@ static unsigned ending_rank(const select_text *text) {
     }
 }
 
-static void put_text(feature_row *row, const select_outline *outline, const select_block *block) {
+INLINE void put_text(feature_row *row, const select_outline *outline, const select_block *block) {
     const select_text *text = &block->text;
     put_count(row, text->size);
     put_ratio(row, text->size, 16.0f * text->words);
@@ -86,8 +135,12 @@ static void put_text(feature_row *row, const select_outline *outline, const sele
     put_ratio(row, text->title_words, outline->title_words);
     put_ratio(row, text->description_pairs, text->words);
     put_ratio(row, text->repeated_words, text->words);
-    for (unsigned topic = 0; topic < TOPIC_COUNT; topic++)
-        put_ratio(row, 2.0f * text->topics[topic], text->words + 1);
+    ratio_bytes topics;
+    _Static_assert(sizeof topics == sizeof text->topics, "the topics fill one vector");
+    memcpy(&topics, text->topics, sizeof topics);
+    ratio_terms counts = 2 * __builtin_convertvector(topics, ratio_terms);
+    ratio_terms words = (ratio_terms){0} + (float)(text->words + 1);
+    put_ratios(row, &counts, &words);
     put_ratio(row, block->link_size, text->size);
     put(row, block->links);
     put(row, block->fragment_links);
@@ -100,56 +153,92 @@ static void put_text(feature_row *row, const select_outline *outline, const sele
     put(row, (block->inline_hints & MOCRA_HINT(CODE)) != 0);
 }
 
-__attribute__((always_inline)) static inline void put_box(feature_row *row, const select_layout *layout,
-                                                          uint32_t index, uint32_t block) {
+__attribute__((noinline)) static void describe_box(const select_layout *layout, uint32_t index,
+                                                   box_features *restrict features) {
+    const select_totals *totals = &layout->outline->boxes[index].totals;
+    const select_totals *page = &layout->outline->boxes[0].totals;
+    float size = totals->size, blocks = totals->blocks, words = totals->words + 5;
+    const struct {
+        float part, whole;
+    } ratios[RATIOS] = {
+        // The makeup.
+        {totals->link_size, size},
+        {totals->prose_size, size},
+        {totals->prose_size, page->prose_size},
+        {totals->images, blocks},
+        {totals->controls, blocks},
+        {totals->headings, blocks},
+        {totals->prices, blocks},
+        {totals->dates, blocks},
+        // The wording.
+        {totals->teasers, blocks},
+        {totals->title_words, words},
+        {8.0f * totals->first_person_words, words},
+        {8.0f * totals->notice_words, words},
+        {totals->post_words, blocks},
+        {2.0f * totals->review_words, blocks},
+        {totals->repeated_words, words},
+        {totals->description_pairs, page->description_pairs + 5},
+    };
+    ratio_terms parts, wholes;
+#pragma unroll
+    for (unsigned at = 0; at < RATIOS; at++) {
+        parts[at] = ratios[at].part;
+        wholes[at] = ratios[at].whole;
+    }
+    put_ratios(&(feature_row){.values = features->ratios}, &parts, &wholes);
+    features->size = select_logarithm(totals->size);
+    features->block_size = select_logarithm(totals->size / totals->blocks);
+    features->twins = select_logarithm(layout->boxes[index].twins);
+}
+
+// The result is valid until the next call.
+INLINE const box_features *features_of(shared_features *shared, const select_layout *layout, uint32_t index) {
+    uint32_t slot = index % BOX_SLOTS;
+    if (shared->keys[slot] != index + 1) {
+        shared->keys[slot] = index + 1;
+        describe_box(layout, index, &shared->boxes[slot]);
+    }
+    return &shared->boxes[slot];
+}
+
+INLINE void put_box(feature_row *row, shared_features *shared, const select_layout *layout, uint32_t index,
+                    uint32_t block) {
     const select_box *box = &layout->outline->boxes[index];
-    const select_totals *totals = &box->totals, *page = &layout->outline->boxes[0].totals;
-    put_count(row, totals->size);
-    put_count(row, totals->size / totals->blocks);
-    put_ratio(row, totals->link_size, totals->size);
-    put_ratio(row, totals->prose_size, totals->size);
-    put_ratio(row, totals->prose_size, page->prose_size);
-    put_ratio(row, totals->images, totals->blocks);
-    put_ratio(row, totals->controls, totals->blocks);
-    put_ratio(row, totals->headings, totals->blocks);
-    put_ratio(row, totals->prices, totals->blocks);
-    put_ratio(row, totals->dates, totals->blocks);
-    put_ratio(row, block - box->first_block, totals->blocks - 1);
-    put_count(row, layout->boxes[index].twins);
+    const box_features *features = features_of(shared, layout, index);
+    put(row, features->size);
+    put(row, features->block_size);
+    put_bytes(row, features->ratios, MAKEUP_RATIOS);
+    put_ratio(row, block - box->first_block, box->totals.blocks - 1);
+    put(row, features->twins);
 }
 
-__attribute__((always_inline)) static inline void put_wording(feature_row *row, const select_box *boxes,
-                                                              uint32_t index) {
-    const select_totals *totals = &boxes[index].totals;
-    put_ratio(row, totals->teasers, totals->blocks);
-    put_ratio(row, totals->title_words, totals->words + 5);
-    put_ratio(row, 8.0f * totals->first_person_words, totals->words + 5);
-    put_ratio(row, 8.0f * totals->notice_words, totals->words + 5);
-    put_ratio(row, totals->post_words, totals->blocks);
-    put_ratio(row, 2.0f * totals->review_words, totals->blocks);
-    put_ratio(row, totals->repeated_words, totals->words + 5);
-    put_ratio(row, totals->description_pairs, boxes[0].totals.description_pairs + 5);
+INLINE void put_wording(feature_row *row, shared_features *shared, const select_layout *layout,
+                        uint32_t index) {
+    put_bytes(row, features_of(shared, layout, index)->ratios + MAKEUP_RATIOS, RATIOS - MAKEUP_RATIOS);
 }
 
-static void put_ancestors(feature_row *row, const select_layout *layout, uint32_t block) {
+INLINE void put_ancestors(feature_row *row, shared_features *shared, const select_layout *layout,
+                          uint32_t block) {
     const select_box *boxes = layout->outline->boxes;
     uint32_t own = layout->outline->blocks[block].box, box = own;
     const select_box_layout *place = &layout->boxes[own];
     put_count(row, place->twins);
     put(row, place->depth);
+#pragma unroll
     for (unsigned level = 0; level < 3; level++) {
         if (level > 0 || boxes[box].totals.blocks == 1) box = boxes[box].outer;
-        put_box(row, layout, box, block);
-        if (level == 0) put_wording(row, boxes, box);
+        put_box(row, shared, layout, box, block);
+        if (level == 0) put_wording(row, shared, layout, box);
         put(row, tag_rank(boxes[box].element));
         put_ratio(row, layout->boxes[box].near_prose, layout->boxes[layout->core].near_prose);
     }
-    put_box(row, layout, place->item, block);
-    put_box(row, layout, place->regions[0], block);
-    put_box(row, layout, place->regions[1], block);
-    put_wording(row, boxes, place->item);
-    put_wording(row, boxes, place->regions[0]);
-    put_wording(row, boxes, place->regions[1]);
+    put_box(row, shared, layout, place->item, block);
+    put_box(row, shared, layout, place->regions[0], block);
+    put_box(row, shared, layout, place->regions[1], block);
+    put_wording(row, shared, layout, place->item);
+    put_wording(row, shared, layout, place->regions[0]);
+    put_wording(row, shared, layout, place->regions[1]);
     const select_totals *page = &boxes[0].totals;
     put_ratio(row, boxes[place->with_headline].totals.size, page->size);
     put_ratio(row, boxes[place->with_headline].totals.prose_size, page->prose_size);
@@ -164,11 +253,12 @@ static const select_block_layout *headline_or_start(const select_layout *layout)
     return &layout->blocks[layout->headline == MOCRA_SELECT_NONE ? 0 : layout->headline];
 }
 
-static void put_sequence(feature_row *row, const select_layout *layout, uint32_t index) {
+INLINE void put_sequence(feature_row *row, const select_layout *layout, uint32_t index) {
     const select_outline *outline = layout->outline;
     const select_block_layout *blocks = layout->blocks, *own = &blocks[index];
     const select_block_layout *end = &blocks[outline->block_count];
     static const select_block absent;
+#pragma unroll
     for (int step = -2; step <= 2; step++) {
         if (step == 0) continue;
         uint32_t at = index + (uint32_t)step;
@@ -216,7 +306,7 @@ static void put_sequence(feature_row *row, const select_layout *layout, uint32_t
 }
 
 // The text on either side of the block, and what lies between it and the headline.
-static void put_surroundings(feature_row *row, const select_layout *layout, uint32_t index) {
+INLINE void put_surroundings(feature_row *row, const select_layout *layout, uint32_t index) {
     enum { REACH = 8 };
     const select_outline *outline = layout->outline;
     const select_block_layout *blocks = layout->blocks, *own = &blocks[index], *next = own + 1;
@@ -240,7 +330,7 @@ static void put_surroundings(feature_row *row, const select_layout *layout, uint
 }
 
 // A review has a heading of its own, so only a title further up says that it is one.
-static void put_subjects(feature_row *row, const select_layout *layout, uint32_t index) {
+INLINE void put_subjects(feature_row *row, const select_layout *layout, uint32_t index) {
     const select_block_layout *blocks = layout->blocks, *own = &blocks[index];
     bool is_under_headline = own->section == layout->headline,
          is_appendix = own->appendix != MOCRA_SELECT_NONE;
@@ -284,7 +374,7 @@ static void put_page(feature_row *row, const select_layout *layout) {
 }
 
 // The block's place relative to the prose that most likely is the page's own.
-static void put_lead(feature_row *row, const select_layout *layout, uint32_t index) {
+INLINE void put_lead(feature_row *row, const select_layout *layout, uint32_t index) {
     const select_box *boxes = layout->outline->boxes, *lead = &boxes[layout->lead];
     const select_box_layout *place = &layout->boxes[layout->outline->blocks[index].box];
     const select_block_layout *blocks = layout->blocks, *own = &blocks[index];
@@ -301,7 +391,7 @@ static void put_lead(feature_row *row, const select_layout *layout, uint32_t ind
 }
 
 // A rating or an avatar beside a text marks it as a review or a post, even if its own box has no name.
-static void put_companions(feature_row *row, const select_layout *layout, const select_block *block) {
+INLINE void put_companions(feature_row *row, const select_layout *layout, const select_block *block) {
     static const uint64_t hints[] = {MOCRA_HINT(AUTHOR),
                                      MOCRA_HINT(BYLINE),
                                      MOCRA_HINT(REVIEW),
@@ -343,26 +433,31 @@ static void put_genre(feature_row *row, const select_layout *layout) {
     put_flag(row, layout->hint_sizes[HINT_PAGER] > 0);
 }
 
-// Inlining everything makes the position of each feature a constant.
-__attribute__((flatten)) static void describe_block(const select_layout *layout, uint32_t index,
-                                                    uint8_t *restrict values) {
+static void describe_block(shared_features *restrict shared, const select_layout *layout, uint32_t index,
+                           uint8_t *restrict values) {
     feature_row row = {.values = values};
     const select_block *block = &layout->outline->blocks[index];
-    const uint8_t *strengths = select_strengths(layout, block->box);
-    for (unsigned hint = 0; hint < HINT_COUNT; hint++) put(&row, strengths[hint]);
+    put_bytes(&row, select_strengths(layout, block->box), HINT_COUNT);
     put_text(&row, layout->outline, block);
-    put_ancestors(&row, layout, index);
+    put_ancestors(&row, shared, layout, index);
     put_sequence(&row, layout, index);
     put_surroundings(&row, layout, index);
     put_subjects(&row, layout, index);
-    put_page(&row, layout);
+    put_bytes(&row, shared->page, PAGE_FEATURES);
     put_lead(&row, layout, index);
     put_companions(&row, layout, block);
-    put_genre(&row, layout);
+    put_bytes(&row, shared->genre, GENRE_FEATURES);
     assert(row.feature == SELECT_FEATURES);
 }
 
 void mocra_select_describe(const select_layout *layout, const uint32_t *blocks, unsigned count,
                            select_batch *batch) {
-    for (unsigned lane = 0; lane < count; lane++) describe_block(layout, blocks[lane], batch->rows[lane]);
+    shared_features shared;
+    memset(shared.keys, 0, sizeof shared.keys);
+    feature_row page = {.values = shared.page}, genre = {.values = shared.genre};
+    put_page(&page, layout);
+    put_genre(&genre, layout);
+    assert(page.feature == PAGE_FEATURES && genre.feature == GENRE_FEATURES);
+    for (unsigned lane = 0; lane < count; lane++)
+        describe_block(&shared, layout, blocks[lane], batch->rows[lane]);
 }

@@ -2,6 +2,8 @@
 #ifndef MOCRA_SELECT_LAYOUT_H
 #define MOCRA_SELECT_LAYOUT_H
 
+#include <string.h>
+
 #include "select_outline.h"
 
 enum { SELECT_REGIONS = 3, SELECT_CARDS_MIN = 4 };
@@ -112,11 +114,13 @@ static inline const uint8_t *select_strengths(const select_layout *layout, uint3
     return layout->scopes[layout->boxes[box].scope].strengths;
 }
 
-// Eight steps for each doubling.
+// Eight steps for each doubling: the exponent of a double and the first three bits of its fraction.
 static inline uint8_t select_logarithm(uint32_t value) {
-    uint64_t shifted = ((uint64_t)value + 1) << 3;
-    unsigned exponent = 60 - (unsigned)__builtin_clzll(shifted);
-    return exponent > 31 ? UINT8_MAX : (uint8_t)(exponent << 3 | (shifted >> exponent & 7));
+    double exact = (double)((int64_t)value + 1);
+    uint64_t bits;
+    memcpy(&bits, &exact, sizeof bits);
+    uint64_t steps = (bits >> 49) - 8 * 1023;
+    return steps < UINT8_MAX ? (uint8_t)steps : UINT8_MAX;
 }
 
 // A fraction from 0 to 255.
