@@ -82,7 +82,7 @@ static bool style_hides(byte_span style) {
 }
 
 static uint64_t cached_hints(select_classifier *classifier, byte_span name) {
-    if (name.length < 8) return mocra_select_name_hints(&classifier->hints, name.data, name.length);
+    if (name.length < 8) return mocra_select_name_hints(classifier->hints, name.data, name.length);
     uint64_t head, tail;
     memcpy(&head, name.data, 8);
     memcpy(&tail, name.data + name.length - 8, 8);
@@ -90,7 +90,7 @@ static uint64_t cached_hints(select_classifier *classifier, byte_span name) {
     struct select_cached_name *entry = &classifier->cache[hash >> (64 - SELECT_NAME_CACHE_BITS)];
     if (entry->name.length != name.length || memcmp(entry->name.data, name.data, name.length) != 0) {
         entry->name = name;
-        entry->hints = mocra_select_name_hints(&classifier->hints, name.data, name.length);
+        entry->hints = mocra_select_name_hints(classifier->hints, name.data, name.length);
     }
     return entry->hints;
 }

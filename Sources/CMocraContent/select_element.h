@@ -9,7 +9,7 @@
 enum { SELECT_NAME_CACHE_BITS = 9 };
 
 typedef struct select_classifier {
-    select_dictionary hints;
+    const select_dictionary *hints;
     // Pages repeat their `class` values, so the results are cached.
     struct select_cached_name {
         byte_span name;

@@ -272,8 +272,8 @@ int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tr
         memset(outline->block_of, 0xff, tree->count * sizeof *outline->block_of);
         outline->boxes[0] = (select_box){0};
         builder->outline = outline;
-        mocra_select_load_hints(&builder->classifier.hints);
-        mocra_select_load_topics(&builder->vocabulary.topics);
+        builder->classifier.hints = mocra_select_hints();
+        mocra_select_vocabulary_init(&builder->vocabulary, tree);
         mocra_select_read_head(outline, &builder->vocabulary);
         is_built = walk(builder);
     }

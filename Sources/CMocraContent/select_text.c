@@ -4,9 +4,10 @@
 #include <endian.h>
 #include <string.h>
 
-enum { REFERENCE_BYTES_MAX = 10, ELLIPSIS = 0x2026 };
+enum { REFERENCE_BYTES_MAX = 10, ELLIPSIS = 0x2026, CHUNK_BYTES = 64 };
 
-static const uint64_t ONES = 0x0101010101010101;
+typedef uint8_t chunk __attribute__((vector_size(CHUNK_BYTES)));
+typedef bool chunk_bits __attribute__((ext_vector_type(CHUNK_BYTES)));
 
 static bool is_letter(uint8_t byte) {
     return (uint8_t)((byte | 0x20) - 'a') < 26;
@@ -67,7 +68,7 @@ static bool is_spaced_letter(uint32_t code) {
 __attribute__((always_inline)) static inline void count_word(select_vocabulary *vocabulary,
                                                              select_source source, uint64_t key,
                                                              select_text *text) {
-    uint64_t hash = key * UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t hash = select_word_hash(key);
     uint8_t *sources = &vocabulary->sources[hash >> (64 - SELECT_WORD_SET_BITS)];
     uint32_t pair_hash = (text->last_word_hash * 31 + (uint32_t)(hash >> 32)) * 0x9e3779b1u;
     uint8_t *pair_sources = &vocabulary->sources[pair_hash >> (32 - SELECT_WORD_SET_BITS)];
@@ -84,14 +85,14 @@ __attribute__((always_inline)) static inline void count_word(select_vocabulary *
     text->title_words += (*sources & SOURCE_TITLE) != 0;
     text->description_pairs += (*pair_sources & SOURCE_DESCRIPTION) != 0;
     text->hash = text->hash * 31 + (uint32_t)(hash >> 32);
-    uint32_t slot = select_word_slot(&vocabulary->topics, key);
-    uint8_t *count = &text->topics[vocabulary->topics.values[slot]];
-    *count += (vocabulary->topics.keys[slot] != 0) & (*count < UINT8_MAX);
+    uint32_t slot = select_word_slot(vocabulary->topics, key);
+    uint8_t *count = &text->topics[vocabulary->topics->values[slot]];
+    *count += (vocabulary->topics->keys[slot] == key) & (*count < UINT8_MAX);
     text->last = 'a';
     text->ends_in_ellipsis = false;
 }
 
-static void count_punctuation(uint32_t code, select_text *text) {
+__attribute__((always_inline)) static inline void count_punctuation(uint32_t code, select_text *text) {
     if (code >= 0x80) code = punctuation_as_ascii(code);
     text->ends_in_ellipsis =
         code == ELLIPSIS || (code == '.' && text->last == '.') || (code == ']' && text->ends_in_ellipsis);
@@ -106,27 +107,51 @@ static void count_punctuation(uint32_t code, select_text *text) {
     text->last = code < 0x80 ? (uint8_t)code : '*';
 }
 
-// The high bit of each byte that is from `first` to `last`. All bytes are ASCII.
-static uint64_t bytes_between(uint64_t bytes, uint8_t first, uint8_t last) {
-    return (bytes + (0x80u - first) * ONES) & ~(bytes + (0x7fu - last) * ONES) & 0x80 * ONES;
+// A bit for each byte that is from `first` to `last`.
+static uint64_t bytes_between(const chunk *bytes, uint8_t first, uint8_t last) {
+    chunk_bits bits = __builtin_convertvector(*bytes - first <= (uint8_t)(last - first), chunk_bits);
+    uint64_t word;
+    memcpy(&word, &bits, sizeof word);
+    return word;
 }
 
-// Reads an ASCII word of up to seven bytes without a branch for each. Eight bytes must be readable. Returns
-// its length, or 0 for any other word.
-static size_t read_short_word(const uint8_t *data, uint64_t *key, select_text *text) {
-    uint64_t bytes;
+// Counts the whole words and punctuation of the ASCII text at the start, without a branch for each byte, and
+// returns their length. A chunk and eight more bytes must be readable.
+__attribute__((noinline)) static size_t count_chunk(select_vocabulary *restrict vocabulary,
+                                                    const uint8_t *data, size_t length,
+                                                    select_text *restrict text) {
+    chunk bytes;
     memcpy(&bytes, data, sizeof bytes);
-    bytes = le64toh(bytes);
-    uint64_t ascii = bytes & 0x7f * ONES, digits = bytes_between(ascii, '0', '9');
-    uint64_t ends = (~(digits | bytes_between(ascii | 0x20 * ONES, 'a', 'z')) | bytes) & 0x80 * ONES;
-    if (ends == 0) return 0;
-    unsigned size = (unsigned)__builtin_ctzll(ends) / 8;
-    if (data[size] >= 0x80 || data[size] == '&') return 0;
-    uint64_t mask = (UINT64_C(1) << 8 * size) - 1;
-    *key = (bytes | 0x20 * ONES) & mask;
-    text->size += size;
-    text->digits += (uint32_t)(((digits & mask) >> 7) * ONES >> 56);
-    return size;
+    chunk lowered = bytes | 0x20;
+    uint64_t digits = bytes_between(&bytes, '0', '9'), in_words = digits | bytes_between(&lowered, 'a', 'z');
+    uint64_t others = bytes_between(&bytes, 0x80, 0xff) | bytes_between(&bytes, '&', '&');
+    size_t end = (size_t)__builtin_ctzll(others | UINT64_C(1) << (CHUNK_BYTES - 1));
+    if (end >= length) {
+        end = length;
+    } else {
+        // A word that reaches the end may continue after it.
+        uint64_t gaps = ~in_words & ((UINT64_C(1) << end) - 1);
+        if (gaps == 0) return 0;
+        end = CHUNK_BYTES - (size_t)__builtin_clzll(gaps);
+    }
+    uint64_t range = (UINT64_C(1) << end) - 1;
+    in_words &= range;
+    text->size += (uint32_t)__builtin_popcountll(in_words);
+    text->digits += (uint32_t)__builtin_popcountll(digits & range);
+    uint64_t starts = range & ~bytes_between(&bytes, 0, ' ') & ~(in_words & in_words << 1);
+    for (; starts != 0; starts &= starts - 1) {
+        unsigned at = (unsigned)__builtin_ctzll(starts), size = (unsigned)__builtin_ctzll(~in_words >> at);
+        if (size == 0) {
+            count_punctuation(data[at], text);
+            continue;
+        }
+        uint64_t key;
+        memcpy(&key, data + at, sizeof key);
+        key = (le64toh(key) | UINT64_C(0x2020202020202020)) & UINT64_MAX >> 8 * (size < 8 ? 8 - size : 0);
+        text->capitalized_words += data[at] >= 'A' && data[at] <= 'Z';
+        count_word(vocabulary, SOURCE_BODY, key, text);
+    }
+    return end;
 }
 
 // Reads a word of a script with spaces, and returns where it ends.
@@ -153,6 +178,13 @@ static size_t read_word(const uint8_t *data, size_t at, size_t length, uint64_t 
     return at;
 }
 
+void mocra_select_vocabulary_init(select_vocabulary *vocabulary, const mocra_html_tree *tree) {
+    vocabulary->topics = mocra_select_topics();
+    uint32_t last = tree->count - 1;
+    while (last > 0 && !tree->nodes[last].is_text) last--;
+    vocabulary->end = tree->data + (last > 0 ? tree->nodes[last].content.end : 0);
+}
+
 void mocra_select_count_text(select_vocabulary *vocabulary, select_source source, const uint8_t *data,
                              size_t length, select_text *text) {
     // The UTF-8 of the last two unspaced characters.
@@ -164,12 +196,17 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
         }
         uint32_t code = data[at];
         bool is_ascii_word = is_letter(data[at]) || is_digit(data[at]);
+        if (is_ascii_word && source == SOURCE_BODY && vocabulary->end - (data + at) >= CHUNK_BYTES + 8) {
+            size_t counted = count_chunk(vocabulary, data + at, length - at, text);
+            at += counted;
+            pair = 0;
+            if (counted > 0) continue;
+        }
         size_t size = code < 0x80 && code != '&' ? 1 : read_character(data + at, length - at, &code);
         if (is_ascii_word || is_spaced_letter(code)) {
             uint64_t key;
             text->capitalized_words += (code >= 'A' && code <= 'Z') || (code >= 0x410 && code < 0x430);
-            size = length - at >= 8 ? read_short_word(data + at, &key, text) : 0;
-            at = size > 0 ? at + size : read_word(data, at, length, &key, text);
+            at = read_word(data, at, length, &key, text);
             count_word(vocabulary, source, key, text);
             pair = 0;
             continue;

@@ -9,12 +9,17 @@ enum { SELECT_WORD_SET_BITS = 14, SELECT_RUN_SET_BITS = 18 };
 typedef enum select_source { SOURCE_BODY = 0, SOURCE_TITLE = 1, SOURCE_DESCRIPTION = 2 } select_source;
 
 typedef struct select_vocabulary {
-    select_dictionary topics;
+    const select_dictionary *topics;
+    // The end of the page's last text. The bytes after another text may be read up to here.
+    const uint8_t *end;
     // By a word's hash, the sources that have it.
     uint8_t sources[1 << SELECT_WORD_SET_BITS];
     // A bit for the hash of each run of four words in the body so far.
     uint8_t runs[(1 << SELECT_RUN_SET_BITS) / 8];
 } select_vocabulary;
+
+// Prepares a zeroed vocabulary for the texts of a page.
+void mocra_select_vocabulary_init(select_vocabulary *vocabulary, const mocra_html_tree *tree);
 
 // Adds undecoded HTML text to `text`. The words of a title or description are remembered in `vocabulary`.
 void mocra_select_count_text(select_vocabulary *vocabulary, select_source source, const uint8_t *data,

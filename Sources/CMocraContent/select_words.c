@@ -1,7 +1,7 @@
 // See select_words.h. Retrain the model after changing a list.
 #include "select_words.h"
 
-#include <stdbool.h>
+#include <pthread.h>
 
 #include "select_bytes.h"
 
@@ -91,19 +91,34 @@ static void load(select_dictionary *dictionary, const char *const *lists, size_t
             uint64_t key = 0;
             for (unsigned length = 0; *at != ' ' && *at != '\0'; at++, length++)
                 if (length < 8) key |= (uint64_t)(uint8_t)*at << 8 * length;
+            uint64_t hash = select_word_hash(key);
             uint32_t slot = select_word_slot(dictionary, key);
+            if (dictionary->keys[slot] != key && dictionary->keys[slot] != 0) {
+                dictionary->is_moved[hash >> (64 - SELECT_WORD_MOVED_BITS)] = true;
+                slot = select_word_slot(dictionary, key);
+            }
             dictionary->keys[slot] = key;
             dictionary->values[slot] = (uint8_t)list;
         }
     }
 }
 
-void mocra_select_load_hints(select_dictionary *dictionary) {
-    load(dictionary, hint_words, sizeof hint_words / sizeof *hint_words);
+static select_dictionary hint_dictionary, topic_dictionary;
+static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+static void load_dictionaries(void) {
+    load(&hint_dictionary, hint_words, sizeof hint_words / sizeof *hint_words);
+    load(&topic_dictionary, topic_words, sizeof topic_words / sizeof *topic_words);
 }
 
-void mocra_select_load_topics(select_dictionary *dictionary) {
-    load(dictionary, topic_words, sizeof topic_words / sizeof *topic_words);
+const select_dictionary *mocra_select_hints(void) {
+    pthread_once(&once, load_dictionaries);
+    return &hint_dictionary;
+}
+
+const select_dictionary *mocra_select_topics(void) {
+    pthread_once(&once, load_dictionaries);
+    return &topic_dictionary;
 }
 
 // Names such as "postcontent" join words without a separator, so a long word is also matched by its ends.
@@ -149,6 +164,7 @@ static bool is_utility(byte_span name) {
         if (name.data[at] == '[') return true;
         if (name.data[at] == ':') start = at + 1;
     }
+#pragma unroll
     for (size_t index = 0; index < sizeof prefixes / sizeof *prefixes; index++)
         if (span_starts(span_from(name, start), prefixes[index])) return true;
     return false;

@@ -2,6 +2,7 @@
 #ifndef MOCRA_SELECT_WORDS_H
 #define MOCRA_SELECT_WORDS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -100,29 +101,42 @@ typedef enum select_topic {
     TOPIC_COUNT,
 } select_topic;
 
-enum { SELECT_WORD_SLOT_BITS = 11, SELECT_WORD_SLOTS = 1 << SELECT_WORD_SLOT_BITS };
+enum {
+    SELECT_WORD_SLOT_BITS = 11,
+    SELECT_WORD_SLOTS = 1 << SELECT_WORD_SLOT_BITS,
+    SELECT_WORD_MOVED_BITS = 13
+};
 
 // A hash table whose keys are the first eight bytes of a word, the first in the lowest byte.
 typedef struct select_dictionary {
     uint64_t keys[SELECT_WORD_SLOTS];
     uint8_t values[SELECT_WORD_SLOTS];
+    // By a longer hash than the slot's: whether a collision has moved a key on from its first slot.
+    bool is_moved[1 << SELECT_WORD_MOVED_BITS];
 } select_dictionary;
 
-// Both fill a zeroed dictionary.
-void mocra_select_load_hints(select_dictionary *dictionary);
-void mocra_select_load_topics(select_dictionary *dictionary);
+// Both are built on first use.
+const select_dictionary *mocra_select_hints(void);
+const select_dictionary *mocra_select_topics(void);
 
+static inline uint64_t select_word_hash(uint64_t key) {
+    return key * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+// The slot that has the key, if any has. Few lookups probe further, so the branch is predictable.
 static inline uint32_t select_word_slot(const select_dictionary *dictionary, uint64_t key) {
-    uint32_t slot = (uint32_t)(key * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SELECT_WORD_SLOT_BITS));
-    while (dictionary->keys[slot] != key && dictionary->keys[slot] != 0)
-        slot = (slot + 1) % SELECT_WORD_SLOTS;
+    uint64_t hash = select_word_hash(key);
+    uint32_t slot = (uint32_t)(hash >> (64 - SELECT_WORD_SLOT_BITS));
+    if (dictionary->is_moved[hash >> (64 - SELECT_WORD_MOVED_BITS)])
+        while (dictionary->keys[slot] != key && dictionary->keys[slot] != 0)
+            slot = (slot + 1) % SELECT_WORD_SLOTS;
     return slot;
 }
 
-// The bit of the word's hint or topic, or 0.
+// The bit of the word's hint or topic, or 0. No word's key is 0.
 static inline uint64_t select_word_bit(const select_dictionary *dictionary, uint64_t key) {
     uint32_t slot = select_word_slot(dictionary, key);
-    return (uint64_t)(dictionary->keys[slot] != 0) << dictionary->values[slot];
+    return (uint64_t)(dictionary->keys[slot] == key) << dictionary->values[slot];
 }
 
 // The hints of a `class` or `id` value.
