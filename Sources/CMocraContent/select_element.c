@@ -144,6 +144,19 @@ static bool is_admonition(byte_span classes) {
            span_contains(classes, "caution") || span_contains(classes, "warning");
 }
 
+static bool names_notice(byte_span classes, byte_span role) {
+    static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
+                                        "danger",     "deprecated", "deprecation", "important", "note",
+                                        "stab",       "stability",  "tip",         "warning"};
+    for (size_t start = 0, end = 0; start < classes.length; start = ++end) {
+        while (end < classes.length && classes.data[end] >= 'A' && classes.data[end] != '_') end++;
+#pragma unroll
+        for (size_t word = 0; word < sizeof words / sizeof *words; word++)
+            if (span_is((byte_span){classes.data + start, end - start}, words[word])) return true;
+    }
+    return span_is(role, "note");
+}
+
 static void classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
     const mocra_html_node *node = &tree->nodes[box->node];
     box->element = node->element;
@@ -159,17 +172,21 @@ static void classify(select_classifier *classifier, const mocra_html_tree *tree,
             box->hints |= cached_hints(classifier, name);
     }
     // The classes of these describe the whole page, as in "has-sidebar".
-    if (node->element == MOCRA_HTML_HTML || node->element == MOCRA_HTML_BODY) return;
+    bool is_page = node->element == MOCRA_HTML_HTML || node->element == MOCRA_HTML_BODY;
+    byte_span classes = {0}, role = {0};
     mocra_html_attribute attribute;
     for (uint32_t at = node->attributes.start;
-         mocra_html_attribute_next(tree->data, &at, node->attributes.end, &attribute);)
-        read_attribute(classifier, span_of(tree, attribute.name), span_of(tree, attribute.value), box);
+         mocra_html_attribute_next(tree->data, &at, node->attributes.end, &attribute);) {
+        byte_span name = span_of(tree, attribute.name), value = span_of(tree, attribute.value);
+        if (classes.data == NULL && span_is(name, "class")) classes = value;
+        if (role.data == NULL && span_is(name, "role")) role = value;
+        if (!is_page) read_attribute(classifier, name, value, box);
+    }
+    box->names_notice = !box->is_inline && names_notice(classes, role);
     // Only one of a set of tabs is visible at a time.
     const uint64_t hidden = MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN);
-    if ((box->hints & hidden) != 0 && span_is(span_of_attribute(tree, box->node, "role"), "tabpanel"))
-        box->hints &= ~hidden;
-    if (node->element == MOCRA_HTML_ASIDE && is_admonition(span_of_attribute(tree, box->node, "class")))
-        box->hints &= ~MOCRA_HINT(ASIDE);
+    if ((box->hints & hidden) != 0 && span_is(role, "tabpanel")) box->hints &= ~hidden;
+    if (node->element == MOCRA_HTML_ASIDE && is_admonition(classes)) box->hints &= ~MOCRA_HINT(ASIDE);
 }
 
 void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
@@ -178,8 +195,9 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     struct select_cached_tag *tag = &classifier->tag_results[slot];
     if (!is_known) {
         classify(classifier, tree, box);
-        *tag = (struct select_cached_tag){box->hints,     box->signature,         box->is_inline,
-                                          box->is_opaque, box->links_to_fragment, box->links_to_host};
+        *tag = (struct select_cached_tag){box->hints,        box->signature,    box->is_inline,
+                                          box->is_opaque,    box->names_notice, box->links_to_fragment,
+                                          box->links_to_host};
         return;
     }
     box->element = tree->nodes[box->node].element;
@@ -187,6 +205,7 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     box->signature = tag->signature;
     box->is_inline = tag->is_inline;
     box->is_opaque = tag->is_opaque;
+    box->names_notice = tag->names_notice;
     box->links_to_fragment = tag->links_to_fragment;
     box->links_to_host = tag->links_to_host;
 }

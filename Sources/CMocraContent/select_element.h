@@ -21,6 +21,7 @@ typedef struct select_classifier {
         uint32_t signature;
         bool is_inline;
         bool is_opaque;
+        bool names_notice;
         bool links_to_fragment;
         bool links_to_host;
     } tag_results[TAG_CACHE_SLOTS + 1];

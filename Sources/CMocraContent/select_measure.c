@@ -1,7 +1,5 @@
 // Measures what each box holds: running text, code and tables of data.
-#include "select_bytes.h"
 #include "select_choice.h"
-#include "tag_cache.h"
 
 enum { PAGER_BLOCKS_MAX = 8 };
 
@@ -33,38 +31,11 @@ static bool is_data(const select_choice *choice, uint32_t index) {
     return !is_pager(choice, index) && (state->has_header_cell || has_values);
 }
 
-// Pages repeat their tags, so the results are cached.
-typedef struct notice_cache {
-    tag_cache tags;
-    bool results[TAG_CACHE_SLOTS + 1];
-} notice_cache;
-
-static bool names_notice(const mocra_html_tree *tree, uint32_t node) {
-    static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
-                                        "danger",     "deprecated", "deprecation", "important", "note",
-                                        "stab",       "stability",  "tip",         "warning"};
-    byte_span classes = span_of_attribute(tree, node, "class");
-    for (size_t start = 0, end = 0; start < classes.length; start = ++end) {
-        while (end < classes.length && classes.data[end] >= 'A' && classes.data[end] != '_') end++;
-#pragma unroll
-        for (size_t word = 0; word < sizeof words / sizeof *words; word++)
-            if (span_is((byte_span){classes.data + start, end - start}, words[word])) return true;
-    }
-    return span_is(span_of_attribute(tree, node, "role"), "note");
-}
-
 // Whether a box is marked as a note, a warning or the like. A wrapper of the page can have any name.
-static bool is_notice(const select_choice *choice, notice_cache *cache, uint32_t index) {
+static bool is_notice(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
-    const mocra_html_tree *tree = choice->outline->tree;
-    mocra_html_range attributes = tree->nodes[box->node].attributes;
-    if (box->is_inline || box->totals.controls > 1 || attributes.start == attributes.end ||
-        select_box_has(box, choice->layout->headline))
-        return false;
-    uint32_t slot;
-    if (!tag_cache_find(&cache->tags, tree, box->node, &slot))
-        cache->results[slot] = names_notice(tree, box->node);
-    return cache->results[slot];
+    return box->names_notice && !box->is_inline && box->totals.controls <= 1 &&
+           !select_box_has(box, choice->layout->headline);
 }
 
 void mocra_select_measure(select_choice *choice) {
@@ -102,13 +73,12 @@ void mocra_select_measure(select_choice *choice) {
         parent->has_header_cell |= state->has_header_cell || element == MOCRA_HTML_TH;
         parent->has_table |= state->has_table || element == MOCRA_HTML_TABLE;
     }
-    notice_cache cache = {0};
     for (uint32_t index = 1; index < outline->box_count; index++) {
         if (outline->boxes[index].totals.blocks == 0) continue;
         select_box_state *state = &choice->states[index];
         const select_box_state *parent = &choice->states[outline->boxes[index].parent];
         state->is_data |= parent->is_data;
-        state->is_in_notice = parent->is_in_notice || is_notice(choice, &cache, index);
+        state->is_in_notice = parent->is_in_notice || is_notice(choice, index);
     }
 }
 

@@ -56,6 +56,8 @@ typedef struct select_box {
     // Its children are left out of the outline.
     bool is_opaque;
     bool is_in_link;
+    // Its class or role is that of a note, a warning or the like. Not set on inline elements.
+    bool names_notice;
     // Set on the link itself.
     bool links_to_fragment;
     bool links_to_host;
