@@ -46,10 +46,15 @@ static bool is_language_of(const struct lead *lead, byte_span language) {
 // `is_byline` says that markup declares the text to be one.
 static byte_span without_lead(byte_span text, byte_span language, bool is_byline) {
     byte_span start = text;
+    // Nearly every short text comes here, and its first byte rules out most words.
+    uint8_t first = text.length > 0 ? span_lower(text.data[0]) : 0;
     for (size_t index = 0; index < sizeof participles / sizeof *participles && start.data == text.data;
          index++)
-        if (span_starts(text, participles[index])) start = span_from(text, strlen(participles[index]));
+        if ((uint8_t)participles[index][0] == first && span_starts(text, participles[index]))
+            start = span_from(text, strlen(participles[index]));
+    first = start.length > 0 ? span_lower(start.data[0]) : 0;
     for (const struct lead *lead = leads; lead < leads + sizeof leads / sizeof *leads; lead++) {
+        if ((uint8_t)lead->word[0] != first) continue;
         byte_span rest = after_lead(start, lead->word);
         if (rest.data == NULL) continue;
         if (lead->languages == NULL || start.data != text.data) return rest;

@@ -72,8 +72,12 @@ static byte_span without_permalink(byte_span heading) {
 static unsigned agreement(byte_span heading, const byte_span titles[3]) {
     unsigned best = 0;
     for (size_t index = 0; index < 3; index++) {
-        unsigned both =
-            mocra_metadata_overlap(heading, titles[index]) + mocra_metadata_overlap(titles[index], heading);
+        byte_span title = titles[index];
+        // The titles are often missing or the same.
+        if (title.length == 0 || (index > 0 && title.length == titles[index - 1].length &&
+                                  memcmp(title.data, titles[index - 1].data, title.length) == 0))
+            continue;
+        unsigned both = mocra_metadata_overlap(heading, title) + mocra_metadata_overlap(title, heading);
         if (both > best) best = both;
     }
     return best;
