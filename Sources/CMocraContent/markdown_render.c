@@ -156,6 +156,9 @@ static void put_text(renderer *state) {
     size_t at = state->follows_mark ? state->start : put_line_start(state, state->start);
     while (at < state->end) {
         size_t plain = at;
+        while (state->end - at >= 4 &&
+               !(special[data[at]] | special[data[at + 1]] | special[data[at + 2]] | special[data[at + 3]]))
+            at += 4;
         while (at < state->end && !special[data[at]]) at++;
         put_bytes(state->out, data + plain, at - plain);
         if (at == state->end) break;

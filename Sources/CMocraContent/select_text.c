@@ -154,6 +154,19 @@ __attribute__((noinline)) static size_t count_chunk(select_vocabulary *restrict 
     return end;
 }
 
+// Passes over ASCII white space and control characters, of which indentation has long runs.
+static inline size_t skip_spaces(const uint8_t *data, size_t at, size_t length) {
+    const uint64_t ones = 0x0101010101010101;
+    for (; length - at >= sizeof ones; at += sizeof ones) {
+        uint64_t bytes;
+        memcpy(&bytes, data + at, sizeof bytes);
+        uint64_t others = le64toh((((bytes & 0x7f * ones) + (0x7f - ' ') * ones) | bytes) & 0x80 * ones);
+        if (others != 0) return at + (size_t)__builtin_ctzll(others) / 8;
+    }
+    while (at < length && data[at] <= ' ') at++;
+    return at;
+}
+
 // Reads a word of a script with spaces, and returns where it ends.
 static size_t read_word(const uint8_t *data, size_t at, size_t length, uint64_t *key, select_text *text) {
     uint32_t size = 0, digits = 0, code;
@@ -189,11 +202,7 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
                              size_t length, select_text *text) {
     // The UTF-8 of the last two unspaced characters.
     uint64_t pair = 0;
-    for (size_t at = 0; at < length;) {
-        if (data[at] <= ' ') {
-            at++;
-            continue;
-        }
+    for (size_t at = 0; (at = skip_spaces(data, at, length)) < length;) {
         uint32_t code = data[at];
         bool is_ascii_word = is_letter(data[at]) || is_digit(data[at]);
         if (is_ascii_word && source == SOURCE_BODY && vocabulary->end - (data + at) >= CHUNK_BYTES + 8) {
@@ -225,10 +234,10 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
 }
 
 bool mocra_select_is_blank(const uint8_t *data, size_t length) {
-    for (size_t at = 0; at < length;) {
+    for (size_t at = 0; (at = skip_spaces(data, at, length)) < length;) {
         uint32_t code = data[at];
-        if (code > ' ' && code < 0x80 && code != '&') return false;
-        at += code <= ' ' ? 1 : read_character(data + at, length - at, &code);
+        if (code < 0x80 && code != '&') return false;
+        at += read_character(data + at, length - at, &code);
         if (!is_space(code)) return false;
     }
     return true;

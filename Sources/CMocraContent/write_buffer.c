@@ -59,16 +59,17 @@ write_span mocra_write_trim_blanks(write_span text) {
     return text;
 }
 
-// If the next nine bytes are printable ASCII with single spaces: the number before the last that is no space.
-// Otherwise 0.
+enum { RUN_BYTES = 16 };
+
+// If the next RUN_BYTES + 1 bytes are printable ASCII with single spaces: the number before the last that is
+// no space. Otherwise 0.
 static inline size_t collapsed_length(const uint8_t *data) {
-    typedef int8_t bytes __attribute__((vector_size(8)));
+    typedef int8_t bytes __attribute__((vector_size(RUN_BYTES)));
     bytes own, next;
     memcpy(&own, data, sizeof(own));
     memcpy(&next, data + 1, sizeof(next));
-    if ((uint64_t)((own < ' ') | (own == 0x7f) | (next < ' ') | (next == 0x7f) | ((own | next) == ' ')) != 0)
-        return 0;
-    return 8 - (data[8] == ' ');
+    bytes others = (own < ' ') | (own == 0x7f) | (next < ' ') | (next == 0x7f) | ((own | next) == ' ');
+    return __builtin_reduce_or(others) != 0 ? 0 : RUN_BYTES - (data[RUN_BYTES] == ' ');
 }
 
 void mocra_write_collapse(write_buffer *buffer, write_span text, bool *gap) {
@@ -86,9 +87,9 @@ void mocra_write_collapse(write_buffer *buffer, write_span text, bool *gap) {
         }
         if (has_gap && written > 0) out[written++] = ' ';
         has_gap = false;
-        for (size_t count; text.length - at > 8 && (count = collapsed_length(text.data + at)) > 0;
+        for (size_t count; text.length - at > RUN_BYTES && (count = collapsed_length(text.data + at)) > 0;
              at += count) {
-            memcpy(out + written, text.data + at, 8);
+            memcpy(out + written, text.data + at, RUN_BYTES);
             written += count;
         }
         // Neither printable ASCII nor a continuation byte starts a blank.
