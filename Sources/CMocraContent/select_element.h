@@ -9,7 +9,7 @@
 enum { SELECT_NAME_CACHE_BITS = 9 };
 
 typedef struct select_classifier {
-    select_dictionary hints;
+    const select_dictionary *hints;
     // Pages repeat their `class` values, so the results are cached.
     struct select_cached_name {
         byte_span name;
@@ -21,6 +21,7 @@ typedef struct select_classifier {
         uint32_t signature;
         bool is_inline;
         bool is_opaque;
+        bool names_notice;
         bool links_to_fragment;
         bool links_to_host;
     } tag_results[TAG_CACHE_SLOTS + 1];
