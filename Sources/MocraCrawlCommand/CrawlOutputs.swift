@@ -23,6 +23,13 @@ package struct CrawlOutputs {
         if let target = outputs.map(\.sink).repeatedUploadTarget {
             throw Ending(Ending.wrongUse, "-o: two sinks write to \(target): give each its own key")
         }
+        let archives = outputs.filter { $0.sink.isLocal && $0.sink.format == "warc" }.map(\.path)
+        let indexes = archives.map(WARCFiles.indexPath)
+        if let second = indexes.indices.first(where: { indexes[..<$0].contains(indexes[$0]) }) {
+            throw Ending(
+                Ending.wrongUse,
+                "-o \(archives[second]): two archives would share the index \(indexes[second]): rename one")
+        }
         let selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
         let hasTable = outputs.contains { ["csv", "parquet"].contains($0.sink.format) }

@@ -24,4 +24,11 @@ package struct ArchivedPage: Sendable {
     package var address: InternetAddress?
     /// What else the crawl knows of the page.
     package var facts: [(name: String, value: String)] = []
+
+    /// Whether other tools would decode a body as mocra has. Some of them know no chained codings, and stop
+    /// after the first gzip member. A single, whole member ends with the decoded size (RFC 1952 §2.3.1).
+    static func isPortable(_ body: [UInt8], coding: String, decodedBytes: Int) -> Bool {
+        guard coding == "gzip" else { return coding == "br" || coding == "zstd" }
+        return body.suffix(4).reversed().reduce(0) { $0 << 8 | Int($1) } == decodedBytes
+    }
 }

@@ -183,10 +183,12 @@ public struct Download: ~Copyable, Sendable {
         switch content {
         case .lease(let response):
             page.responseHead = response.headCopy()
-            if let encoded = response.encodedBodyCopy(), let coding = header("content-encoding"),
-                (header("transfer-encoding") ?? "chunked").lowercased() == "chunked"
+            if let encoded = response.encodedBodyCopy(),
+                let coding = header("content-encoding")?.lowercased(),
+                (header("transfer-encoding") ?? "chunked").lowercased() == "chunked",
+                ArchivedPage.isPortable(encoded, coding: coding, decodedBytes: bodyBytes)
             {
-                (page.body, page.coding) = (encoded, coding.lowercased())
+                (page.body, page.coding) = (encoded, coding)
             } else {
                 page.body = response.bodyCopy()
             }

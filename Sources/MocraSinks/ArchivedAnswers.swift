@@ -31,9 +31,11 @@ package struct ArchivedAnswers: ~Copyable {
     package private(set) var damage: [WARCError] = []
     package private(set) var damageCount = 0
 
-    package init(path: String, from offset: Int = 0, blockBytesMax: Int) throws(WARCError) {
+    /// - Parameter offset: Where a record begins. Nil for a pass over the whole file.
+    package init(path: String, from offset: Int? = nil, blockBytesMax: Int) throws(WARCError) {
         self.path = path
-        reader = try WARCReader(path: path, from: offset, blockBytesMax: blockBytesMax)
+        reader = try WARCReader(
+            path: path, from: offset ?? 0, blockBytesMax: blockBytesMax, readsAhead: offset == nil)
     }
 
     /// Reads a record again.

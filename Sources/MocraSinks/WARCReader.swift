@@ -63,6 +63,7 @@ package struct WARCReader: ~Copyable {
     private var position = 0
     /// Nil for a plain file.
     private var members: GzipMemberReader?
+    private var readAhead: GzipReadAhead?
     private var memberStart = 0
     private var isInMember = false
     /// The current gzip member has already yielded a record.
@@ -74,7 +75,10 @@ package struct WARCReader: ~Copyable {
     /// - Parameters:
     ///   - from: Where a record begins.
     ///   - blockBytesMax: How much of a block is kept.
-    package init(path: String, from offset: Int = 0, blockBytesMax: Int = 1 << 30) throws(WARCError) {
+    ///   - readsAhead: Whether to decompress on all cores, for a pass over the whole file.
+    package init(path: String, from offset: Int = 0, blockBytesMax: Int = 1 << 30, readsAhead: Bool = false)
+        throws(WARCError)
+    {
         self.path = path
         self.blockBytesMax = blockBytesMax
         inputEnd = offset
@@ -95,6 +99,7 @@ package struct WARCReader: ~Copyable {
         if input.starts(with: [0x1F, 0x8B]) {
             members = GzipMemberReader()
             if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
+            if readsAhead, sealed == nil { readAhead = GzipReadAhead(descriptor) }
         }
     }
 
@@ -420,6 +425,14 @@ package struct WARCReader: ~Copyable {
         memberStart = inputOffset
         isInMember = true
         hasRecordBefore = false
+        guard let member = readAhead?.member(at: memberStart) else { return }
+        if member.length <= input.count - inputPosition {
+            inputPosition += member.length
+        } else {
+            guard lseek(descriptor, off_t(memberStart + member.length), SEEK_SET) >= 0 else { return }
+            (input, inputPosition, inputEnd) = ([], 0, memberStart + member.length)
+        }
+        (content, position, isInMember) = (member.content, 0, false)
     }
 
     /// Drops consumed content and appends more. Returns false at the end of the file or gzip member.

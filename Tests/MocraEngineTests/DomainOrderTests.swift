@@ -95,7 +95,8 @@ struct DomainOrderTests {
         #expect(pages == expected)
     }
 
-    @Test func `a working set shrinks until its members are served in time`() {
+    /// The members that remain of 1,000 after 4,000 pages. Each host has a delay of one second.
+    private func remainingMembers(pageMs: Int, responseMs: Int = 0, stallMs: Int = 0) -> Int {
         let weights = DomainWeights(isOpen: false)
         var (set, now) = (WorkingSetMachine(poolSize: 8_192, weights: weights), start)
         for host in 0..<2_000 {
@@ -103,17 +104,25 @@ struct DomainOrderTests {
             _ = set.added(to: host, needsRobots: false, at: now)
         }
         for host in 0..<1_000 { set.expedite(host) }
-        var members = (0..<1_000).map { (host: $0, dueAt: start) }[...]
-        // The lane fetches 100 pages a second, and a host's delay is one second.
-        for _ in 0..<4_000 {
-            let (host, dueAt) = members.removeFirst()
-            now = max(dueAt, now.advanced(byMs: 10))
+        var members = (0..<1_000).map { (host: $0, allowedAt: start, endedAt: start) }[...]
+        for page in 0..<4_000 {
+            let (host, allowedAt, endedAt) = members.removeFirst()
+            set.setDue(host, at: allowedAt, now: endedAt)
+            now = max(allowedAt, endedAt, now.advanced(byMs: page == 1_500 ? stallMs : pageMs))
             set.leased(host)
-            set.fetched(host, dueAt: dueAt, at: now)
+            set.fetched(host, at: now)
             set.released(host)
-            if set.contains(host) { members.append((host, now.advanced(byMs: 1_000))) }
+            guard set.contains(host) else { continue }
+            members.append((host, now.advanced(byMs: 1_000), now.advanced(byMs: responseMs)))
         }
-        #expect((100...300).contains(set.memberCount))
+        return set.memberCount
+    }
+
+    @Test func `a working set shrinks while its members are served late, but not for slow hosts or a stall`()
+    {
+        #expect((100...300).contains(remainingMembers(pageMs: 10)))
+        #expect(remainingMembers(pageMs: 1, responseMs: 4_000) == 1_000)
+        #expect(remainingMembers(pageMs: 1, stallMs: 5_000) == 1_000)
     }
 
     @Test func `hosts that have fetched get most of a crowded address, and newcomers the rest`() throws {

@@ -23,6 +23,14 @@ struct SinkLagMachineTests {
         #expect(!lag.isFull)
     }
 
+    @Test func `a few large pages that wait for it stop the lane`() {
+        var (gate, set) = (SinkGate(), WorkingSetMachine(poolSize: 1_024))
+        for _ in 0..<7 { gate.beginWait(bytes: 10 << 20) }
+        #expect(!gate.isOpen)
+        gate.endWait(bytes: 10 << 20, &set)
+        #expect(gate.isOpen)
+    }
+
     @Test func `admits no further hosts while pages wait for it`() {
         var set = WorkingSetMachine(poolSize: 1_024)
         for host in 0..<2_000 {

@@ -43,6 +43,40 @@ struct SinksWARCReaderTests {
         }
     }
 
+    /// Members of all sizes over several ranges, some with gzip files inside, and some damaged.
+    @Test(arguments: TestSize.first(2, of: 1...20 as ClosedRange<UInt64>))
+    func `reading ahead changes nothing`(seed: UInt64) throws {
+        var random = SeededRandom(seed: seed)
+        let noise = (0..<800_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        var file: [UInt8] = []
+        while file.count < 4 << 20 {
+            let size = [10, 3_000, 70_000, 70_000, 800_000].randomElement(using: &random) ?? 0
+            let block = try packed(record(0, bytes: 100).bytes) + noise.prefix(size)
+            let outer = WARCRecord(.resource, id: ids.next(), date: .now(), block: block)
+            file += try #require(FramePackers.storedGzip.pack(outer.bytes))
+        }
+        for _ in 0..<(seed - 1) * 2 { file[Int.random(in: 100..<file.count, using: &random)] ^= 0x55 }
+        let directory = try TemporaryDirectory()
+        let path = try directory.write("a.warc.gz", Array(file.dropLast(Int(seed) - 1)))
+        let outcomes = try [false, true].map { readsAhead in
+            var reader = try WARCReader(path: path, readsAhead: readsAhead)
+            var outcome: [String] = []
+            while true {
+                let (entry, skipped) = try reader.nextIntact()
+                if let skipped { outcome.append("\(skipped)") }
+                guard let entry else { return outcome }
+                let digest = SHA1Digest(of: entry.record.block.span).base32
+                outcome.append("\(entry.offset) \(entry.length ?? -1) \(digest)")
+            }
+        }
+        #expect(outcomes[0].count > 4 && outcomes[0] == outcomes[1])
+        let handle = try #require(FileHandle(forReadingAtPath: path))
+        var ahead = try #require(GzipReadAhead(handle.fileDescriptor))
+        let offsets = outcomes[0].compactMap { Int($0.prefix { $0 != " " }) }
+        let found = offsets.count { ahead.member(at: $0) != nil }
+        #expect(found > offsets.count / 2)
+    }
+
     /// Around the sizes of pieces and fields.
     private static let sizes = [0, 1, 700, 65_000, 65_535, 65_536, 65_537, 200_000, 3]
 

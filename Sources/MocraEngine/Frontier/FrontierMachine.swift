@@ -248,8 +248,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 continue
             }
             if case .fetch(let id)? = step {
-                let isWasteful = table[id].isDemoted && limits.demotesWaste
-                workingSet.fetched(host, isWasteful: isWasteful, dueAt: at, at: now)
+                workingSet.fetched(host, isWasteful: table[id].isDemoted && limits.demotesWaste, at: now)
             } else if places != nil {
                 hosts[host].address.keepPlace()
             }
@@ -454,6 +453,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
         let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, earliest) } : nil
         ready.set(host, at: page)
+        workingSet.setDue(host, at: page, now: latest)
         if limits.obeysRobots { robotsQueue.want(host, at: robots) }
         // A host keeps its slot at the address only if it can use it now.
         guard hosts[host].address.hasPlace else { return }

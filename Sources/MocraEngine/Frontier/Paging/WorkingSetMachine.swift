@@ -35,6 +35,10 @@ struct WorkingSetMachine: Sendable {
         /// Its key in `weights`.
         var domain: UInt64 = 0
         var visitPages: Int32 = 0
+        /// Since when it could have fetched its next page.
+        var dueAt: LoopInstant?
+        /// Whether its last fetch began `lateMs` after that.
+        var wasLate: Bool = false
         var drainedAt = LoopInstant(nanoseconds: 0)
     }
 
@@ -150,18 +154,21 @@ struct WorkingSetMachine: Sendable {
         return true
     }
 
+    /// - Parameter instant: When politeness allows the host's next page, which may be long ago. Nil while it
+    ///   cannot start one, as during its last fetch.
+    mutating func setDue(_ host: Int, at instant: LoopInstant?, now: LoopInstant) {
+        guard weights != nil else { return }
+        hosts[host].dueAt = instant.map { max($0, min(now, hosts[host].dueAt ?? now)) }
+    }
+
     /// A queued request was leased.
     mutating func leased(_ host: Int) { hosts[host].leased += 1 }
 
     /// A member started to fetch a leased page, which may be the last of its visit.
     ///
-    /// - Parameters:
-    ///   - isWasteful: The host has only URLs left that were put behind its others.
-    ///   - dueAt: When politeness allowed the fetch.
-    mutating func fetched(
-        _ host: Int, isWasteful: Bool = false, dueAt: LoopInstant? = nil, at now: LoopInstant
-    ) {
-        let isSurplus = hosts[host].pages > 0 && isSurplus(dueAt: dueAt ?? now, at: now)
+    /// - Parameter isWasteful: The host has only URLs left that were put behind its others.
+    mutating func fetched(_ host: Int, isWasteful: Bool = false, at now: LoopInstant) {
+        let isSurplus = weights != nil && isSurplus(host, at: now)
         let startedAt = hosts[host].startedAt ?? now
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
@@ -307,12 +314,12 @@ struct WorkingSetMachine: Sendable {
 
     // MARK: Helpers
 
-    /// Members that wait long for their turn are too many, and servers close their idle connections. Only
-    /// every other late one leaves, so that a single stall does not replace the whole set.
-    private mutating func isSurplus(dueAt: LoopInstant, at now: LoopInstant) -> Bool {
-        guard weights != nil, memberCount > roundRobinHosts, now > dueAt.advanced(byMs: Self.lateMs) else {
-            return false
-        }
+    /// Members that wait long for their turn are too many, and servers close their idle connections. A single
+    /// stall dismisses none. Only every other one leaves, since the rest may then be in time.
+    private mutating func isSurplus(_ host: Int, at now: LoopInstant) -> Bool {
+        let isLate = now > (hosts[host].dueAt.take() ?? now).advanced(byMs: Self.lateMs)
+        let wasLate = exchange(&hosts[host].wasLate, with: isLate)
+        guard isLate, wasLate, memberCount > roundRobinHosts else { return false }
         dismissesLateMember.toggle()
         return dismissesLateMember
     }
@@ -367,6 +374,7 @@ struct WorkingSetMachine: Sendable {
 
     private mutating func beginVisit(_ host: Int) {
         (hosts[host].state, hosts[host].pages, hosts[host].startedAt) = (.visiting, 0, nil)
+        hosts[host].wasLate = false
         hosts[host].visitPages = Int32(weights?.visitPages(of: hosts[host].domain) ?? Self.visitPages)
         weights?.charge(hosts[host].domain, Self.visitCost)
         memberCount += 1

@@ -6,14 +6,22 @@ struct SinkGate {
     /// Enough for the pages of one disk sync.
     private static let waitingMax: Int = 128
 
+    private static let bytesMax: Int = 64 << 20
+
     private(set) var waitingCount: Int = 0
+    private var waitingBytes: Int = 0
 
-    var isOpen: Bool { waitingCount < Self.waitingMax }
+    var isOpen: Bool { waitingCount < Self.waitingMax && waitingBytes < Self.bytesMax }
 
-    mutating func beginWait() { waitingCount += 1 }
+    /// - Parameter bytes: The size of the body that the sink holds meanwhile.
+    mutating func beginWait(bytes: Int = 0) {
+        waitingCount += 1
+        waitingBytes += bytes
+    }
 
-    mutating func endWait(_ workingSet: inout WorkingSetMachine) {
+    mutating func endWait(bytes: Int = 0, _ workingSet: inout WorkingSetMachine) {
         if !isOpen { workingSet.pauseGrowth(at: .now()) }
         waitingCount -= 1
+        waitingBytes -= bytes
     }
 }

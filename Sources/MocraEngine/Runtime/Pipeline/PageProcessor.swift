@@ -65,7 +65,12 @@ struct PageProcessor: Sendable {
         if !attempt.writes.isEmpty, case .commit = verdict {
             verdict = await afterWrites(attempt, verdict, on: lane)
         }
-        guard case .commit = verdict else { return lane.settle(attempt, verdict) }
+        guard case .commit = verdict else {
+            lane.settle(attempt, verdict)
+            // The wait bounds the archive's queue. The archive repeats its failure for the next page.
+            if !attempt.writes.isEmpty { _ = await failureOfWrites(attempt, on: lane) }
+            return
+        }
         lane.statistics.count(attempt.gaps)
         if let failure = await lane.commitPath.commit(attempt, on: lane) {
             return lane.settle(attempt, failure)
@@ -84,11 +89,17 @@ struct PageProcessor: Sendable {
     {
         // A host's backoff must begin at once, and the page will have another response.
         if case .retry(_, .target, _) = verdict { return verdict }
-        lane.sinkGate.beginWait()
-        defer { lane.sinkGate.endWait(&lane.frontier.workingSet) }
+        return await failureOfWrites(attempt, on: lane).map { .failRun(.sink($0)) } ?? verdict
+    }
+
+    @inline(never)
+    private func failureOfWrites(_ attempt: Attempt, on lane: isolated CrawlLane) async -> SinkError? {
+        let bytes = attempt.record.bytes
+        lane.sinkGate.beginWait(bytes: bytes)
+        defer { lane.sinkGate.endWait(bytes: bytes, &lane.frontier.workingSet) }
         for write in exchange(&attempt.writes, with: []) {
-            if let error = await write() { return .failRun(.sink(error)) }
+            if let error = await write() { return error }
         }
-        return verdict
+        return nil
     }
 }

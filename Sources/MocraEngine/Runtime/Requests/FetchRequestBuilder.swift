@@ -8,6 +8,8 @@ final class FetchRequestBuilder {
     private let review: PageReview
     private let readsAllBodies: Bool
     private let keepsEncodedBodies: Bool
+    /// Several WARC readers drop a body with Brotli or zstd, so by default such an archive has none.
+    private let acceptsOnlyGzip: Bool
     private let stages: [any HeaderStage]
 
     init(_ context: RunContext, stages: [any HeaderStage]) {
@@ -16,7 +18,10 @@ final class FetchRequestBuilder {
         sessions = context.sessions
         review = context.urlRules.review
         readsAllBodies = context.plan.recordsResponses
-        keepsEncodedBodies = readsAllBodies && context.plan.configuration.download.archivesReceivedBodies
+        let download = context.plan.configuration.download
+        keepsEncodedBodies = readsAllBodies && download.archivesReceivedBodies
+        acceptsOnlyGzip =
+            keepsEncodedBodies && download.fetch.acceptEncoding == FetchConfiguration().acceptEncoding
         self.stages = stages
     }
 
@@ -38,6 +43,9 @@ final class FetchRequestBuilder {
         if let field = request.idempotencyField { headers.append(field) }
         for stage in stages where isPage { stage.addHeaders(to: &headers, of: pending) }
         if request.mayCarryCookies { sessions.addCookies(to: &headers, of: pending) }
+        if acceptsOnlyGzip, !headers.contains(where: { $0.name.lowercased() == "accept-encoding" }) {
+            headers.append(HeaderField("Accept-Encoding", "gzip"))
+        }
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? modules[module].timeoutMs
         fetch.bodyBytesMax = modules[module].nodes[pending.nodeIndex].bodyBytesMax
