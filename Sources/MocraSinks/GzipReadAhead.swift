@@ -3,9 +3,9 @@ import MocraFastPath
 
 /// Decompresses the gzip members of a file on all cores, ahead of a sequential reader.
 ///
-/// Only the reader knows where members begin, so each job tries every gzip signature in its range of the file.
-/// The reader asks by offset, and so never gets a false match. It decompresses a member itself if that is
-/// missing here, as large and damaged ones are.
+/// Only the reader knows where members begin, so each job tries every gzip signature in its range. The
+/// reader asks by offset, and so never gets a false match. It decompresses a member itself if that is missing
+/// here, as large and damaged ones are.
 ///
 /// Isolation: one thread at a time, which may block. Memory: up to 16 MiB for each of 32 jobs.
 struct GzipReadAhead {

@@ -27,6 +27,7 @@ private struct BroadCrawl {
     var isDelayed: (Int) -> Bool = { _ in false }
     /// Hosts that never accept a connection.
     var isDead: (Int) -> Bool = { _ in false }
+    var pace: ModulePace?
     private(set) var pages: [Int] = []
     private var connections = 0
     private var nowMs = 0
@@ -71,7 +72,9 @@ private struct BroadCrawl {
     }
 
     private mutating func start() -> Bool {
-        let action = frontier.next(at: now)
+        let action = frontier.next(at: now) { [pace, now] _, _ in
+            if case .askAgain(let instant) = pace?.turn(at: now) { .closed(until: instant) } else { .open }
+        }
         switch action {
         case .fetch(let id):
             pages.append(frontier.entry(id).host)
@@ -132,6 +135,14 @@ private struct BroadCrawl {
 
 @Suite("Frontier: working set")
 struct FrontierWorkingSetTests {
+    @Test func `hosts that wait for a rate limit bring in no others`() throws {
+        var crawl = try BroadCrawl(hosts: 5_000)
+        crawl.pace = ModulePace(rate: 50)
+        crawl.frontier.hasOneModule = true
+        try crawl.run(seconds: 40)
+        #expect(crawl.pages.count > 1_800 && crawl.frontier.workingSet.memberCount < 1_500)
+    }
+
     @Test func `a broad crawl reuses connections at the throughput of round robin`() throws {
         var crawl = try BroadCrawl(hosts: 2_000)
         var roundRobin = try BroadCrawl(hosts: 2_000, hasWorkingSet: false)

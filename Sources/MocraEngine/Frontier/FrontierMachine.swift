@@ -21,6 +21,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var workingSet: WorkingSetMachine
     var idleHosts: IdleHostsMachine
     var table = RequestTable<Payload>()
+    /// Whether a module's rate limit holds up all hosts.
+    var hasOneModule: Bool = false
     private var ready = ReadyHosts()
     /// Schedules robots.txt fetches, separately from pages.
     var robotsQueue: RobotsQueueMachine
@@ -320,6 +322,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             return .setAside(id)
         }
         postpone(id, until: until)
+        // This host now looks idle, but more hosts would only add handshakes.
+        if hasOneModule { workingSet.pauseGrowth(at: until) }
         if seenElsewhere { sentAway.append(table[id].payload) }
         return .wait(until: until)
     }

@@ -257,10 +257,10 @@ struct WorkingSetMachine: Sendable {
         cpuPressure = min(max(0, cpuPressure + change), Self.cpuPressureMax)
     }
 
-    /// For the next second, admits hosts only in place of those that leave.
-    mutating func pauseGrowth(at now: LoopInstant) {
+    /// Until a second after `instant`, admits hosts only in place of those that leave.
+    mutating func pauseGrowth(at instant: LoopInstant) {
         capacity = max(memberCount, Self.poolSizeMin)
-        growsAt = now.advanced(byMs: 1_000)
+        growsAt = instant.advanced(byMs: 1_000)
     }
 
     /// Starts the visit of a host now, if it waits.

@@ -93,6 +93,7 @@ import MocraFastPath
             lane: index,
             idleBytesMax: limits.idleHostBytes)
         frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
+        frontier.hasOneModule = context.modules.count == 1
         frontier.rateGroups = politeness.rateGroups
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
