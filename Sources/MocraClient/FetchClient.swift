@@ -20,6 +20,8 @@ public final class FetchClient: Sendable {
     package let transport: any FetchTransport
     let budgets: RetryBudgets
     let defaults: CallDefaults
+    /// Set if it is the whole transport. Calling it directly saves two async frames for each request.
+    private let fetcher: Fetcher?
 
     /// Starts the client's threads.
     /// - Errors: `.config` when a setting is out of range, or a file that it names is not readable.
@@ -33,6 +35,7 @@ public final class FetchClient: Sendable {
         self.transport = transport
         budgets = RetryBudgets(configuration.retryBudget)
         defaults = CallDefaults(configuration)
+        fetcher = (transport as? NetworkTransport)?.fetcher
     }
 
     /// A client that shares everything with `other` except its transport.
@@ -41,6 +44,7 @@ public final class FetchClient: Sendable {
         self.transport = transport
         budgets = other.budgets
         defaults = other.defaults
+        fetcher = nil
     }
 
     /// Sends a request, and returns the whole response.
@@ -53,7 +57,10 @@ public final class FetchClient: Sendable {
             do throws(FetchError) {
                 var attempt = call.nextAttempt()
                 if call.hasBody { try await call.addBody(to: &attempt) }
-                let (fetched, ending) = try await transport.load(attempt)
+                let (fetched, ending) =
+                    if let fetcher { try await fetcher.transfer(attempt) } else {
+                        try await transport.load(attempt)
+                    }
                 if !call.accepts(fetched), try await call.continues(after: fetched) { continue }
                 if ending.isTruncated || ending.isEarly {
                     try call.limits.check(ending, status: fetched.status, bodyBytes: fetched.body.count)

@@ -1,7 +1,7 @@
 internal import MocraHTTPRules
 
 /// One call, from its first attempt to its final response: redirects, retries, cookies and the deadline.
-struct Call {
+struct Call: ~Copyable {
     struct History: Sendable {
         var redirects: [WebURL] = []
         var retries = 0

@@ -49,7 +49,7 @@ package protocol BodySource: Sendable {
 
 /// Owns a fetcher, and stops it when the last client or stream has gone.
 final class NetworkTransport: FetchTransport {
-    private let fetcher: Fetcher
+    let fetcher: Fetcher
     /// The waits before retries and reconnections, which a shutdown ends. Nil after it.
     private let waits = Mutex<Set<Task<Void, any Error>>?>([])
 
