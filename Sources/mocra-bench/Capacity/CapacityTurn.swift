@@ -52,10 +52,13 @@ struct CapacityTurn {
             let end = ContinuousClock.now + .seconds(seconds)
             while !isDone(), .now < end {
                 try await Task.sleep(until: min(end, .now + .milliseconds(100)))
-                try check(crawler, folder: folder)
+                try check(folder: folder)
+                // A crawl whose pages all fail exits, so its items are read after that and reported first.
+                let exit = try crawler.poll()
                 sampler.poll()
                 threads.sample()
                 guard sampler.failedPages == 0 else { throw BenchFailure("a page failed; check the origin") }
+                if let exit { throw crawler.failure("mocra crawl exited with \(exit.code)") }
             }
         }
         func counters() async throws -> Counters {
@@ -110,9 +113,8 @@ struct CapacityTurn {
         ] + extra + settings.flatMap { ["--set", $0] }
     }
 
-    private func check(_ crawler: MeasuredProcess, folder: String) throws {
+    private func check(folder: String) throws {
         try Interruption.check()
-        if let exit = try crawler.poll() { throw crawler.failure("mocra crawl exited with \(exit.code)") }
         var disk = statvfs()
         guard unsafe statvfs(folder, &disk) == 0,
             Double(disk.f_bavail) * Double(disk.f_frsize) < Self.freeBytesMin

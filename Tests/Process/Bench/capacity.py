@@ -97,8 +97,15 @@ def test_a_saturated_origin_is_named_as_the_limit(lab: Lab) -> None:
 
 
 def test_failures_give_no_figures(lab: Lab) -> None:
+    quick = lab.directory / "fails-at-once"
+    quick.write_text(
+        '#!/bin/sh\nwhile [ $# -gt 0 ] && [ "$1" != -o ]; do shift; done\n'
+        """[ $# -eq 0 ] || echo '{"url":"http://a.test/","status":404}' >"$2"\nexit 1\n"""
+    )
+    quick.chmod(0o755)
     cases = [
         (("--origin", saturated_origin(lab, 404)), 1, "failed"),
+        (("--mocra", quick, "--page-kib", 16), 1, "a page failed"),
         (("--origin", f"127.0.0.1:{free_port()}"), 1, "mocra-bench origin --listen"),
         (("--origin", "127.0.0.1"), 2, "--origin"),
         (("--mocra", "/bin/false", "--page-kib", 16), 1, "exited with 1"),
