@@ -26,6 +26,7 @@ struct PathCheck: Sendable {
     static func acceptsOnlyHTTP(_ url: WebURL, at address: InternetAddress?, on loop: RingLoop) async -> Bool
     {
         let host = address.map { $0.isIPv4 ? "\($0)" : "[\($0)]" } ?? String(url.host)
+        // The host is from a URL or an address, so both parse. Without a check, the usual retries apply.
         guard let plain = try? WebURL("http://\(host)/"), let secure = try? WebURL("http://\(host):443/")
         else { return false }
         let plainErrors = await failures(of: 1, staggerMs: 0) { _ throws(FetchError) in
