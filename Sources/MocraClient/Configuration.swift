@@ -94,7 +94,8 @@ extension FetchClient {
         }
     }
 
-    /// Which failures are retried: errors that are `isRetryable`, and responses with one of ``statuses``.
+    /// Which failures are retried: responses with one of ``statuses``, and by default errors that are
+    /// `isRetryable`.
     ///
     /// A retry waits at least as long as `Retry-After` asks. If it would miss the deadline, or the host's
     /// budget is spent, the call ends with the last response or error.
@@ -103,6 +104,8 @@ extension FetchClient {
         public var retriesMax: Int
         /// Whether POST, PATCH and other methods that are not idempotent are retried too.
         public var includesAnyMethod = false
+        /// Whether errors are retried too. A server may have processed a request that ended with one.
+        public var includesErrors = true
         /// The statuses that are retried.
         public var statuses = [408, 429, 502, 503, 504]
         /// The waits before retries.
@@ -114,6 +117,12 @@ extension FetchClient {
         public static let idempotent = RetryPolicy(retriesMax: 2)
         /// Retries any request up to twice. The server may then process it more than once.
         public static let anyMethod = RetryPolicy(retriesMax: 2, includesAnyMethod: true)
+
+        /// Retries any request up to twice, but only after these statuses. Use it for a POST to a server that
+        /// responds with them before it processes anything.
+        public static func only(statuses: [Int]) -> RetryPolicy {
+            RetryPolicy(retriesMax: 2, includesAnyMethod: true, includesErrors: false, statuses: statuses)
+        }
 
         /// This policy with another number of retries.
         public func upTo(_ retries: Int) -> RetryPolicy {

@@ -126,7 +126,7 @@ extension FetchClient {
         try await send(Request(url, method: "HEAD", headers: headers, timeout: timeout))
     }
 
-    /// Sends a POST request, which only ``RetryPolicy/anyMethod`` retries. Errors are as for ``send(_:)``.
+    /// Sends a POST request, which the default policy does not retry. Errors are as for ``send(_:)``.
     public func post(
         _ url: some FetchURLConvertible, headers: [HeaderField] = [], body: Body = .empty,
         retry: RetryPolicy? = nil, timeout: Duration? = nil
@@ -144,7 +144,7 @@ extension FetchClient {
             Request(url, method: "PUT", headers: headers, body: body, retry: retry, timeout: timeout))
     }
 
-    /// Sends a PATCH request, which only ``RetryPolicy/anyMethod`` retries. Errors are as for ``send(_:)``.
+    /// Sends a PATCH request, which the default policy does not retry. Errors are as for ``send(_:)``.
     public func patch(
         _ url: some FetchURLConvertible, headers: [HeaderField] = [], body: Body = .empty,
         retry: RetryPolicy? = nil, timeout: Duration? = nil
@@ -163,9 +163,11 @@ extension FetchClient {
 
     /// Streams the response to a GET request. Errors are as for ``stream(_:)``.
     public func stream(
-        _ url: some FetchURLConvertible, headers: [HeaderField] = [], decoding: Decoding = .automatic,
+        _ url: some FetchURLConvertible, query: KeyValuePairs<String, String> = [:],
+        headers: [HeaderField] = [], retry: RetryPolicy? = nil, decoding: Decoding = .automatic,
         timeout: Duration? = nil
     ) async throws(FetchError) -> Stream {
-        try await stream(Request(url, headers: headers, decoding: decoding, timeout: timeout))
+        try await stream(
+            Request(url, query: query, headers: headers, retry: retry, decoding: decoding, timeout: timeout))
     }
 }

@@ -63,6 +63,17 @@ struct ClientRetryTests {
         #expect(mock.requests.count == 12)
     }
 
+    @Test("a POST can be retried after chosen statuses, and never after an error")
+    func onlyStatuses() async throws {
+        try mock.on(url, method: "POST", .response(503), .response(201), .response(502), .failure(.reset))
+        var policy = FetchClient.RetryPolicy.only(statuses: [503])
+        policy.schedule = .none
+        #expect(try await client.post(url, retry: policy).status == 201)
+        #expect(try await client.post(url, retry: policy).status == 502)
+        #expect(try await failure { try await client.post(url, retry: policy) }.kind == .reset)
+        #expect(mock.requests.count == 4)
+    }
+
     @Test("a retry waits for Retry-After, within what is left of the deadline")
     func retryAfter() async throws {
         try mock.on(url, busy("20"), busy("Sun, 06 Nov 1994 08:49:37 GMT"), busy("11"), .text("too late"))

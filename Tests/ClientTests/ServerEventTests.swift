@@ -69,6 +69,20 @@ struct ServerEventTests {
         #expect(origin.requests[0].header("accept") == "text/event-stream")
     }
 
+    @Test("an open stream gives its head before its events")
+    func headFirst() async throws {
+        let headers = [("Content-Type", "text/event-stream"), ("X-Job", "7")]
+        let origin = try ScriptedOrigin { request in
+            request.index == 0 ? .response(503) : .chunked(["data: a\n\n", "data: b\n\n"], headers: headers)
+        }
+        let client = try makeClient()
+        let refused = try await client.stream(origin.url(), retry: .never)
+        await #expect(throws: FetchStatusError.self) { for try await _ in refused.events() {} }
+        let stream = try await client.stream(origin.url("/jobs"), query: ["q": "tea"])
+        #expect(stream.header("x-job") == "7" && origin.requests[1].target == "/jobs?q=tea")
+        #expect(try await stream.events().reduce([]) { $0 + [$1.data] } == ["a", "b"])
+    }
+
     @Test("without reconnects, an end is the end and a failure is an error")
     func endings() async throws {
         let (mock, url) = (MockFetcher(), "https://a.test/")

@@ -112,7 +112,8 @@ struct Call: ~Copyable {
         }
         var error = error
         if error.isRetryable, error.kind != .timeoutTotal,
-            let waitMs = busyWaitMs(after: error) ?? takeRetry(askedMs: 0)
+            let waitMs = busyWaitMs(after: error)
+                ?? (retryPolicy.includesErrors ? takeRetry(askedMs: 0) : nil)
         {
             do {
                 return try await wait(ms: waitMs)

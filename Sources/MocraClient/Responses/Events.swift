@@ -10,14 +10,18 @@ extension FetchClient {
     ///     seconds.
     ///   - eventBytesMax: The size of the largest event.
     public func events(_ request: Request, reconnectsMax: Int = 0, eventBytesMax: Int = 1 << 20) -> Events {
-        Events(client: self, request: request, reconnectsMax: reconnectsMax, eventBytesMax: eventBytesMax)
+        Events(source: .request(request, self), reconnectsMax: reconnectsMax, eventBytesMax: eventBytesMax)
     }
 
     /// The server-sent events of a request. An event that a response ends in the middle of is discarded, as
     /// the standard requires.
     public struct Events: AsyncSequence, Sendable {
-        fileprivate let client: FetchClient
-        fileprivate let request: Request
+        fileprivate enum Source: Sendable {
+            case request(Request, FetchClient)
+            case response(Stream)
+        }
+
+        fileprivate let source: Source
         fileprivate let reconnectsMax: Int
         fileprivate let eventBytesMax: Int
 
@@ -38,7 +42,10 @@ extension FetchClient {
 
             fileprivate init(_ events: Events) {
                 self.events = events
-                let lastID = events.request.headers.first { $0.isNamed("last-event-id") }?.value
+                var lastID: String?
+                if case .request(let request, _) = events.source {
+                    lastID = request.headers.first { $0.isNamed("last-event-id") }?.value
+                }
                 parser = ServerEventParser(eventBytesMax: events.eventBytesMax, lastID: lastID ?? "")
             }
 
@@ -86,8 +93,9 @@ extension FetchClient {
                 }
             }
 
-            private mutating func connect() async throws -> BodyReader? {
-                var request = events.request
+            private func send(_ request: Request, with client: FetchClient) async throws(FetchError) -> Stream
+            {
+                var request = request
                 if !request.headers.has("accept") {
                     request.headers.append(HeaderField("Accept", "text/event-stream"))
                 }
@@ -95,7 +103,15 @@ extension FetchClient {
                 if !parser.lastID.isEmpty {
                     request.headers.append(HeaderField("Last-Event-ID", parser.lastID))
                 }
-                let stream = try await events.client.stream(request)
+                return try await client.stream(request)
+            }
+
+            private mutating func connect() async throws -> BodyReader? {
+                let stream =
+                    switch events.source {
+                    case .request(let request, let client): try await send(request, with: client)
+                    case .response(let stream): stream
+                    }
                 guard stream.isSuccess else {
                     let body = try? await stream.body.first(bytes: 64 << 10)
                     throw FetchStatusError(
@@ -114,17 +130,28 @@ extension FetchClient {
             }
 
             private mutating func pause() async throws(FetchError) {
+                guard case .request(_, let client) = events.source else { return }
                 reconnects += 1
                 waitMs = Swift.min(
                     Swift.max(parser.retryMs ?? waitMs, Self.waitsMs.lowerBound), Self.waitsMs.upperBound)
                 parser = ServerEventParser(eventBytesMax: events.eventBytesMax, lastID: parser.lastID)
                 do {
-                    try await events.client.transport.wait(ms: waitMs)
+                    try await client.transport.wait(ms: waitMs)
                 } catch {
                     isOver = true
                     throw .cancelled
                 }
             }
         }
+    }
+}
+
+extension FetchClient.Stream {
+    /// Reads this response as server-sent events, for a caller that needs its status or headers first.
+    ///
+    /// Errors are as for ``FetchClient/events(_:reconnectsMax:eventBytesMax:)``. It does not reconnect.
+    /// - Parameter eventBytesMax: The size of the largest event.
+    public func events(eventBytesMax: Int = 1 << 20) -> FetchClient.Events {
+        FetchClient.Events(source: .response(self), reconnectsMax: 0, eventBytesMax: eventBytesMax)
     }
 }
