@@ -20,6 +20,8 @@ private struct BroadCrawl {
     static let poolSize = 1_024
     static let workers = 256
     private static let tickMs = 20
+    /// When servers close an idle connection.
+    var idleMs = Int.max
 
     var frontier: FrontierMachine<Int>
     var pagesPerSecond = 300
@@ -28,8 +30,17 @@ private struct BroadCrawl {
     /// Hosts that never accept a connection.
     var isDead: (Int) -> Bool = { _ in false }
     var pace: ModulePace?
+    /// Nil for a sink without a limit. Once a second, a sink takes this many pages.
+    var sinkPagesPerSecond: Int?
+    /// Whether each page waits until it is written, as for an archive, rather than only for a full outbox.
+    var waitsForEachPage = false
+    /// The pages that the sink took in each second.
+    private(set) var delivered: [Int] = []
+    private var gate = SinkGate()
+    private var lag = SinkLagMachine()
+    private var backlog: ArraySlice<LoopInstant> = []
     private(set) var pages: [Int] = []
-    private var connections = 0
+    private(set) var connections = 0
     private var nowMs = 0
     private var lastRequest: [Int: (atMs: Int, number: Int)] = [:]
     /// The host of each request. A connection is open until `poolSize` other hosts were used after it.
@@ -66,9 +77,18 @@ private struct BroadCrawl {
                 if case .fetch = response.action { cpu -= 1 }
                 try finish(response.action)
             }
-            while responses.count < Self.workers, start() {}
+            if let sinkPagesPerSecond, nowMs % 1_000 == 0 { deliver(sinkPagesPerSecond) }
+            while responses.count < Self.workers, gate.isOpen, start() {}
             nowMs += Self.tickMs
         }
+    }
+
+    private mutating func deliver(_ count: Int) {
+        delivered.append(min(count, backlog.count))
+        for queuedAt in backlog.prefix(count) { lag.written(queuedAt: queuedAt, at: now) }
+        backlog = backlog.dropFirst(count)
+        let waiting = waitsForEachPage ? backlog.count : lag.isFull ? gate.waitingCount : 0
+        while gate.waitingCount > waiting { gate.endWait(&frontier.workingSet, at: now) }
     }
 
     private mutating func start() -> Bool {
@@ -104,6 +124,8 @@ private struct BroadCrawl {
         if last?.number ?? -1 < oldestPooled {
             connections += 1
             pooled += 1
+        } else if let last, nowMs - last.atMs > idleMs {
+            connections += 1
         }
         while pooled > Self.poolSize {
             if lastRequest[requests[oldestPooled]]?.number == oldestPooled { pooled -= 1 }
@@ -120,6 +142,10 @@ private struct BroadCrawl {
             // The host runs out of URLs for a moment, which must not end its visit.
             frontier.finish(id)
             try discover(host)
+            guard sinkPagesPerSecond != nil else { return }
+            backlog.append(now)
+            lag.queued()
+            if waitsForEachPage || lag.isFull { gate.beginWait() }
         } else if case .fetchRobots(let ticket) = action {
             let host = frontier.hostIndex(of: ticket.url)
             let text = Array("User-agent: *\nCrawl-delay: \(isDelayed(host) ? 30 : 1)\n".utf8)
@@ -141,6 +167,30 @@ struct FrontierWorkingSetTests {
         crawl.frontier.hasOneModule = true
         try crawl.run(seconds: 40)
         #expect(crawl.pages.count > 1_800 && crawl.frontier.workingSet.memberCount < 1_500)
+    }
+
+    @Test(arguments: [(100, false), (200, false), (100, true)])
+    func `a slow sink is kept busy over few connections`(rate: Int, waitsForEachPage: Bool) throws {
+        var crawl = try BroadCrawl(hosts: 5_000)
+        crawl.waitsForEachPage = waitsForEachPage
+        (crawl.pagesPerSecond, crawl.idleMs) = (1_000, 5_000)
+        // The working set is large by the time that the sink slows down.
+        try crawl.run(seconds: 4)
+        crawl.sinkPagesPerSecond = rate
+        try crawl.run(seconds: 60)
+        let (pages, connections) = (crawl.pages.count, crawl.connections)
+        try crawl.run(seconds: 100)
+        #expect(crawl.delivered.suffix(40).reduce(0, +) >= 40 * rate * 95 / 100)
+        #expect(crawl.connections - connections <= (crawl.pages.count - pages) / 10)
+    }
+
+    @Test func `a crawl regains its speed when its sink does`() throws {
+        var crawl = try BroadCrawl(hosts: 5_000)
+        (crawl.pagesPerSecond, crawl.sinkPagesPerSecond) = (1_000, 50)
+        try crawl.run(seconds: 80)
+        crawl.sinkPagesPerSecond = 10_000
+        try crawl.run(seconds: 105)
+        #expect(crawl.delivered.suffix(3).allSatisfy { $0 >= 900 }, "\(crawl.delivered)")
     }
 
     @Test func `a broad crawl reuses connections at the throughput of round robin`() throws {

@@ -232,7 +232,9 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 }
                 return readyAt.map { .wait(until: $0) } ?? .idle
             }
-            if limits.reopensHosts, hosts[host].politeness.reopen(at: now) {
+            if workingSet.dismisses(host, at: now)
+                || limits.reopensHosts && hosts[host].politeness.reopen(at: now)
+            {
                 reschedule(host)
                 continue
             }

@@ -4,8 +4,8 @@ import MocraFastPath
 ///
 /// A member of the working set is on a *visit*. The other hosts wait in arrival order, or in an open
 /// crawl by their domain's rank. The frontier admits one only when a worker is free and no member is ready,
-/// so a slow or paused member keeps nobody out. A visit ends only if another host waits. The set can only
-/// delay a request; `HostPoliteness` decides the earliest time.
+/// so a slow or paused member keeps nobody out. A visit ends only if another host waits, or a sink is too
+/// slow for all members. The set can only delay a request; `HostPoliteness` decides the earliest time.
 struct WorkingSetMachine: Sendable {
     private enum State: Sendable {
         /// It has no requests in memory.
@@ -70,7 +70,6 @@ struct WorkingSetMachine: Sendable {
     private static let roundRobinHostsMax = 1_024
     /// A smaller pool holds too few hosts to be worth a working set.
     private static let poolSizeMin = 256
-    private static let growthStepMs = 100
     private static let sweepMs = 5_000
     /// The same as `roundRobinHostsMax`, with weights.
     private static let unrankedHostsMax: Int = 32
@@ -81,7 +80,7 @@ struct WorkingSetMachine: Sendable {
     private static let cpuPressureStep: Int = 10
     private static let cpuPressureMax: Int = 60
     /// With the default delay, a member that is this late nears the idle timeout of many servers, 5 s.
-    private static let lateMs: Int = 2_000
+    static let lateMs: Int = 2_000
 
     /// Whether other hosts wait in the store. A host whose visit ends must then queue behind them.
     var hasHostsOnDisk = false
@@ -92,17 +91,13 @@ struct WorkingSetMachine: Sendable {
     /// Nil if all hosts are equal.
     let weights: DomainWeights?
 
-    private let poolSize: Int
     private let roundRobinHosts: Int
     private var hosts: [Host] = []
     /// Hosts that start with robots.txt queue separately, so that slow robots.txt fetches hold up no others.
     private var waitingForRobots = Queue()
     private var waitingForPage = Queue()
     private var tickets = 0
-    /// A new member adds no load until its first delay has passed. Without a limit on growth, an idle lane
-    /// would admit far more hosts than it can serve.
-    private var capacity = 0
-    private var growsAt = LoopInstant(nanoseconds: 0)
+    private var growth: GrowthLimitMachine
     private var sweepAt = LoopInstant(nanoseconds: 0)
     private var ranksAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Visits begun since the waiting hosts were last ranked.
@@ -116,7 +111,7 @@ struct WorkingSetMachine: Sendable {
     ///   - share: The part of them that is the lane's.
     init(poolSize: Int?, share: LoopShare = .whole, weights: DomainWeights? = nil) {
         let total = poolSize ?? 0
-        self.poolSize = share.of(total)
+        growth = GrowthLimitMachine(poolSize: share.of(total))
         self.weights = weights
         let hostsMax = weights == nil ? Self.roundRobinHostsMax : Self.unrankedHostsMax
         roundRobinHosts = total < Self.poolSizeMin ? .max : share.of(min(total / 2, hostsMax))
@@ -157,7 +152,6 @@ struct WorkingSetMachine: Sendable {
     /// - Parameter instant: When politeness allows the host's next page, which may be long ago. Nil while it
     ///   cannot start one, as during its last fetch.
     mutating func setDue(_ host: Int, at instant: LoopInstant?, now: LoopInstant) {
-        guard weights != nil else { return }
         hosts[host].dueAt = instant.map { max($0, min(now, hosts[host].dueAt ?? now)) }
     }
 
@@ -168,7 +162,8 @@ struct WorkingSetMachine: Sendable {
     ///
     /// - Parameter isWasteful: The host has only URLs left that were put behind its others.
     mutating func fetched(_ host: Int, isWasteful: Bool = false, at now: LoopInstant) {
-        let isSurplus = weights != nil && isSurplus(host, at: now)
+        let dueAt = hosts[host].dueAt.take() ?? now
+        let isSurplus = weights != nil && isSurplus(host, dueAt: dueAt, at: now)
         let startedAt = hosts[host].startedAt ?? now
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
@@ -216,14 +211,7 @@ struct WorkingSetMachine: Sendable {
 
     /// Starts the visit of the host that has waited longest, if one may start at `now`.
     mutating func admit(at now: LoopInstant, canFetchRobots: Bool) -> Int? {
-        guard hasCandidate(canFetchRobots) else { return nil }
-        if now >= growsAt {
-            // Once the set has outgrown the pool, there is no reuse left to protect.
-            let perSecond = max(poolSize / 4, memberCount < poolSize ? 512 : 2_048)
-            capacity = memberCount + perSecond * Self.growthStepMs / 1_000
-            growsAt = now.advanced(byMs: Self.growthStepMs)
-        }
-        guard memberCount < capacity else { return nil }
+        guard hasCandidate(canFetchRobots), growth.admits(members: memberCount, at: now) else { return nil }
         if weights != nil, now >= ranksAt { rank(at: now) }
         let page = Self.first(&waitingForPage, hosts, weights)
         let robots = canFetchRobots ? Self.first(&waitingForRobots, hosts, weights) : nil
@@ -258,9 +246,19 @@ struct WorkingSetMachine: Sendable {
     }
 
     /// Until a second after `instant`, admits hosts only in place of those that leave.
-    mutating func pauseGrowth(at instant: LoopInstant) {
-        capacity = max(memberCount, Self.poolSizeMin)
-        growsAt = instant.advanced(byMs: 1_000)
+    mutating func pauseGrowth(at instant: LoopInstant) { growth.pause(members: memberCount, at: instant) }
+
+    /// A sink has kept the lane from starting jobs until now.
+    mutating func heldBySink(at now: LoopInstant) { growth.heldBySink(members: memberCount, at: now) }
+
+    /// Ends the visit of the member that is next, if the set is too large for a slow sink. A visit always
+    /// gets its first page.
+    mutating func dismisses(_ host: Int, at now: LoopInstant) -> Bool {
+        guard contains(host), hosts[host].pages > 0, hosts[host].leased == 0, roundRobinHosts != .max,
+            growth.dismisses(dueAt: hosts[host].dueAt ?? now, members: memberCount, at: now)
+        else { return false }
+        expire(host)
+        return true
     }
 
     /// Starts the visit of a host now, if it waits.
@@ -309,15 +307,15 @@ struct WorkingSetMachine: Sendable {
     /// When to call `admit` or `restingMembers` again; nil if only an event can change their results.
     func readyAt(canFetchRobots: Bool) -> LoopInstant? {
         guard hasCandidate(canFetchRobots) else { return hasHostsOnDisk ? sweepAt : nil }
-        return memberCount < capacity ? LoopInstant(nanoseconds: 0) : growsAt
+        return growth.readyAt(members: memberCount)
     }
 
     // MARK: Helpers
 
     /// Members that wait long for their turn are too many, and servers close their idle connections. A single
     /// stall dismisses none. Only every other one leaves, since the rest may then be in time.
-    private mutating func isSurplus(_ host: Int, at now: LoopInstant) -> Bool {
-        let isLate = now > (hosts[host].dueAt.take() ?? now).advanced(byMs: Self.lateMs)
+    private mutating func isSurplus(_ host: Int, dueAt: LoopInstant, at now: LoopInstant) -> Bool {
+        let isLate = now > dueAt.advanced(byMs: Self.lateMs)
         let wasLate = exchange(&hosts[host].wasLate, with: isLate)
         guard isLate, wasLate, memberCount > roundRobinHosts else { return false }
         dismissesLateMember.toggle()

@@ -19,8 +19,10 @@ struct SinkGate {
         waitingBytes += bytes
     }
 
-    mutating func endWait(bytes: Int = 0, _ workingSet: inout WorkingSetMachine) {
-        if !isOpen { workingSet.pauseGrowth(at: .now()) }
+    mutating func endWait(
+        bytes: Int = 0, _ workingSet: inout WorkingSetMachine, at now: @autoclosure () -> LoopInstant = .now()
+    ) {
+        if !isOpen { workingSet.heldBySink(at: now()) }
         waitingCount -= 1
         waitingBytes -= bytes
     }

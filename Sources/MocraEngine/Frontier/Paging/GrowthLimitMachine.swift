@@ -1,0 +1,79 @@
+import MocraFastPath
+
+/// Limits how fast a working set grows, and shrinks one that is too large for a slow sink.
+///
+/// A new member adds no load until its first delay has passed. Without a limit, an idle lane would admit far
+/// more hosts than it can serve.
+struct GrowthLimitMachine: Sendable {
+    private static let stepMs: Int = 100
+    private static let pauseMs: Int = 1_000
+    /// Neither a pause nor a slow sink limits the set to fewer.
+    private static let membersMin: Int = 256
+    /// How long growth stays slow after a sink last held up a set that it has shrunk. It exceeds the time in
+    /// which the sink's backlog fills again.
+    private static let slowGrowthMs: Int = 15_000
+    /// A slow step adds this fraction of the capacity, which is about 13% a second.
+    private static let slowStepDivisor: Int = 80
+
+    private let poolSize: Int
+    private var capacity: Int = 0
+    private var growsAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    private var slowUntil: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// Until then, a member that is late is so because of a sink.
+    private var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
+    private var shrunkAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// How many late members are still to leave.
+    private var surplus: Int = 0
+
+    init(poolSize: Int) { self.poolSize = poolSize }
+
+    /// Whether a further host may join. Call it only while no member is ready.
+    mutating func admits(members: Int, at now: LoopInstant) -> Bool {
+        surplus = 0
+        guard now >= growsAt else { return members < capacity }
+        if now < slowUntil {
+            capacity = min(capacity + capacity / Self.slowStepDivisor, 2 * max(members, Self.membersMin))
+        } else {
+            // Once the set has outgrown the pool, there is no reuse left to protect.
+            let perSecond = max(poolSize / 4, members < poolSize ? 512 : 2_048)
+            capacity = members + perSecond * Self.stepMs / 1_000
+        }
+        growsAt = now.advanced(byMs: Self.stepMs)
+        return members < capacity
+    }
+
+    /// When to call `admits` again.
+    func readyAt(members: Int) -> LoopInstant { members < capacity ? LoopInstant(nanoseconds: 0) : growsAt }
+
+    /// Until a second after `instant`, admits hosts only in place of those that leave.
+    mutating func pause(members: Int, at instant: LoopInstant) {
+        capacity = max(members - surplus, Self.membersMin)
+        growsAt = instant.advanced(byMs: Self.pauseMs)
+    }
+
+    /// A sink has kept the lane from starting jobs until now.
+    mutating func heldBySink(members: Int, at now: LoopInstant) {
+        pause(members: members, at: now)
+        heldUntil = growsAt
+        if now < slowUntil { slowUntil = now.advanced(byMs: Self.slowGrowthMs) }
+    }
+
+    /// Whether the member that is next, and has been ready since `dueAt`, is to leave instead of fetching.
+    ///
+    /// A member waits for as long as a slow sink takes for a page of each other one. The set shrinks until
+    /// that is `WorkingSetMachine.lateMs`, which connections outlast.
+    mutating func dismisses(dueAt: LoopInstant, members: Int, at now: LoopInstant) -> Bool {
+        guard now < heldUntil, members > Self.membersMin else { return false }
+        let lateMs = dueAt.milliseconds(to: now)
+        guard lateMs > WorkingSetMachine.lateMs else { return false }
+        // Only a member that became ready afterwards shows whether the last cut was enough.
+        if dueAt >= shrunkAt {
+            surplus = members - max(Self.membersMin, members * WorkingSetMachine.lateMs / lateMs)
+            (shrunkAt, slowUntil) = (now, now.advanced(byMs: Self.slowGrowthMs))
+            pause(members: members, at: now)
+        }
+        guard surplus > 0 else { return false }
+        surplus -= 1
+        return true
+    }
+}
