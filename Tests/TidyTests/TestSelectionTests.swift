@@ -12,6 +12,7 @@ import Testing
         ("MocraFastPathTests.URL", ["MocraFastPathTests"]), ("XPathTests", ["MocraExtractionTests"]),
         (#"^(Tidy|MocraRaft)Tests\."#, ["MocraRaftTests", "TidyTests"]),
         ("findsItsOwnFiles|URLIDNATests", ["MocraFastPathTests", "TidyTests"]),
+        ("ClusterConfigurationTests/`credentials come from files", ["MocraConfigurationTests"]),
     ])
     func aFilterSelectsItsTargets(filter: String, expected: [Substring]) async throws {
         #expect(try await targets(filter) == expected)
