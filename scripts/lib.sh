@@ -76,6 +76,9 @@ step() {
 started_names=()
 started_outputs=()
 step_jobs=${MOCRA_TEST_JOBS:-3}
+# How often a long step shows its progress. The output of one in the background appears only at its end.
+progress_seconds=30
+is_background=0
 
 # start_step NAME COMMAND…: runs a step in the background, once fewer than $step_jobs are running.
 start_step() {
@@ -87,6 +90,8 @@ start_step() {
         # A background job would ignore Ctrl-C.
         trap - INT QUIT
         exec >"$output"
+        # shellcheck disable=SC2030
+        is_background=1
         run_step "$output" "${@:2}"
     ) &
     started_names[$!]=$1
@@ -96,7 +101,7 @@ start_step() {
 # wait_for_steps COUNT: prints background steps as they end, until at most COUNT are running. It polls,
 # because `wait -n` misses a job that ended before the call.
 wait_for_steps() {
-    local id
+    local id shown=$SECONDS
     while true; do
         for id in "${!started_names[@]}"; do
             if [[ ! -s ${started_outputs[id]}.result && -d /proc/$id ]]; then continue; fi
@@ -106,6 +111,10 @@ wait_for_steps() {
             unset "started_names[id]" "started_outputs[id]"
         done
         [ "${#started_names[@]}" -gt "$1" ] || return 0
+        if [ "$((SECONDS - shown))" -ge "$progress_seconds" ]; then
+            printf '   running: %s\n' "${started_names[@]}"
+            shown=$SECONDS
+        fi
         sleep 0.5
     done
 }
@@ -136,12 +145,25 @@ toolchain_bin() {
     (cd "$resources/../../bin" && pwd)
 }
 
+# logged LOG COMMAND…: sends the output to LOG, and shows its last line while the command runs.
+logged() {
+    local status
+    # The explicit exit keeps the subshell, and so the pipe, open until the command ends.
+    { "${@:2}" >"$1" 2>&1 || exit; } | while true; do
+        status=0
+        read -r -t "$progress_seconds" || status=$?
+        [ "$status" -gt 128 ] || break
+        # shellcheck disable=SC2031
+        [ "$is_background" = 1 ] || printf '   %.100s\n' "$(tail -n 1 "$1")"
+    done
+}
+
 # quiet NAME COMMAND…: output to .build/logs/NAME.log; shown when the command fails.
 quiet() {
     local log="$logs/$1.log"
     shift
     mkdir -p "$logs"
-    if ! "$@" >"$log" 2>&1; then
+    if ! logged "$log" "$@"; then
         # Without progress lines, and the driver's notes about MOCRA_TEST_WHOLE_MODULES.
         grep -v -E '^\[[0-9]+/[0-9]+\] |^(warning|remark): .*whole.module.optimization' "$log" | tail -n 60
         fail "$* (the whole output: $log)"
@@ -234,7 +256,17 @@ build_optimized_except() {
         linker+=(-zpack-relative-relocs)
     fi
     for option in "${linker[@]}"; do options+=(-Xlinker "$option"); done
-    MOCRA_UNOPTIMIZED=$1 swift_build "${options[@]}" "${build_options[@]}" --product "$2"
+    # The binary's own time would hide an edit made during the build, and stays old if nothing is linked.
+    mkdir -p .build/stamps
+    touch ".build/stamps/$2.started"
+    MOCRA_UNOPTIMIZED=$1 swift_build "${options[@]}" "${build_options[@]}" --product "$2" || return
+    mv ".build/stamps/$2.started" ".build/stamps/$2"
+}
+
+# is_up_to_date PRODUCT: whether no source has changed since its last successful release build began.
+is_up_to_date() {
+    local stamp=.build/stamps/$1
+    [[ -x $release/$1 && -e $stamp && -z $(find Package.swift Sources -newer "$stamp" -print -quit) ]]
 }
 
 # Code that runs once at start-up or never, or whose generic code is compiled by the module that uses it.
@@ -253,7 +285,7 @@ build_release() {
         module=$(basename "${marker%.build/*}")
         [[ ! -e $marker || ,$cold_modules, == *",$module,"* ]] || rm -f "${marker%/*}"/*.o
     done
-    for product in "$@"; do build_optimized_except "$cold_modules" "$product"; done
+    for product in "$@"; do build_optimized_except "$cold_modules" "$product" || return; done
 }
 
 # How many tests run at once. Were it all, each would wait for the processor behind hundreds of others, with
@@ -265,10 +297,9 @@ test_width=8
 run_tests() {
     local targets=$2 log="$logs/$1.log" code=0 line
     mkdir -p "$logs"
-    "${3:-.build}/debug/mocraPackageTests.xctest" --testing-library swift-testing \
+    logged "$log" "${3:-.build}/debug/mocraPackageTests.xctest" --testing-library swift-testing \
         --experimental-maximum-parallelization-width "$test_width" \
-        --filter "${test_filter:-^(${targets// /|})\\.}" ${test_skip:+--skip "$test_skip"} \
-        >"$log" 2>&1 || code=$?
+        --filter "${test_filter:-^(${targets// /|})\\.}" ${test_skip:+--skip "$test_skip"} || code=$?
     while IFS= read -r line; do
         skip "${line#* }"
     done < <(grep -a -E '^[^ ]+ (Test|Suite) .* skipped(: ".*"|[.])$' "$log")
