@@ -57,7 +57,8 @@ struct ClientResponseTests {
         #expect(try await client.get(origin.url(), timeout: .seconds(120)).text == "ab")
         let stream = try await client.stream(origin.url(), timeout: .seconds(10 * 86_400))
         #expect(try await stream.body.collect(upTo: 2) == bytes("ab"))
-        #expect(try await failure { try await client.get(origin.url()) }.kind == .timeoutTotal)
+        let silent = try ScriptedOrigin(["/none": [.hold]])
+        #expect(try await failure { try await client.get(silent.url("/none")) }.kind == .timeoutTotal)
     }
 
     @Test("a stream's own deadline covers its body, and the client's only its head")

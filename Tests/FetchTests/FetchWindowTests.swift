@@ -43,7 +43,9 @@ struct FetchWindowTests {
 
     @Test("A cap delays what exceeds it, and the wait is no timeout")
     func cap() async throws {
-        let origin = try ScriptedOrigin { _ in .response(body: [UInt8](repeating: 7, count: 1_500_000)) }
+        // Filling it in the handler would count against the timeout.
+        let body = [UInt8](repeating: 7, count: 1_500_000)
+        let origin = try ScriptedOrigin { _ in .response(body: body) }
         try await withWindow(FetchWindow(maxBytesPerS: 500_000)) { fetcher in
             var request = FetchRequest(try WebURL("http://127.0.0.1:\(origin.port)/"))
             request.timeoutMs = 2_000

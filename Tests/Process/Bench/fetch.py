@@ -134,7 +134,9 @@ def test_requests_that_fall_behind_the_rate_are_errors(lab: Lab) -> None:
     release = threading.Event()
     lab.callback(release.set)
     server = Server(lab, lambda number: 200 if number == 0 or release.wait(60) else None)
-    options = ("--rate", 100, "--connections", 1, "--seconds", 0.2, "--warmup", 0, "--timeout", 2.3)
+    # No request starts after 2.2 s. The held one must outlast that, although its timeout counts from the
+    # start of the loop's turn, which can precede the start of the schedule.
+    options = ("--rate", 100, "--connections", 1, "--seconds", 0.2, "--warmup", 0, "--timeout", 3.5)
     result = json.loads(bench(lab, "fetch", "--url", server.url, *options, "--json", code=1).stdout)
     assert result["error_kinds"]["not_sent"] == 19 and result["errors"] == 20, result
 

@@ -152,18 +152,28 @@ def test_subdomains_cannot_multiply_a_budget_with_robots_files(lab):
 
 
 def test_pages_without_items_come_last_and_are_reported(lab):
-    def serve(host, path):
-        if "action=" in path:
-            return page("Action", head='<meta name="robots" content="noindex">')
-        number = int(path.removeprefix("/wiki/"))
-        actions = [f"/index.php?title={number}&amp;action={name}" for name in ("edit", "history", "info")]
-        return page(path, [*actions, f"/wiki/{(number + 1) % 20}"])
+    """Each article also links to another host, whose request shows that the article's links are queued."""
+    queued, latest = [threading.Event() for _ in range(20)], [0]
 
-    web = Web(lab, ["wiki.test"], lambda host, path: None if path == "/robots.txt" else serve(host, path))
-    summary = web.crawl(web.url("wiki.test", "/wiki/0"), "--state", "state", "--delay", "100")
-    assert len(web.pages()) == len(set(web.pages())) == 80
-    # An idle host fetches an action while it waits for the next article's commit.
-    assert web.pages().index("/wiki/19") < 50, web.pages()
+    def serve(host, path):
+        if host == "signal.test":
+            queued[int(path[1:])].set()
+            return page(path)
+        if "action=" in path:
+            queued[latest[0]].wait(60)
+            return page("Action", head='<meta name="robots" content="noindex">')
+        number = latest[0] = int(path.removeprefix("/wiki/"))
+        actions = [f"/index.php?title={number}&amp;action={name}" for name in ("edit", "history", "info")]
+        return page(path, [*actions, f"/wiki/{(number + 1) % 20}", web.url("signal.test", f"/{number}")])
+
+    names = ["wiki.test", "signal.test"]
+    web = Web(lab, names, lambda host, path: None if path == "/robots.txt" else serve(host, path))
+    flags = ("--allow-host", "signal.test", "--state", "state", "--delay", "100")
+    summary = web.crawl(web.url("wiki.test", "/wiki/0"), *flags)
+    paths = web.pages("wiki.test")
+    assert len(paths) == len(set(paths)) == 80 and len(web.pages("signal.test")) == 20
+    # An idle host fetches an action while it waits for the next article's commit. That action is held.
+    assert paths.index("/wiki/19") < 50, paths
     pattern = warning(summary, "noindex_pattern")["remedy"].split("'")[1]
     assert not re.search(pattern, "http://other.test/index.php?title=1&action=edit")
     web.requests.clear()

@@ -267,23 +267,25 @@ def test_timeouts_fail_a_host_early_and_a_retry_supersedes_its_rows(lab):
         ended.wait()
         yield b"late"
 
-    site = Site(lab, {f"/{n}": Reply(stall) for n in range(10)})
-    hop = Site(lab, {"/": Reply("home"), "/hop": redirect(site.url + "/0")}, "127.0.3.1")
-    urls = [site.url + path for path in site.pages] + [hop.url + "/", hop.url + "/hop"]
+    # The other responses have no body, so the short idle timeout cannot hit them.
+    robots, paths = {"/robots.txt": Reply(status=404)}, [f"/{n}" for n in range(10)]
+    site = Site(lab, robots | dict.fromkeys(paths, Reply(stall)))
+    hop = Site(lab, robots | {"/": Reply(), "/hop": redirect(site.url + "/0")}, "127.0.3.1")
+    urls = [site.url + path for path in paths] + [hop.url + "/", hop.url + "/hop"]
     flags = (
         *LIST,
         "-o",
         "rows.sqlite",
         "--set",
-        "download_config.timeout=1",
+        "download_config.idle_timeout_ms=1000",
         "--set",
         "politeness.adaptive=false",
     )
     assert "--retry-failed" in run(lab, "crawl", "--from", write_list(lab, urls), *flags).stderr
-    assert sorted(map(str, map(outcome, rows(lab)))) == ["200"] + ["timeout_total"] * 11
+    assert sorted(map(str, map(outcome, rows(lab)))) == ["200"] + ["timeout_idle"] * 11
     assert len(site.paths) == 1 + 3
-    site.pages = dict.fromkeys(site.pages, Reply("quick"))
-    hop.pages["/hop"] = Reply("moved back")
+    site.pages |= dict.fromkeys(paths, Reply())
+    hop.pages["/hop"] = Reply()
     assert "--retry-failed" not in run(lab, "crawl", "--resume", "state", "--retry-failed").stderr
     again = rows(lab)[12:]
     assert sorted(row["input_line"] for row in again) == [*range(1, 11), 12]
