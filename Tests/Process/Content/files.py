@@ -31,6 +31,7 @@ from Content.sites import (
 from warcio.archiveiterator import ArchiveIterator
 
 BINARY = "application/octet-stream"
+NO_RETRIES = ("--set", "crawler.request_max_retries=0")
 
 
 def saved(lab: Lab, items: Iterable[Item]) -> dict[str, bytes]:
@@ -215,6 +216,8 @@ def test_mislabelled_files(lab: Lab) -> None:
 
 def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
     def trickle() -> Iterable[bytes]:
+        # The timeout applies until the first bytes have shown that this is a file.
+        yield b"x" * 100
         for _ in range(30):
             time.sleep(0.1)
             yield b"x"
@@ -223,12 +226,17 @@ def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
         while True:
             yield from trickle()
 
-    pages = {"/file": Reply(trickle, BINARY, length=30), "/page": Reply(endless, length=100_000)}
-    site = Site(lab, pages | {"/": links(*pages, "/cut"), "/cut": Reply("short", BINARY, length=100)})
-    flags = ("--set", "download_config.timeout=2", "--set", "crawler.request_max_retries=0")
-    items, _ = crawl(lab, site, "--save", "files", "--concurrency", "4", *flags)
-    assert saved(lab, items.values()) == {f"{site.url}/file": b"x" * 30}
-    assert (items["/page"]["error"], items["/cut"]["error"]) == ("timeout_total", "reset"), items
+    site = Site(lab, {"/": Reply(trickle, BINARY, length=130), "/page": Reply(endless, length=100_000)})
+    flags = ("--robots", "ignore", "--concurrency", "4", "--set", "download_config.timeout=2")
+    items, _ = crawl(lab, site, site.url + "/page", "--save", "files", *NO_RETRIES, *flags)
+    assert saved(lab, items.values()) == {site.url + "/": b"x" * 130}
+    assert items["/page"]["error"] == "timeout_total", items
+
+
+def test_a_file_that_ends_early_is_not_saved(lab: Lab) -> None:
+    site = Site(lab, {"/": links("/cut"), "/cut": Reply("short", BINARY, length=100)})
+    items, _ = crawl(lab, site, "--save", "files", *NO_RETRIES)
+    assert not saved(lab, items.values()) and items["/cut"]["error"] == "reset", items
 
 
 def test_downloads_obey_the_network_policies(lab: Lab) -> None:
@@ -262,6 +270,7 @@ def test_a_full_disk_stops_the_crawl(lab: Lab) -> None:
 
 
 @pytest.mark.variants
+@pytest.mark.release
 def test_memory_does_not_grow_with_a_file(lab: Lab) -> None:
     block = random.Random(1).randbytes(1 << 20)
 
@@ -290,6 +299,7 @@ def test_memory_does_not_grow_with_a_file(lab: Lab) -> None:
     assert 0 < large < small + 32
 
 
+@pytest.mark.crash
 def test_files_survive_kills(lab: Lab) -> None:
     count, kills = (1000, 50) if lab.options.full else (80, 4)
     generator = random.Random(2)
