@@ -1,6 +1,6 @@
-// malloc and its siblings, counted and then passed on to glibc's own under their second names. free and
-// malloc_usable_size stay glibc's: the memory is glibc's in any case.
-// Must not allocate, lock or call anything that may do so: it runs before main and in every thread.
+// Counts calls to malloc and related functions, and forwards them to glibc's __libc_ aliases. The memory is
+// glibc's, so free and malloc_usable_size need no wrappers. This code runs before main and in every thread,
+// so it must not allocate, lock, or call anything that might.
 #include "mocra_allocation_count.h"
 
 #include <errno.h>
@@ -26,16 +26,16 @@ void *__libc_calloc(size_t count, size_t size);
 void *__libc_realloc(void *memory, size_t size);
 void *__libc_memalign(size_t alignment, size_t size);
 
-// Threads share the counters in turn, each alone on its cache line: one for all would be what they wait for.
+// Threads are assigned counters round-robin, each on its own cache line, to avoid contention.
 #define COUNTERS 64
 static struct { _Alignas(64) atomic_uint_fast64_t calls; } counters[COUNTERS];
 static atomic_uint threads;
 
-// In the program's own block of each thread: the general model may call malloc to find a variable.
+// These use initial-exec TLS, because the general dynamic model may call malloc on first access.
 static _Thread_local uint64_t thread_calls __attribute__((tls_model("initial-exec")));
 static _Thread_local unsigned thread_counter __attribute__((tls_model("initial-exec")));
 
-// Relaxed: the number orders nothing, and a reader takes differences of it at rest.
+// Relaxed ordering suffices: the counters synchronize nothing, and are read while threads are idle.
 static inline void count_call(void) {
     if (thread_calls++ == 0) {
         thread_counter = atomic_fetch_add_explicit(&threads, 1, memory_order_relaxed) % COUNTERS;

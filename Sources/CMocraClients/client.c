@@ -141,7 +141,7 @@ void mocra_driver_add_row(mocra_client *client, const char *id, const char *item
 }
 
 mocra_client_status mocra_driver_watch(mocra_client *client, int socket) {
-    // Not every library keeps its socket from child processes.
+    // Not every library sets close-on-exec on its socket.
     fcntl(socket, F_SETFD, FD_CLOEXEC);
     int copy = fcntl(socket, F_DUPFD_CLOEXEC, 0);
     if (copy < 0) return mocra_driver_fail(client, CLIENT_UNAVAILABLE, "%s", strerror(errno));

@@ -158,7 +158,7 @@ static mocra_client_status find_id_index(mocra_client *client, bool *found) {
     return CLIENT_OK;
 }
 
-// Looks before it creates, because a user who may insert need not be allowed to create tables.
+// Checks for the table before creating it, because the user may have INSERT but not CREATE privileges.
 static mocra_client_status prepare_table(mocra_client *client) {
     const connection *self = client->state;
     // The insert reports a conflict on another key by assigning NULL, which only NOT NULL makes an error.

@@ -7,7 +7,7 @@
 
 enum {
     STYLED_HIDDEN = 1 << 0,
-    // It has a line, or a box within a line, of its own.
+    // The element is displayed as a block, or as an inline box.
     STYLED_BLOCK = 1 << 1,
     STYLED_BOX = 1 << 2,
     // Its children have boxes of their own.
@@ -16,7 +16,7 @@ enum {
     STYLED_MONOSPACE = 1 << 5,
     STYLED_UNSELECTABLE = 1 << 6,
     STYLED_STRUCK = 1 << 7,
-    // The line feeds in its text show, or do not although those of its parent do.
+    // Line feeds in its text are preserved, or are collapsed regardless of the parent's style.
     STYLED_LINES = 1 << 8,
     STYLED_FLOWING = 1 << 9,
 };

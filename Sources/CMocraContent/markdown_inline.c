@@ -165,7 +165,7 @@ void mocra_markdown_add_math(markdown_inline *line, write_span tex, bool is_disp
     put_repeated(text, '$', 1 + is_display);
 }
 
-// Also joins the code spans that touch afterwards, whose backticks would form one run.
+// Removes dropped marks, and merges code spans that then touch, whose backticks would form one run.
 static void remove_dropped(markdown_inline *line) {
     markdown_mark *marks = marks_of(line);
     size_t kept = 0;

@@ -25,7 +25,7 @@ typedef enum markdown_place { PLACE_PARAGRAPH = 0, PLACE_HEADING, PLACE_CELL } m
 typedef struct markdown_mark {
     size_t at;
     size_t partner;
-    // Of a link: its destination, in `destinations`.
+    // For a link: the range of its URL in `destinations`.
     size_t destination_start;
     size_t destination_end;
     uint8_t style;

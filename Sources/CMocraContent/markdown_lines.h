@@ -20,7 +20,7 @@ typedef struct markdown_container {
     // ' ' or 'x' if the current item is a task, or else 0.
     uint8_t task;
     uint8_t indent;
-    // Of an `ol` element: its type, or else 0.
+    // The `type` of an `ol` element, or else 0.
     uint8_t numbering;
     bool is_reversed;
     int64_t number;

@@ -209,7 +209,7 @@ static void put_tagged_code(renderer *state) {
     put_string(state->out, "</code>");
 }
 
-// Whether a mark opens a link whose whole text is its own URL, which "<URL>" says once.
+// Whether a mark opens a link whose text is its URL, so that it can be written as "<URL>".
 static bool is_autolink(const markdown_inline *line, const markdown_mark *mark) {
     if (mark->style != STYLE_LINK || !mark->opens || mark[1].style != STYLE_LINK) return false;
     write_span text = {line->text.data + mark->at, mark[1].at - mark->at};

@@ -4,8 +4,8 @@
 
 enum { AUTHOR_BYTES_MAX = 200, AUTHOR_WORDS_MAX = 16 };
 
-// The words that introduce a name. Those with a language are also names or plain words, in that language or
-// in others.
+// The words that introduce a name. Those that list languages are ambiguous: they are also names or ordinary
+// words.
 static const struct lead {
     const char *word;
     const char *languages;
@@ -43,7 +43,7 @@ static bool is_language_of(const struct lead *lead, byte_span language) {
     return strstr(lead->languages, code) != NULL;
 }
 
-// `is_byline` says that markup declares the text to be one.
+// Strips a lead such as "Written by". `is_byline` is set if the markup declares the text to be a byline.
 static byte_span without_lead(byte_span text, byte_span language, bool is_byline) {
     byte_span start = text;
     // Nearly every short text comes here, and its first byte rules out most words.

@@ -228,7 +228,8 @@ static bool read_element(search *search, uint32_t node) {
     return true;
 }
 
-// For use from the headline on, where the penalty only grows and so a tag that marks nothing never will.
+// Skips tags already known to mark no author or date. Valid only from the headline on, where the penalty
+// never falls.
 static void read_repeatable_element(search *search, uint32_t node) {
     uint32_t slot;
     if (!tag_cache_find(&search->tags, search->tree, node, &slot) || search->is_marker[slot])
@@ -258,7 +259,7 @@ static bool is_mid_sentence(const mocra_html_tree *tree, uint32_t node) {
     return false;
 }
 
-// Unmarked text is a name only if it has no sentence's words, as "Jane Doe wrote into a" has.
+// Unmarked text counts as a name only without function words, which rules out "Jane Doe wrote into a".
 static bool reads_as_name(byte_span text) {
     static const char *const words[] = {" a ",   " the ",  " into ",  " to ", " is ",
                                         " was ", " that ", " which ", NULL};

@@ -83,7 +83,7 @@ static bool clean(const metadata_facts *facts, metadata_fact fact, metadata_text
         return clean_language(value);
     case FACT_CANONICAL:
     case FACT_IMAGE:
-        // Part of a URL is another URL.
+        // A truncated URL would point elsewhere, so reject it.
         return !value->is_cut && !span_starts(span, "data:") && !span_starts(span, "javascript:");
     default:
         return true;

@@ -144,7 +144,7 @@ static void read_entities(reader *reader, uint32_t node, unsigned depth) {
     read_entity(reader, node);
     uint32_t graph = member(reader, node, "@graph"), main = member(reader, node, "mainEntity");
     if (graph != 0) read_entities(reader, graph, depth + 1);
-    // The main entities of a list of frequent questions are not the page's subject.
+    // The main entities of an FAQPage are its questions, not the page's subject.
     if (has_kind(reader, main, MOCRA_JSON_OBJECT) &&
         !span_contains(raw(reader, member(reader, node, "@type")), "faqpage"))
         read_entities(reader, main, depth + 1);

@@ -14,7 +14,8 @@ typedef struct table_finder {
     size_t rows;
 } table_finder;
 
-// Long text beside short text is no row either where the page's columns could not be measured.
+// Whether two lines belong to adjacent columns of running text, and so form no table row. This works even
+// where no gutter could be measured.
 static bool are_columns(const table_finder *finder, const pdf_line *left, const pdf_line *right) {
     const pdf_page *page = finder->page;
     return left->block != right->block && left->words > 2 && right->words > 2 &&
@@ -52,13 +53,14 @@ static void add_row(table_finder *finder, const pdf_place *cells, size_t count) 
     finder->open[finder->rows++ % OPEN_TABLES_MAX] = cells[0].index;
 }
 
-// A line alone continues the cell above it in its block. Any other ends the tables above it.
+// A line alone on its baseline may continue the cell above it in its block. Otherwise it ends the tables
+// above it.
 static void add_single(table_finder *finder, uint32_t index) {
     pdf_line *lines = finder->lines, *line = &lines[index];
     if (index > 0 && line[-1].block == line->block && line[-1].row != MOCRA_PDF_NONE &&
         line->below == MOCRA_PDF_NONE) {
         const pdf_line *row = &lines[line[-1].row];
-        // A row's first cell is followed by other text as often as it is wrapped.
+        // A line below a row's first cell is as likely to be ordinary text as a continuation of that cell.
         float limit = row->right != MOCRA_PDF_NONE ? lines[row->right].area.left : 0;
         bool fits =
             line[-1].area.left >= limit ? line->area.left > row->area.right : line->area.right < limit;

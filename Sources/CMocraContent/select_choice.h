@@ -22,7 +22,7 @@ typedef struct select_box_state {
     bool is_in_section;
     // In a note, a warning or the like.
     bool is_in_notice;
-    // An aside or a footer in which an article or a section has notes of its own, and a part of one.
+    // An aside or footer with an article's or section's own notes; and whether the box is inside one.
     bool is_remark;
     bool is_in_remark;
     // In a part that interrupts the content, such as a row of links, a form or a landmark.
@@ -100,14 +100,14 @@ static inline bool select_is_sentence(const select_block *block) {
     return select_is_prose(block) || (is_closed && block->link_size < text->size);
 }
 
-// A sentence, or a few unlinked words that are no label. A copyright line is none.
+// A sentence, or a few unlinked words that are not a label. Copyright lines are excluded.
 static inline bool select_is_statement(const select_block *block) {
     const select_text *text = &block->text;
     if (text->topics[TOPIC_LEGAL] > 1 || block->link_size > text->size / 2) return false;
     return select_is_sentence(block) || (text->words >= 3 && block->link_size == 0 && text->last != ':');
 }
 
-// A data table or a plain list. Those that lay out a page or its posts have much in each cell or item.
+// Whether a box is a data table or a plain list. Layout tables and lists have far more in each cell or item.
 static inline bool select_is_unit(const select_box *box, const select_box_state *state) {
     const select_totals *totals = &box->totals;
     if (totals->blocks < 2 || state->has_table) return false;

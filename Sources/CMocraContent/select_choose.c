@@ -30,9 +30,9 @@ static int blend_alike(select_choice *choice) {
     return 0;
 }
 
-// A block raises the expected F1 if its probability exceeds half of the best expected F1. The threshold is
-// higher, because the rules add the rest of a body. It is lower for a few words, such as a name or a price,
-// whose absence would break up the text around them.
+// A block raises the expected F1 if its probability exceeds half of the best expected F1. The threshold used
+// is higher, because later rules add the rest of a body. It is lower for a few words, such as a name or a
+// price, whose absence would break up the text around them.
 static void choose_likely(select_choice *choice) {
     const select_outline *outline = choice->outline;
     float sizes[UINT8_MAX + 1] = {0}, masses[UINT8_MAX + 1] = {0}, page_mass = 0;
@@ -64,7 +64,7 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     const uint8_t *strengths = select_strengths(choice->layout, index);
     if (choice->states[index].is_disclosure) tags &= ~MOCRA_HINT(CONTROL);
     if (strengths[HINT_QUOTE] != 0) tags &= ~MOCRA_HINT(FOOTER);
-    // In the page's own part, a class name is not enough.
+    // Inside the main landmark or an article, a class name alone does not make authored text boilerplate.
     bool is_inside = is_in_main || strengths[HINT_ARTICLE] != 0;
     if (is_inside && mocra_select_is_authored(choice, index)) names = 0;
     // A card or a post has a header of its own.
@@ -155,8 +155,8 @@ static bool is_in_offer(const select_choice *choice, const select_block *block) 
            choice->outline->boxes[item].totals.prices > 0;
 }
 
-// The model knows pages of some size and with prose. On a small page, on an index of links, and where the
-// model finds nothing outside the frame, the content is all that lies outside the frame.
+// The model is reliable only on larger pages with prose. On a small page, on an index of links, or if the
+// model finds nothing outside the site's frame, choose everything outside the frame.
 static void choose_on_plain_page(select_choice *choice) {
     const select_outline *outline = choice->outline;
     bool has_main = false;

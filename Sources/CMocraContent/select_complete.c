@@ -5,8 +5,8 @@
 enum { COPY_SIZE_MIN = 30, LONG_COPY_SIZE_MIN = 60, HEADLINE_DISTANCE_MAX = 30 };
 enum { CONTROL_WORDS_MAX = 2 };
 
-// A quotation of an earlier post, or a paragraph of a box that only repeats. A refrain stands beside its
-// original, and the entries of a reference and notices mean something in each place.
+// Whether a duplicate is redundant, such as a quotation of an earlier post. Refrains, reference entries and
+// notices are not, since they are meaningful in each place.
 static bool is_stray_copy(const select_choice *choice, const select_block *copy, const select_block *first) {
     const select_box *boxes = choice->outline->boxes;
     const uint8_t *strengths = select_strengths(choice->layout, copy->box);
@@ -84,7 +84,7 @@ static void complete_structures(select_choice *choice) {
     }
 }
 
-// A heading goes if all that stands under it does. A linked heading is itself an entry.
+// Drops a heading if nothing under it is chosen. A linked heading is content in itself.
 static void drop_bare_headings(select_choice *choice) {
     const select_outline *outline = choice->outline;
     bool has_text = false;

@@ -4,10 +4,10 @@
 // Less text than this, in letters, is about two sentences.
 enum { DOUBT_SIZE_MIN = 300 };
 
-// Text that is left out is much if the content is at most this many times as long.
+// Omitted text is significant if the kept content is at most this many times as long.
 enum { CONTENT_RATIO_MAX = 4 };
 
-// Whether the markup says that the text is none of the page's own.
+// Whether the markup declares the block to be outside the page's own content.
 static bool is_declared_apart(const select_choice *choice, const select_block *block) {
     const uint8_t *strengths = select_strengths(choice->layout, block->box);
     // A `nav` that is never closed can enclose the content.

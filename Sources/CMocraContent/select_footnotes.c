@@ -54,7 +54,8 @@ static uint64_t hash_of(byte_span name) {
     return hash | 1;
 }
 
-// Selection does not know the page's URL, so any fragment counts. One of another page rarely has a target.
+// Selection does not know the page's URL, so it takes any link's fragment. One for another page rarely
+// matches an ID here.
 static byte_span fragment_of(byte_span url) {
     size_t at = 0;
     while (at < url.length && url.data[at] != '#') at++;

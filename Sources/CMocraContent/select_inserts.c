@@ -1,5 +1,5 @@
-// Finds the inserts: the parts amid the content that are not content. Each takes structural evidence. A class
-// name or the model's verdict can add to that evidence, but never replaces it.
+// Finds the inserts: boilerplate in the middle of the content. Each requires structural evidence. A class
+// name or the model's score can add to that evidence, but never replaces it.
 #include "select_choice.h"
 
 // The titles of other stories are longer than the names in a "See also" list.
@@ -202,7 +202,7 @@ static bool fits_name(const select_choice *choice, uint32_t index) {
     return totals->links > 2 && totals->link_size > totals->size / 4 && !is_text;
 }
 
-// Links in a box that is named as a menu are one, even if tables arrange them.
+// Whether a box is named as a menu and has many links, even if a table lays them out.
 static bool is_menu(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     return box->hints & MOCRA_HINT(MENU) && box->totals.links >= MENU_LINKS_MIN &&
@@ -224,7 +224,7 @@ static bool is_furniture(const select_choice *choice, uint32_t index) {
     // Outside a post, a signature is that of a function.
     uint64_t names = INSERT_NAMES | (state->post != 0 ? MOCRA_HINT(SIGNATURE) : 0);
     bool is_named = (box->hints & names) != 0 || state->is_frame > choice->states[box->parent].is_frame;
-    // A part of a sentence goes with it.
+    // An inline part of a sentence stays with the sentence.
     if (box->is_inline && box->totals.blocks == 1 && !is_named) return false;
     return is_widget(box, state) || is_invitation(choice, box, state) || is_teaser(choice, index) ||
            is_link_row(choice, index) || (is_named && fits_name(choice, index));

@@ -212,7 +212,8 @@ static bool is_aside(const uint8_t *strengths) {
     return !is_free(strengths) || strengths[HINT_DIALOG] + strengths[HINT_ASIDE] != 0;
 }
 
-// Terms of use, reviews or teasers can have more prose than the page's own text, and then hold the core.
+// Finds the lead. It differs from the core if terms of use, reviews or teasers have more prose than the
+// page's own text.
 static void find_lead(select_layout *layout) {
     const select_outline *outline = layout->outline;
     const select_box *boxes = outline->boxes;

@@ -41,7 +41,7 @@ static uint32_t find_body(const select_choice *choice, uint32_t bulk, uint32_t b
     return body;
 }
 
-// The site's footer or sidebar, where the region must not reach on its own account.
+// Whether a block is in the site's footer or sidebar, and so must not extend the region.
 static bool is_margin(const select_choice *choice, uint32_t index) {
     const select_block *block = &choice->outline->blocks[index];
     const select_box_state *state = &choice->states[block->box];

@@ -8,8 +8,8 @@
 
 enum { LONG_PAGE_BLOCKS_MIN = 64, INDEX_BLOCKS_MIN = 200, INDEX_PROSE_MAX = 100, SAMPLE_STEP = 11 };
 
-// A group is settled if all its samples are above the first in the main landmark, or below the second
-// outside.
+// A group needs no more scoring if all its samples are above CONTENT_MIN inside the main landmark, or below
+// CLUTTER_MAX outside it.
 static const float CONTENT_MIN = 0.4f, CLUTTER_MAX = 0.25f;
 
 // The blocks with the same markup on one side of the main landmark's border.

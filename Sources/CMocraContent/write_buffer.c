@@ -61,8 +61,8 @@ write_span mocra_write_trim_blanks(write_span text) {
 
 enum { RUN_BYTES = 16 };
 
-// If the next RUN_BYTES + 1 bytes are printable ASCII with single spaces: the number before the last that is
-// no space. Otherwise 0.
+// If the next RUN_BYTES + 1 bytes are printable ASCII with single spaces, returns how many can be copied
+// unchanged. Otherwise 0.
 static inline size_t collapsed_length(const uint8_t *data) {
     typedef int8_t bytes __attribute__((vector_size(RUN_BYTES)));
     bytes own, next;

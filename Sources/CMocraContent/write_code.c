@@ -55,7 +55,7 @@ static write_span shown_text(const code_pass *pass, uint32_t node) {
     return span_from(text, starts_line && span_starts(text, "\n"));
 }
 
-// A raised text at the start of a word is a label or a line's number.
+// Whether a superscript follows a base. One at the start of a word is a label or a line number.
 static bool has_base(const write_page *page, uint32_t node) {
     const mocra_html_node *item = &page->nodes[node];
     write_role parent = page->facts[item->parent].role;

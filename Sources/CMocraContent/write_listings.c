@@ -74,7 +74,7 @@ bool mocra_write_is_line_number(const write_page *page, uint32_t node, bool is_i
     write_facts facts = page->facts[node];
     if (facts.contents & (HAS_WORDS | HAS_IMAGE)) return false;
     if (is_in_code && facts.role != ROLE_CODE && facts.role != ROLE_PRE) {
-        // A number directly before a block is one even without a class that says so.
+        // A number directly before a block is a line number, even without a class that says so.
         bool leads = facts.role == ROLE_INLINE && nodes[nodes[node].next].element == MOCRA_HTML_DIV;
         return facts.hints & HINT_GUTTER ||
                (facts.contents & HAS_TEXT && (leads || facts.hints & HINT_UNSELECTABLE));

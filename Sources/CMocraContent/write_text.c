@@ -2,7 +2,7 @@
 // cells.
 #include "write_grid.h"
 
-// Marking a text moves it, so the nesting is limited.
+// Inserting a mark shifts the text after it, so nesting is limited to bound the cost.
 enum { MARK_DEPTH_MAX = 4 };
 
 typedef struct text_writer {

@@ -1,4 +1,4 @@
-// Recognizes the links that operate a page and say nothing: permalink marks and edit links.
+// Recognizes links that are page controls and not content: permalink marks and edit links.
 #include "write_page.h"
 
 // Longer URLs and texts are not examined.

@@ -21,7 +21,7 @@ static inline bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t
     }
     *place = at;
     if (at == end || data[at] == '>') return false;
-    out->name.start = at;  // An equals sign in front belongs to the name.
+    out->name.start = at;  // A leading equals sign is part of the name.
     out->name.end = at = find_end(data, at + 1, end, ENDS_ATTRIBUTE_NAME);
     out->value = (mocra_html_range){at, at};
     *place = at;
@@ -33,7 +33,7 @@ static inline bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t
         out->value.end = find_byte(data, at + 1, end, data[at]);
         at = out->value.end < end ? out->value.end + 1 : end;
     } else {
-        // One that is missing, before ">", is empty.
+        // An unquoted value, which is empty if ">" follows the equals sign.
         out->value.start = at;
         out->value.end = at = find_end(data, at, end, ENDS_UNQUOTED_VALUE);
     }

@@ -1,4 +1,4 @@
-// What a token means in the body: section 13.2.6.4.7. See builder.h.
+// The "in body" insertion mode: section 13.2.6.4.7. See builder.h.
 #include "builder.h"
 
 #include <string.h>
@@ -7,7 +7,7 @@
 
 // Start tags
 
-// Ends an item where the next one begins: of a list (li) or of definitions (dd, dt).
+// Closes the open list item (li, dd or dt) when the next one starts.
 static void end_item(builder *builder, mocra_html_element element) {
     bool is_li = element == MOCRA_HTML_LI;
     builder->allows_frameset = false;
@@ -28,7 +28,7 @@ static void end_item(builder *builder, mocra_html_element element) {
     builder_close_paragraph(builder);
 }
 
-// A link within another ends that one.
+// An <a> inside another closes the outer one.
 static void start_link(builder *builder, const mocra_html_token *token) {
     int listed = builder_find_formatting(builder, MOCRA_HTML_A);
     if (listed >= 0) {
@@ -55,7 +55,7 @@ static void start_form(builder *builder, const mocra_html_token *token) {
 }
 
 static void start_frameset(builder *builder, const mocra_html_token *token) {
-    // It would take the place of the body, with all that is in it.
+    // A frameset replaces the body, so it is ignored once the body has content.
     if (!builder->allows_frameset || builder->depth < 2) return;
     while (builder->depth > 1) builder_pop(builder);
     builder_insert_tag(builder, token, MOCRA_HTML_FRAMESET);
@@ -69,7 +69,7 @@ static void start_ruby_part(builder *builder, const mocra_html_token *token, moc
     builder_insert_tag(builder, token, element);
 }
 
-// Lists of choices end at what they cannot have, and at another list, which is then none.
+// A <select> inside another closes the outer one, and is itself ignored.
 static void start_select(builder *builder, const mocra_html_token *token) {
     if (builder_is_in_scope(builder, MOCRA_HTML_SELECT, SCOPE))
         return builder_pop_until(builder, MOCRA_HTML_SELECT);
@@ -88,7 +88,7 @@ static void start_choice(builder *builder, const mocra_html_token *token, mocra_
     builder_insert_tag(builder, token, element);
 }
 
-// Elements that have no more than their tag.
+// Handles void elements. Returns false for any other.
 static bool start_empty(builder *builder, const mocra_html_token *token, mocra_html_element element) {
     switch (element) {
     case MOCRA_HTML_AREA:
@@ -127,7 +127,7 @@ static bool start_empty(builder *builder, const mocra_html_token *token, mocra_h
     }
 }
 
-// Elements whose text has no tags.
+// Handles elements whose content is raw text or RCDATA.
 static bool start_text(builder *builder, const mocra_html_token *token, mocra_html_element element) {
     switch (element) {
     case MOCRA_HTML_TEXTAREA:
@@ -175,7 +175,7 @@ static void start_block(builder *builder, const mocra_html_token *token, mocra_h
     }
 }
 
-// A tag of an element that is there already, since something stood before the tag.
+// Handles an <html> or <body> tag whose element is already open.
 static void start_again(builder *builder, const mocra_html_token *token, mocra_html_element element) {
     uint32_t place = element == MOCRA_HTML_HTML ? 0 : 1;
     if (builder_find_open(builder, MOCRA_HTML_TEMPLATE) >= 0 || builder->depth <= place) return;
@@ -200,7 +200,7 @@ static bool start_other(builder *builder, mocra_html_token *token, mocra_html_el
         break;
     case MOCRA_HTML_TABLE:
         if (!builder->is_quirky) builder_close_paragraph(builder);
-        // At the limit of the depth each part would take the place of the one around it.
+        // Leave stack space for the table. At the depth limit, each of its parts would replace its parent.
         while (builder->depth > DEPTH_MAX - TABLE_DEPTH) builder_pop(builder);
         builder_insert_tag(builder, token, element);
         builder->allows_frameset = false;

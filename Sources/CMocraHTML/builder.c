@@ -1,4 +1,4 @@
-// The builder's stack, its nodes, foreign content and the order in which tokens are treated. See builder.h.
+// The builder's stack, node insertion, foreign content and token dispatch. See builder.h.
 #include "builder.h"
 
 #include <string.h>
@@ -135,7 +135,7 @@ bool builder_has_attribute(const builder *builder, mocra_html_range attributes, 
     while (mocra_html_attribute_next(data, &at, attributes.end, &found)) {
         size_t length = found.name.end - found.name.start;
         if (length != strlen(name) || !equals_lower(data + found.name.start, name, length)) continue;
-        // Of two with one name the first counts.
+        // The first duplicate wins.
         length = found.value.end - found.value.start;
         return value == NULL ||
                (length == strlen(value) && equals_lower(data + found.value.start, value, length));
@@ -168,7 +168,7 @@ static integration integration_of(const builder *builder, const mocra_html_start
 }
 
 uint32_t builder_insert(builder *builder, const mocra_html_start *start) {
-    // It becomes a neighbour of the innermost element, not its child.
+    // At the depth limit, the new element becomes a sibling of the current one.
     if (builder->depth == DEPTH_MAX) builder_pop(builder);
     uint32_t parent = 0;
     uint32_t sibling = 0;
@@ -319,7 +319,7 @@ void builder_end_other(builder *builder, const mocra_html_token *token, mocra_ht
 
 // The document
 
-// A line end right behind <pre>, <listing> and <textarea> is none.
+// A newline directly after <pre>, <listing> or <textarea> is dropped.
 static void skip_newline(builder *builder, mocra_html_token *token) {
     if (builder->skips_newline && token->kind == MOCRA_HTML_TEXT) {
         const uint8_t *data = builder->tokenizer.data;
@@ -344,7 +344,7 @@ static void treat(builder *builder, mocra_html_token *token) {
     }
 }
 
-// In XHTML any tag may be an element without content.
+// Closes the element of a self-closing tag. XHTML allows that for any element.
 static void end_itself(builder *builder, mocra_html_token *token) {
     if (builder_current(builder)->start.name.start != token->content.start) return;
     token->kind = MOCRA_HTML_END_TAG;
@@ -354,7 +354,7 @@ static void end_itself(builder *builder, mocra_html_token *token) {
 
 void builder_build(mocra_html_tree *tree, size_t length, bool is_xml) {
     builder builder;
-    // Not the lists, which are long and have their counts.
+    // Skip the large arrays. Their counts are zero, so they need no initialization.
     memset(&builder, 0, offsetof(struct builder, stack));
     builder.allows_frameset = true;
     builder.tree = tree;

@@ -1,7 +1,6 @@
-// What the parts of the builder share: the stack of open elements, the list of formatting elements, and the
-// insertion modes. HTML Standard, section 13.2.6: the elements of a
-// document as a browser without scripts sees them, whatever its tags look like. Section numbers are the HTML
-// Standard's.
+// The tree builder's shared state: the stack of open elements, the list of active formatting elements, and
+// the insertion modes. It builds the tree of a browser with scripting disabled, following section 13.2.6 of
+// the HTML Standard. All section numbers refer to that standard.
 #ifndef MOCRA_BUILDER_H
 #define MOCRA_BUILDER_H
 
@@ -9,9 +8,9 @@
 
 enum {
     DEPTH_MAX = 500,
-    // Room for what a table's cell lies in.
+    // The stack depth reserved for a table's elements, down to a cell.
     TABLE_DEPTH = 8,
-    // More different ones at a time have no page that is meant well; the oldest are forgotten.
+    // Ordinary pages have fewer active formatting elements. Beyond this, the oldest are dropped.
     FORMATTING_MAX = 64,
     TEMPLATES_MAX = 64,
 };
@@ -22,7 +21,7 @@ typedef enum integration {
     HTML_INSIDE,
     // Text inside is HTML's ("MathML text integration point").
     TEXT_INSIDE,
-    // Only an <svg> inside is HTML's: an annotation-xml.
+    // A MathML annotation-xml element, in which only an <svg> tag follows HTML's rules.
     SVG_INSIDE,
 } integration;
 
@@ -30,7 +29,7 @@ typedef struct open_element {
     mocra_html_start start;
     uint32_t node;
     integration integration;
-    // Taken off the stack while others lay in it: it ends with them, and is not there otherwise.
+    // Removed from the stack while its descendants were open. Searches skip it, and it is popped with them.
     bool is_gone;
 } open_element;
 
@@ -42,24 +41,24 @@ typedef struct formatting_element {
 
 typedef struct builder builder;
 
-// Treats a token; true: again, by the mode that is set now.
+// Processes a token. Returns true to have it reprocessed in the current mode.
 typedef bool (*insertion_mode)(builder *builder, mocra_html_token *token, mocra_html_element element);
 
 struct builder {
     mocra_html_tokenizer tokenizer;
     mocra_html_tree *tree;
     insertion_mode mode;
-    // Where a text ends, or what a table's text interrupts.
+    // The mode to return to after the "text" insertion mode.
     insertion_mode original_mode;
     uint32_t form;
     uint32_t head;
     bool has_body;
     bool is_quirky;
     bool allows_frameset;
-    // Set while what a table may not have goes before it.
+    // Foster parenting is on: content that is misplaced in a table is inserted before the table.
     bool fosters;
     bool skips_newline;
-    // A comment stood behind the last text, which ends there.
+    // A comment followed the last text node, so the next text does not continue it.
     bool follows_comment;
     uint32_t depth;
     uint32_t formatting_count;
@@ -69,8 +68,8 @@ struct builder {
     insertion_mode templates[TEMPLATES_MAX];
 };
 
-// Builds the tree of `length` bytes, which `tree` refers to. An element that lies in more than 500 others
-// becomes their neighbour.
+// Builds the tree from the first `length` bytes of `tree->data`. An element nested deeper than DEPTH_MAX
+// becomes a sibling of the current element.
 //
 // Complexity: linear, for any bytes.
 void builder_build(mocra_html_tree *tree, size_t length, bool is_xml);
@@ -81,7 +80,7 @@ typedef enum scope { SCOPE, LIST_SCOPE, BUTTON_SCOPE, TABLE_SCOPE } scope;
 
 open_element *builder_current(builder *builder);
 bool builder_is_current(builder *builder, mocra_html_element element);
-// The place of the innermost element of that name in HTML, or -1.
+// The stack index of the innermost open HTML element of that name, or -1.
 int builder_find_open(const builder *builder, mocra_html_element element);
 bool builder_is_in_scope(const builder *builder, mocra_html_element element, scope scope);
 // Whether any heading is in scope.
@@ -93,13 +92,13 @@ void builder_pop(builder *builder);
 void builder_pop_until(builder *builder, mocra_html_element element);
 // Takes an element off the stack, wherever it is.
 void builder_take_off(builder *builder, uint32_t place);
-// Ends those that end by themselves, but for one (section 13.2.6.3).
+// Generates implied end tags, other than for `except` (section 13.2.6.3).
 void builder_end_implied(builder *builder, mocra_html_element except);
 void builder_close_paragraph(builder *builder);
 
 // Nodes (section 13.2.6.1)
 
-// Where something goes that would go into an element of the stack.
+// Finds the insertion point for a child of `target`, taking foster parenting into account.
 void builder_find_place(builder *builder, const open_element *target, uint32_t *parent, uint32_t *sibling);
 uint32_t builder_insert(builder *builder, const mocra_html_start *start);
 void builder_insert_tag(builder *builder, const mocra_html_token *token, mocra_html_element element);
@@ -107,10 +106,10 @@ void builder_insert_implied(builder *builder, mocra_html_element element);
 // An element without content.
 void builder_insert_empty(builder *builder, const mocra_html_token *token, mocra_html_element element);
 void builder_insert_text(builder *builder, const mocra_html_token *token);
-// Inserts an element whose text is read otherwise, until its end tag.
+// Inserts an element such as <script> or <title>, and tokenizes its content in `state` until its end tag.
 void builder_insert_with_text(builder *builder, const mocra_html_token *token, mocra_html_element element,
                               mocra_html_state state);
-// Text before its first byte that is no white space goes to `out`; false when nothing is left of it.
+// Moves the leading white space of `text` to `out`. Returns whether any text remains.
 bool builder_split_spaces(const builder *builder, mocra_html_token *text, mocra_html_token *out);
 bool builder_has_attribute(const builder *builder, mocra_html_range attributes, const char *name,
                            const char *value);
@@ -121,14 +120,14 @@ bool builder_has_name(const builder *builder, const open_element *item, const mo
 
 void builder_add_marker(builder *builder);
 void builder_clear_to_marker(builder *builder);
-// Inserts the element of a tag, and opens it again in what follows.
+// Inserts an element and adds it to the list of active formatting elements.
 void builder_insert_formatting(builder *builder, const mocra_html_token *token, mocra_html_element element);
 void builder_reopen_formatting(builder *builder);
-// The adoption agency: an end tag of a formatting element. False: treat it as any other.
+// Runs the adoption agency algorithm for an end tag. If it returns false, call builder_end_other.
 bool builder_end_formatting(builder *builder, const mocra_html_token *token, mocra_html_element element);
-// Forgets an element of the list.
+// Removes a node from the list of active formatting elements.
 void builder_forget_formatting(builder *builder, uint32_t node);
-// The innermost of that name behind the last marker, or -1.
+// The list index of the last element of that name after the last marker, or -1.
 int builder_find_formatting(const builder *builder, mocra_html_element element);
 
 // Insertion modes

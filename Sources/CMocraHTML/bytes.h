@@ -1,4 +1,4 @@
-// Classes of bytes and the search for one, for every file here. Knows no tokens.
+// Byte classes and byte searches.
 #ifndef MOCRA_BYTES_H
 #define MOCRA_BYTES_H
 
@@ -10,7 +10,7 @@
 #include <emmintrin.h>
 #endif
 
-// What a byte ends; the carriage return is white space here, since it is a line feed to the Standard.
+// Byte classes. CR counts as white space, because the HTML Standard normalizes it to LF.
 enum {
     SPACE = 1,
     ENDS_TAG_NAME = 2,
@@ -30,15 +30,15 @@ static inline uint8_t lower(uint8_t byte) {
     return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
 }
 
-// Whether the bytes are `wanted`, which is in lower case.
+// Whether the bytes equal `wanted`, ignoring their case. `wanted` must be in lower case.
 static inline bool equals_lower(const uint8_t *data, const char *wanted, size_t length) {
     for (size_t i = 0; i < length; i++)
         if (lower(data[i]) != (uint8_t)wanted[i]) return false;
     return true;
 }
 
-// The first byte from `at` on that ends what `class` says, or `end`. Names differ in length from one to the
-// next, which a loop over bytes would pay for with a branch that is foretold wrongly.
+// The offset of the first byte of `class` from `at` on, or `end`. It uses SIMD because name lengths vary, so
+// a byte loop would often mispredict its exit branch.
 static inline uint32_t find_end(const uint8_t *data, uint32_t at, uint32_t end, uint8_t class) {
 #if defined(__SSE2__)
     while (end - at >= 16) {

@@ -28,8 +28,8 @@ static mocra_html_element long_element(const uint8_t *name, size_t length) {
     return MOCRA_HTML_OTHER;
 }
 
-// The place of a word in a table of 1,024. The factor was searched for: with it no two of the names collide,
-// and should a new one do, the compiler refuses the table.
+// A perfect hash into 1,024 slots. The multiplier was found by search. If a new name collides, the table
+// fails to compile.
 #define PLACE(word) ((word)*0xbba86df75009c0a9U >> 54)
 
 static const uint64_t words[MOCRA_HTML_ELEMENTS_END] = {
@@ -46,7 +46,7 @@ mocra_html_element mocra_html_element_named(const uint8_t *name, size_t length) 
 #undef ELEMENT_ROW
     };
     if (length > 8) return long_element(name, length);
-    // A NUL at the end would look like the end.
+    // A trailing NUL would be indistinguishable from the word's padding.
     if (length == 0 || name[length - 1] == '\0') return MOCRA_HTML_OTHER;
     uint64_t word = word_of(name, length);
     mocra_html_element found = elements[PLACE(word)];
@@ -54,7 +54,7 @@ mocra_html_element mocra_html_element_named(const uint8_t *name, size_t length) 
 }
 
 const char *mocra_html_element_name(mocra_html_element element) {
-    // Letters one after the other are no string to the preprocessor; they end with a NUL all the same.
+    // Short names are lists of characters, not strings. The array's zero padding terminates them.
     static const char names[MOCRA_HTML_ELEMENTS_END][16] = {
 #define NAME_ROW(NAME, TRAITS, ...) [MOCRA_HTML_##NAME] = {__VA_ARGS__},
         MOCRA_HTML_SHORT_ELEMENTS(NAME_ROW) MOCRA_HTML_LONG_ELEMENTS(NAME_ROW)

@@ -1,5 +1,5 @@
-// Elements that are opened again in what follows them, and the adoption agency that sorts them out when tags
-// are crossed: sections 13.2.4.3 and 13.2.6.4.7. See builder.h.
+// The list of active formatting elements, and the adoption agency algorithm for misnested tags: sections
+// 13.2.4.3 and 13.2.6.4.7. See builder.h.
 #include <string.h>
 
 #include "builder.h"
@@ -38,7 +38,7 @@ int builder_find_formatting(const builder *builder, mocra_html_element element) 
     return place >= 0 && !builder->formatting[place].is_marker ? place : -1;
 }
 
-// Whether two tags have the same attributes, as written: what differs in spelling alone counts as different.
+// Whether two tags' attributes are identical byte for byte, without normalization.
 static bool are_alike(const builder *builder, mocra_html_range left, mocra_html_range right) {
     const uint8_t *data = builder->tokenizer.data;
     return left.end - left.start == right.end - right.start &&
@@ -47,7 +47,7 @@ static bool are_alike(const builder *builder, mocra_html_range left, mocra_html_
 
 void builder_insert_formatting(builder *builder, const mocra_html_token *token, mocra_html_element element) {
     builder_insert_tag(builder, token, element);
-    // Of three that are the same the earliest is forgotten ("Noah's Ark clause").
+    // If three identical elements are already listed, drop the earliest (the "Noah's Ark clause").
     int earliest = -1;
     int count = 0;
     for (int place = (int)builder->formatting_count - 1; place >= 0 && !builder->formatting[place].is_marker;
@@ -77,7 +77,7 @@ void builder_reopen_formatting(builder *builder) {
         builder->formatting[place].node = builder_insert(builder, &builder->formatting[place].start);
 }
 
-// The outermost special element within the formatting element: what lies in both.
+// The stack index of the outermost special element inside the formatting element, or -1.
 static int furthest_block(const builder *builder, int formatting) {
     for (int place = formatting + 1; place < (int)builder->depth; place++) {
         const open_element *item = &builder->stack[place];
@@ -134,7 +134,7 @@ static void adopt(builder *builder, int listed, int formatting, int block) {
     renewed.node = html_tree_add_element(tree, 0, 0, &renewed.start);
     html_tree_move_children(tree, stack[block].node, renewed.node);
     html_tree_move(tree, renewed.node, stack[block].node, 0);
-    // The new element stands where the bookmark is in the list, and right within the block on the stack.
+    // Insert the new element at the bookmark in the list, and directly inside the block on the stack.
     uint32_t old = stack[formatting].node;
     formatting_element item = {.start = renewed.start, .node = renewed.node};
     uint32_t count = builder->formatting_count;

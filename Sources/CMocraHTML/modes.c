@@ -1,5 +1,4 @@
-// What a token means before, behind and beside the body: sections 13.2.6.4.1 to 6, 8 and 16 to 21. See
-// builder.h.
+// The insertion modes outside the body and tables: sections 13.2.6.4.1 to 6, 8 and 16 to 21. See builder.h.
 #include "builder.h"
 
 #include <string.h>
@@ -21,8 +20,8 @@ static bool has_prefix(const builder *builder, mocra_html_range range, const cha
            equals_lower(builder->tokenizer.data + range.start, prefix, length);
 }
 
-// Whether a document type stands for the quirks of old browsers, of which one shows here: a table within a
-// paragraph does not end it. The long list of types of the last century is cut to their common beginnings.
+// Whether a document type selects quirks mode. Its only effect here is that a table does not close an open
+// paragraph. The standard's long list of legacy identifiers is reduced to common prefixes.
 static bool is_quirky(const builder *builder, const mocra_html_token *token) {
     static const char *const old[] = {
         "-//ietf//dtd html",
@@ -123,7 +122,7 @@ static void start_template(builder *builder, const mocra_html_token *token) {
     builder_add_marker(builder);
     builder->allows_frameset = false;
     builder->mode = builder_in_template;
-    // Deeper than any honest page: the innermost stands for those beyond it.
+    // Beyond the nesting limit, the new template reuses the innermost entry.
     if (builder->templates_count == TEMPLATES_MAX) builder->templates_count--;
     builder->templates[builder->templates_count++] = builder_in_template;
 }
@@ -142,7 +141,7 @@ static void end_template(builder *builder) {
     builder_reset_mode(builder);
 }
 
-// Tags that the head may have, wherever they stand. False: it is none of them.
+// Handles the tags that follow the "in head" rules in any mode. Returns false for other tokens.
 static bool treat_in_head(builder *builder, mocra_html_token *token, mocra_html_element element) {
     if (is_end(token)) {
         if (element != MOCRA_HTML_TEMPLATE) return false;
@@ -271,7 +270,7 @@ bool builder_after_head(builder *builder, mocra_html_token *token, mocra_html_el
         case MOCRA_HTML_STYLE:
         case MOCRA_HTML_TEMPLATE:
         case MOCRA_HTML_TITLE:
-            // They belong into the head, which has ended.
+            // These elements belong in the head, so reopen it temporarily.
             builder->stack[builder->depth++] = (open_element){
                 .start = {.element = MOCRA_HTML_HEAD}, .node = builder->head, .integration = NOT_INTEGRATED};
             treat_in_head(builder, token, element);
@@ -291,7 +290,7 @@ bool builder_after_head(builder *builder, mocra_html_token *token, mocra_html_el
     return true;
 }
 
-// Behind the body
+// After the body
 
 static bool after_after_body(builder *builder, mocra_html_token *token, mocra_html_element element) {
     mocra_html_token rest = *token;
@@ -384,7 +383,7 @@ bool builder_in_frameset(builder *builder, mocra_html_token *token, mocra_html_e
     return false;
 }
 
-// The mode that fits what is open (section 13.2.4.1).
+// Resets the insertion mode from the stack of open elements (section 13.2.4.1).
 void builder_reset_mode(builder *builder) {
     for (uint32_t place = builder->depth; place > 0; place--) {
         const open_element *item = &builder->stack[place - 1];

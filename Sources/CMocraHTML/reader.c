@@ -63,7 +63,7 @@ static bool is_text(const uint8_t *data, mocra_html_range range, const char *wan
     return strlen(wanted) == length && equals_lower(data + range.start, wanted, length);
 }
 
-// Whether a tag has one of the attributes, with one of the values unless there are none.
+// Whether a tag has one of `names` with one of `values`. NULL `values` matches any value.
 static bool has_attribute(const uint8_t *data, mocra_html_range attributes, const char *const *names,
                           const char *const *values) {
     mocra_html_attribute found;
@@ -86,7 +86,7 @@ static mocra_html_context *current(mocra_html_reader *reader) {
 }
 
 static void enter(mocra_html_reader *reader, mocra_html_element element, bool is_foreign) {
-    // Deeper than any honest page: what is inside counts as what is around it.
+    // Beyond the nesting limit, content stays in the enclosing context.
     if (reader->contexts_count == MOCRA_HTML_CONTEXTS_MAX) return;
     mocra_html_context *context = &reader->contexts[reader->contexts_count++];
     context->element = element;
@@ -134,7 +134,7 @@ static bool has_html_inside(const mocra_html_reader *reader, const mocra_html_to
     }
 }
 
-// How the text behind a start tag of HTML is read; as data, where nothing is said.
+// The tokenizer state after each HTML start tag. The default is the data state.
 static const uint8_t text_behind[MOCRA_HTML_ELEMENTS_END] = {
     [MOCRA_HTML_TITLE] = MOCRA_HTML_IN_RCDATA,        [MOCRA_HTML_TEXTAREA] = MOCRA_HTML_IN_RCDATA,
     [MOCRA_HTML_IFRAME] = MOCRA_HTML_IN_RAWTEXT,      [MOCRA_HTML_NOEMBED] = MOCRA_HTML_IN_RAWTEXT,
@@ -150,14 +150,14 @@ static uint32_t name_hash(const mocra_html_reader *reader, const mocra_html_toke
     return hash;
 }
 
-// Whether a start tag of that name stood in the context; true as well where there were too many to know.
+// Whether a start tag of that name was seen in the context. Always true once the list is full.
 static bool was_opened(const mocra_html_context *context, uint32_t hash) {
     for (uint32_t i = 0; i < context->opened_count; i++)
         if (context->opened[i] == hash) return true;
     return context->opened_count == MOCRA_HTML_NAMES_MAX;
 }
 
-// Whether the element is one of SVG or MathML.
+// Updates the reader for a start tag. Returns whether the element is SVG or MathML.
 static bool started(mocra_html_reader *reader, const mocra_html_token *token, mocra_html_element element) {
     static const char *const live[] = {"shadowrootmode", NULL};
     mocra_html_context *context = current(reader);
@@ -191,7 +191,7 @@ static bool started(mocra_html_reader *reader, const mocra_html_token *token, mo
 
 static void ended(mocra_html_reader *reader, const mocra_html_token *token, mocra_html_element element) {
     mocra_html_context *context = current(reader);
-    // An end tag of what was opened around something foreign ends that too.
+    // An end tag for an element opened outside the foreign content closes that content too.
     while (context != NULL && context->is_foreign && element != context->element &&
            !was_opened(context, name_hash(reader, token))) {
         reader->contexts_count--;
@@ -204,7 +204,7 @@ static void ended(mocra_html_reader *reader, const mocra_html_token *token, mocr
     if (element == context->element) {
         leave(reader);
     } else if (!context->is_foreign && element == context[-1].element) {
-        // HTML is inside something foreign always.
+        // An HTML context is always inside a foreign one, so context[-1] exists.
         reader->contexts_count--;
         leave(reader);
     }
@@ -221,7 +221,8 @@ void mocra_html_reader_next(mocra_html_reader *reader, mocra_html_token *out, mo
                             bool *is_foreign) {
     const mocra_html_context *context = current(reader);
     bool was_foreign = context != NULL && context->is_foreign;
-    // Right behind <title> of an SVG the current element is that one still.
+    // CDATA is allowed until the first start tag inside an integration point, such as SVG's <title>, because
+    // the current element is still foreign.
     reader->tokenizer.in_foreign_content =
         was_foreign || reader->is_xml || (context != NULL && !context->is_entered);
     mocra_html_tokenizer_next(&reader->tokenizer, out);

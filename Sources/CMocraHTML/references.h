@@ -13,7 +13,7 @@ typedef struct mocra_html_reference {
 
 enum { MOCRA_HTML_REFERENCES = 2231 };
 
-// Without "&", with ";" where that is part of it; in the order of their bytes.
+// The names, sorted bytewise. They omit "&" and include any ";".
 extern const char mocra_html_reference_names[];
 extern const mocra_html_reference mocra_html_references[MOCRA_HTML_REFERENCES];
 

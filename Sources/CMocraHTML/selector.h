@@ -4,25 +4,25 @@
 
 #include "mocra_html_selector.h"
 
-// Of the selector's own text.
+// A range in the selector's `texts`.
 typedef struct text {
     uint32_t start;
     uint32_t length;
 } text;
 
 typedef enum test_kind {
-    TEST_ELEMENT,  // of a name that is told apart
-    TEST_NAME,     // of any other name
+    TEST_ELEMENT,  // a name in mocra_html_element
+    TEST_NAME,     // any other name
     TEST_CLASS,
     TEST_ID,
-    TEST_ATTRIBUTE,  // that is there, whatever its value
+    TEST_ATTRIBUTE,  // [name], with any value
     TEST_EQUAL,
     TEST_WORD,      // ~=
     TEST_LANGUAGE,  // |=
     TEST_PREFIX,    // ^=
     TEST_SUFFIX,    // $=
     TEST_PART,      // *=
-    TEST_PLACE,     // :nth-child() and its kind
+    TEST_PLACE,     // :nth-child() and its variants
     TEST_ONLY,      // :only-child, :only-of-type
     TEST_EMPTY,
     TEST_ROOT,
@@ -70,20 +70,20 @@ typedef struct test {
     // The alternatives of :not(), :is(), :has() and "of S".
     uint32_t chains_start;
     uint32_t chains_end;
-    // The element's next test, behind those of the alternatives; 0: the one that follows.
+    // The index of the compound's next test, skipping the nested alternatives' tests; 0 if it is adjacent.
     uint32_t next;
 } test;
 
-// How an element lies to the one on its left.
+// How a compound selector relates to the one on its left.
 typedef enum combinator {
-    COMBINATOR_NONE,  // there is none
+    COMBINATOR_NONE,  // the leftmost compound
     COMBINATOR_WITHIN,
     COMBINATOR_CHILD,
     COMBINATOR_NEXT,
     COMBINATOR_BEHIND,
 } combinator;
 
-// What one element has to be.
+// A compound selector: the tests that one element must pass.
 typedef struct compound {
     combinator combinator;
     uint32_t tests_start;
@@ -94,7 +94,7 @@ typedef struct compound {
 typedef struct chain {
     uint32_t compounds_start;
     uint32_t compounds_end;
-    // Of the rightmost compound, where it names one that is told apart.
+    // The element that the rightmost compound requires, or MOCRA_HTML_OTHER.
     mocra_html_element element;
     mocra_html_selects selects;
     text attribute;
@@ -113,14 +113,14 @@ struct mocra_html_selector {
     uint32_t chains_start;
     char *texts;
     uint32_t texts_length;
-    // Of its cached results; 0 if they depend on where a search starts.
+    // The key for its cached results; 0 if they depend on where a search starts.
     uint64_t generation;
 };
 
 // A number that no other call returns, and not 0.
 uint64_t selector_new_generation(void);
 
-// Whether the search may go on after so much more work.
+// Deducts `steps` from the budget. If too few are left, fails the search and returns false.
 static inline bool spend(mocra_html_search *search, uint64_t steps) {
     if (search->steps_left < steps) {
         search->steps_left = 0;

@@ -8,7 +8,7 @@
 #include "selector.h"
 
 enum {
-    // Longer ones nobody wrote by hand.
+    // Far longer than any handwritten selector.
     TEXT_MAX = 1 << 14,
     NESTED_MAX = 8,
 };
@@ -30,7 +30,7 @@ static bool refuse(compiler *compiler, size_t offset, const char *reason) {
     return false;
 }
 
-// Arrays have room for all that a text of this length can ask for: each item takes a character at least.
+// Each item consumes at least one character, so the selector's length bounds every array.
 static void *new_array(size_t length, size_t size) {
     return calloc(length + 1, size);
 }
@@ -82,7 +82,7 @@ static void put_scalar(compiler *compiler, uint32_t scalar) {
     put(compiler, (char)(0x80 | (scalar & 0x3f)));
 }
 
-// Behind a backslash: up to six digits and a space, or the next byte as it is.
+// Reads an escape after its backslash: up to six hex digits and an optional space, or one literal byte.
 static void take_escape(compiler *compiler) {
     uint32_t scalar = 0;
     int digits = 0;
@@ -144,7 +144,7 @@ static test *add_test(compiler *compiler, test_kind kind) {
     return test;
 }
 
-// Whether HTML compares the attribute's values in any case (HTML Standard, section 4.16.2).
+// Whether HTML compares the attribute's values case-insensitively (HTML Standard, section 4.16.2).
 static bool ignores_case(const compiler *compiler, text name) {
     static const char *const names[] = {
         "accept",  "accept-charset", "align",     "alink",     "axis",     "bgcolor", "charset",
@@ -237,7 +237,7 @@ static bool take_alternatives(compiler *compiler, test *test) {
     return take(compiler, ')') || refuse(compiler, compiler->at, "expected )");
 }
 
-// "odd", "even", "5", "2n+1" and their kind (CSS Syntax, section 6), up to the parenthesis.
+// Parses An+B, such as "odd", "5" or "2n+1" (CSS Syntax, section 6).
 static bool take_places(compiler *compiler, test *test) {
     size_t start = compiler->at;
     skip_spaces(compiler);
@@ -430,7 +430,7 @@ static bool take_type(compiler *compiler) {
     return true;
 }
 
-// What one element has to be; the chain's pseudo-element, if it ends with one.
+// Parses a compound selector, and the chain's pseudo-element if one follows.
 static bool take_compound(compiler *compiler, chain *chain) {
     size_t start = compiler->at;
     int first = peek(compiler);
@@ -466,7 +466,8 @@ static combinator take_combinator(compiler *compiler) {
     return COMBINATOR_WITHIN;
 }
 
-// Compounds of :not() and :is() are made while their element's is; so each waits until it is whole.
+// Collects the chain's compounds in `waiting`. Nested selectors, as in :not(), append their own compounds
+// meanwhile, and each chain's must be contiguous.
 static bool take_chain(compiler *compiler, chain *chain, compound *waiting, uint32_t *count,
                        bool is_relative) {
     combinator left = is_relative ? take_combinator(compiler) : COMBINATOR_NONE;
@@ -488,7 +489,7 @@ static bool take_chain(compiler *compiler, chain *chain, compound *waiting, uint
 
 static bool take_chains(compiler *compiler, bool is_relative) {
     mocra_html_selector *selector = compiler->selector;
-    // The chains of one list lie together, behind those that are nested in them.
+    // The chains of one list are stored contiguously, after their nested chains.
     size_t room = compiler->length - compiler->at + 1;
     chain *chains = new_array(room, sizeof(*chains));
     compound *waiting = new_array(room, sizeof(*waiting));
@@ -500,7 +501,7 @@ static bool take_chains(compiler *compiler, bool is_relative) {
         is_right = take_chain(compiler, &chains[count], waiting, &compounds, is_relative);
         if (!is_right) break;
         chains[count].compounds_start = selector->compounds_count;
-        // The rightmost first; each says how it lies to the next one, which is on its left.
+        // Store the rightmost compound first. Each combinator refers to the next entry, on its left.
         while (compounds > 0) selector->compounds[selector->compounds_count++] = waiting[--compounds];
         const compound *rightmost = &selector->compounds[chains[count].compounds_start];
         if (rightmost->tests_start < rightmost->tests_end)

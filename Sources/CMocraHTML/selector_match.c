@@ -1,4 +1,4 @@
-// Which elements of a tree a selector means. See selector.h.
+// Matches selectors against a tree. See selector.h.
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 // Less than a second's work.
 static const uint64_t STEPS_MAX = 50 * 1000 * 1000;
 
-// What a search knows of its tree
+// Search state
 
 void mocra_html_search_init(mocra_html_search *search, const mocra_html_tree *tree) {
     *search = (mocra_html_search){
@@ -67,8 +67,8 @@ static uint32_t previous_element(mocra_html_search *search, uint32_t node) {
     return node;
 }
 
-// The last element that was numbered, by parent and name. Comparing each with all before it would take
-// forever where there are many.
+// The hash slot for the last numbered sibling with this child's name. Without the table, numbering would be
+// quadratic.
 static uint32_t *find_last(mocra_html_search *search, uint32_t *table, uint32_t slots, uint32_t child) {
     const mocra_html_tree *tree = search->tree;
     const mocra_html_node *node = &tree->nodes[child];
@@ -77,8 +77,7 @@ static uint32_t *find_last(mocra_html_search *search, uint32_t *table, uint32_t 
         for (uint32_t at = node->content.start; at < node->content.end; at++)
             hash = (hash ^ lower(tree->data[at])) * 0x01000193u;
     uint32_t slot = (hash ^ hash >> 15) * 0x2c1b3c6du & (slots - 1);
-    // A slot of another name or parent is passed by; there are more of them than nodes. Names can be chosen
-    // so that they all meet in one.
+    // Linear probing ends because slots outnumber nodes. It spends steps, since a page can force collisions.
     while (table[slot] != 0 &&
            (tree->nodes[table[slot]].parent != node->parent || !have_one_name(tree, table[slot], child)) &&
            spend(search, 1 + (node->content.end - node->content.start) / 8))
@@ -114,7 +113,7 @@ static uint32_t *number(mocra_html_search *search, bool is_of_name, bool is_from
         }
     }
     free(last);
-    // Half of it would be wrong for later searches.
+    // Do not cache a partial numbering, which would be wrong for later searches.
     if (!search->is_failed) return places;
     free(places);
     return NULL;
@@ -174,7 +173,7 @@ static bool passes_value(const test *test, const uint8_t *value, size_t length, 
     default:
         return true;
     }
-    // In any case, of a word or a part: whatever begins here.
+    // Case-insensitive ~= and *=: try every offset.
     for (size_t at = 0; wanted_length > 0 && at + wanted_length <= length; at++) {
         if (!equals(value + at, wanted, wanted_length, true)) continue;
         if (test->kind == TEST_PART) return true;
@@ -190,7 +189,7 @@ static bool passes_attribute(mocra_html_search *search, const mocra_html_selecto
     mocra_html_range range = search->tree->nodes[node].attributes;
     size_t length;
     const char *name = selector->texts + test->name.start;
-    // One tag can stand for any number of elements that are opened again.
+    // Charge for the attributes' length, since many reopened elements can share one long tag.
     if (!spend(search, (range.end - range.start) / 4)) return false;
     if (test->kind == TEST_CLASS || test->kind == TEST_ID) {
         bool is_class = test->kind == TEST_CLASS;
@@ -216,7 +215,7 @@ static bool passes_place(const test *test, uint32_t place) {
 
 static bool is_empty(const mocra_html_tree *tree, uint32_t node) {
     const mocra_html_node *item = &tree->nodes[node];
-    // What is in a template is a document of its own.
+    // A template's content is a separate document, so the template counts as empty.
     return item->first_child == 0 ||
            (item->element == MOCRA_HTML_TEMPLATE && item->space == MOCRA_HTML_SPACE_HTML);
 }
@@ -384,7 +383,8 @@ static bool is_compound(mocra_html_search *search, const mocra_html_selector *se
 
 // Chains
 
-// How far a failure reaches: what another neighbour cannot mend, another ancestor may.
+// A failure says what may still match: another sibling or ancestor (FAILS_HERE), only another ancestor
+// (FAILS_WITH_NEIGHBOURS), or nothing (FAILS).
 typedef enum outcome { MATCHES, FAILS_HERE, FAILS_WITH_NEIGHBOURS, FAILS } outcome;
 
 static outcome fits_left(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
@@ -408,9 +408,9 @@ static outcome fits_earlier(mocra_html_search *search, const mocra_html_selector
     return (outcome)result;
 }
 
-// Whether what is left of a compound fits around an element that is that compound. A loose combinator tries
-// the nearest element first. Where a failure further out does not depend on which one was chosen, the others
-// are not tried: so the work is bounded by ancestors and neighbours, not by their combinations.
+// Matches the rest of the chain, given that `node` matches `compound`. The descendant and "~" combinators try
+// the nearest element first, and stop at a failure that no other choice could fix. The work is thus bounded
+// by the number of ancestors and siblings, not by their combinations.
 static outcome fits_left(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
                          uint32_t compound, uint32_t end) {
     const mocra_html_tree *tree = search->tree;
@@ -446,8 +446,8 @@ static bool matches_any(mocra_html_search *search, const mocra_html_selector *se
     return false;
 }
 
-// Whether one of the alternatives may select a node, by what is seen at once. Without branches: elements and
-// texts alternate in ways that no processor foretells.
+// A cheap prefilter on node type and element name. It is branchless, because the CPU cannot predict how
+// elements and text nodes alternate.
 static inline bool may_select(const mocra_html_tree *tree, const chain *chain, uint32_t node) {
     const mocra_html_node *item = &tree->nodes[node];
     bool wants_text = chain->selects == MOCRA_HTML_SELECTS_TEXT;
@@ -456,7 +456,7 @@ static inline bool may_select(const mocra_html_tree *tree, const chain *chain, u
            ((chain->element == MOCRA_HTML_OTHER) | (chain->element == element));
 }
 
-// What one of the alternatives selects at a node, if it is anything.
+// Whether this alternative selects the node or its attribute. If so, fills `out`.
 static bool selects(mocra_html_search *search, const mocra_html_selector *selector, uint32_t root,
                     uint32_t node, uint32_t alternative, mocra_html_match *out) {
     const mocra_html_tree *tree = search->tree;
@@ -474,13 +474,13 @@ static bool selects(mocra_html_search *search, const mocra_html_selector *select
         return false;
     *out = (mocra_html_match){.node = node, .alternative = alternative, .selects = chain->selects};
     if (chain->selects != MOCRA_HTML_SELECTS_ATTRIBUTE) return true;
-    // Elements that were opened again have the same attributes, of any length.
+    // Charge for the attributes' length, since many reopened elements can share one long tag.
     return spend(search, (item->attributes.end - item->attributes.start) / 4) &&
            mocra_html_tree_attribute(tree, node, selector->texts + chain->attribute.start,
                                      chain->attribute.length, &out->value);
 }
 
-// Whether an alternative further left has given the same.
+// Whether an earlier alternative has already produced this match.
 static bool is_repeated(mocra_html_search *search, const mocra_html_selector *selector, uint32_t root,
                         const mocra_html_match *match) {
     mocra_html_match other;
@@ -491,10 +491,10 @@ static bool is_repeated(mocra_html_search *search, const mocra_html_selector *se
     return false;
 }
 
-// The node behind this one, within `root`, where `end` is the number behind all that is in an ordered tree.
+// The next node within `root`. In an ordered tree, `end` is the first index after the root's subtree.
 static inline uint32_t next_node(const mocra_html_tree *tree, uint32_t node, uint32_t root, uint32_t end) {
     const mocra_html_node *item = &tree->nodes[node];
-    // What is in a template is no part of the page.
+    // A template's content is not part of the page.
     if (item->element == MOCRA_HTML_TEMPLATE && node != root && item->space == MOCRA_HTML_SPACE_HTML)
         return mocra_html_tree_skip(tree, node, root);
     if (!tree->is_ordered) return mocra_html_tree_next(tree, node, root);

@@ -1,4 +1,4 @@
-// What a token means within tables: sections 13.2.6.4.9 to 15. See builder.h.
+// The table insertion modes: sections 13.2.6.4.9 to 15. See builder.h.
 #include "builder.h"
 #include "bytes.h"
 
@@ -9,7 +9,7 @@ static bool is_end(const mocra_html_token *token) {
     return token->kind == MOCRA_HTML_END_TAG;
 }
 
-// Ends what is open within one of these, or the template or document that all is in.
+// Pops elements until the current one is one of these, a template or the root.
 static void clear_to(builder *builder, mocra_html_element one, mocra_html_element two,
                      mocra_html_element three) {
     while (builder->depth > 1 && !builder_is_current(builder, one) && !builder_is_current(builder, two) &&
@@ -30,13 +30,13 @@ static void clear_to_row(builder *builder) {
     clear_to(builder, MOCRA_HTML_TR, MOCRA_HTML_TR, MOCRA_HTML_TR);
 }
 
-// What a table may not have goes before it.
+// Foster parenting: content that is misplaced in a table is inserted before the table.
 static bool foster(builder *builder, mocra_html_token *token, mocra_html_element element) {
     insertion_mode mode = builder->mode;
     builder->fosters = true;
     bool again = builder_in_body(builder, token, element);
     builder->fosters = false;
-    // A mode that changed has seen to the token, and one that did not would come here again.
+    // Reprocess the token only if the mode has changed, or it would come back here forever.
     return again && builder->mode != mode;
 }
 
@@ -139,7 +139,7 @@ bool builder_in_table(builder *builder, mocra_html_token *token, mocra_html_elem
     }
 }
 
-// Whether a start tag belongs to the table around, so that what is open within it ends.
+// Whether this is the start tag of a table part, which closes an open cell or caption.
 static bool is_table_start(const mocra_html_token *token, mocra_html_element element) {
     if (!is_start(token)) return false;
     return element == MOCRA_HTML_CAPTION || element == MOCRA_HTML_COL || element == MOCRA_HTML_COLGROUP ||
@@ -206,7 +206,7 @@ bool builder_in_columns(builder *builder, mocra_html_token *token, mocra_html_el
     return !(is_end(token) && element == MOCRA_HTML_COLGROUP);
 }
 
-// Ends the part of the table that is open, so that the table sees the token.
+// Closes the open tbody, thead or tfoot, and returns to the "in table" mode.
 static bool end_table_body(builder *builder) {
     if (!builder_is_in_scope(builder, MOCRA_HTML_TBODY, TABLE_SCOPE) &&
         !builder_is_in_scope(builder, MOCRA_HTML_THEAD, TABLE_SCOPE) &&

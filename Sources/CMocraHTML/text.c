@@ -31,7 +31,7 @@ static bool is_plain(uint8_t byte, mocra_html_form form) {
 }
 
 #if defined(__SSE2__)
-// Whether 16 bytes have one that is special in some form.
+// Whether these 16 bytes contain "&", CR or NUL.
 static inline bool has_special(const uint8_t *data) {
     __m128i block = _mm_loadu_si128((const __m128i *)data);
     __m128i special =
@@ -40,7 +40,7 @@ static inline bool has_special(const uint8_t *data) {
 }
 #endif
 
-// The first byte from `at` on that does not mean itself, or `length`.
+// The offset of the first byte from `at` on that may need decoding, or `length`.
 static size_t plain_end(const uint8_t *data, size_t at, size_t length, mocra_html_form form) {
 #if defined(__SSE2__)
     // Which special bytes count in this form is decided byte by byte.
@@ -103,7 +103,7 @@ static size_t put(uint8_t *out, uint32_t code) {
     return 4;
 }
 
-// Section 13.2.5.80. The C1 controls are those of windows-1252, where it has something else.
+// Maps a numeric reference to its code point (section 13.2.5.80). C1 controls are read as windows-1252.
 static uint32_t numbered(uint32_t code) {
     static const uint16_t controls[32] = {
         0x20ac, 0x81,   0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021, 0x02c6, 0x2030, 0x0160,
@@ -118,7 +118,7 @@ static unsigned digit_value(uint8_t byte) {
     return is(byte, DIGIT) ? byte - '0' : lower(byte) - 'a' + 10u;
 }
 
-// Reads "#…" behind an ampersand; gives how many bytes it takes, 0 if there is no digit.
+// Decodes "#…" after an ampersand. Returns the bytes consumed, or 0 if there is no digit.
 static size_t take_number(const uint8_t *data, size_t length, uint8_t *out, size_t *written) {
     size_t at = 1;
     unsigned base = 10;
@@ -139,8 +139,8 @@ static size_t take_number(const uint8_t *data, size_t length, uint8_t *out, size
     return at;
 }
 
-// The first reference of `low` up to `high` whose byte at `depth` is not below `byte`. All share what is
-// before.
+// The first reference in [low, high) whose byte at `depth` is at least `byte`. All names in the range share
+// their first `depth` bytes.
 static size_t lower_bound(size_t low, size_t high, size_t depth, unsigned byte) {
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -153,7 +153,7 @@ static size_t lower_bound(size_t low, size_t high, size_t depth, unsigned byte) 
     return low;
 }
 
-// Reads the longest name behind an ampersand; gives how many bytes it takes, 0 if there is none.
+// Decodes the longest named reference after an ampersand. Returns the bytes consumed, or 0 for none.
 static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form, uint8_t *out,
                         size_t *written) {
     // Escaped markup needs no search.
@@ -169,12 +169,12 @@ static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form
     size_t high = MOCRA_HTML_REFERENCES;
     size_t matched = 0;
     const mocra_html_reference *found = NULL;
-    // A NUL ends the names of the table, and belongs to none.
+    // Stop at a NUL, which would match the terminator of a name in the table.
     for (size_t depth = 0; depth < length && data[depth] != '\0'; depth++) {
         low = lower_bound(low, high, depth, data[depth]);
         high = lower_bound(low, high, depth, data[depth] + 1u);
         if (low == high) break;
-        // The shortest of those that are left is the first of them.
+        // A name that ends here sorts first in the remaining range.
         const mocra_html_reference *first = &mocra_html_references[low];
         if (mocra_html_reference_names[first->name + depth + 1] == '\0') {
             found = first;
@@ -191,7 +191,7 @@ static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form
     return matched;
 }
 
-// Reads what stands behind an ampersand; gives how many bytes it takes, 0 if the ampersand means itself.
+// Decodes the reference after an ampersand. Returns the bytes consumed, or 0 for a literal ampersand.
 static size_t take_reference(const uint8_t *data, size_t length, mocra_html_form form, uint8_t *out,
                              size_t *written) {
     if (length == 0) return 0;
@@ -225,7 +225,7 @@ size_t mocra_html_text_decode(const uint8_t *data, size_t length, mocra_html_for
             written += put(out + written, REPLACEMENT);
             break;
         case '\r':
-            // With a line feed behind it, it is one line end.
+            // CR becomes LF, and CRLF becomes a single LF.
             if (at == length || data[at] != '\n') out[written++] = '\n';
             break;
         default:
@@ -249,7 +249,7 @@ static size_t space_length(const uint8_t *data, size_t length) {
     return space ? 3 : 0;
 }
 
-// Copies blocks of ASCII words with one space between them, as nearly all text is; gives how far it came.
+// The fast path: copies 16-byte blocks of ASCII words separated by single spaces. Returns the new offset.
 static size_t copy_words(const uint8_t *data, size_t at, size_t length, uint8_t *out, size_t *written,
                          bool *gap) {
 #if defined(__SSE2__)
@@ -277,7 +277,7 @@ size_t mocra_html_text_collapse(const uint8_t *data, size_t length, uint8_t *out
     size_t at = 0;
     while (at < length) {
         at = copy_words(data, at, length, out, &written, gap);
-        // Up to the next word, since what stopped the blocks lies in this one or behind it.
+        // Process the block that stopped the fast path one character at a time.
         for (size_t end = at + 16; at < length && at < end;) {
             size_t space = space_length(data + at, length - at);
             if (space > 0) {
@@ -295,8 +295,7 @@ size_t mocra_html_text_collapse(const uint8_t *data, size_t length, uint8_t *out
     return written;
 }
 
-// Its first letter is sought sixteen bytes at a time, and the second beside it: few pairs of letters are
-// those.
+// Scans 16 positions at a time for "ch", which is rare enough to compare each hit in full.
 bool mocra_html_text_mentions_charset(const uint8_t *data, size_t length) {
     static const char word[] = "charset";
     const size_t size = sizeof(word) - 1;

@@ -1,5 +1,5 @@
-// The states of the tokenizer; see mocra_html_tokenizer.h. A construct is read from its first byte to its
-// last in one go, so that the states within it are places in a function. Comments name the Standard's.
+// The tokenizer; see mocra_html_tokenizer.h. Each construct is read in one call, so most of the HTML
+// Standard's states are just positions in a function. Section numbers refer to that standard.
 #include "mocra_html_tokenizer.h"
 
 #include <string.h>
@@ -78,7 +78,7 @@ bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, 
 
 // Tags
 
-// Reads the tag whose name begins at `name`; false if the document ends in it, which leaves nothing of it.
+// Reads the tag whose name begins at `name`. Returns false, dropping the tag, if the input ends inside it.
 static bool take_tag(mocra_html_tokenizer *tokenizer, uint32_t name, mocra_html_kind kind,
                      mocra_html_token *out) {
     const uint8_t *data = tokenizer->data;
@@ -127,8 +127,7 @@ static void take_bogus_comment(mocra_html_tokenizer *tokenizer, uint32_t start, 
     give_comment(tokenizer, out, start, end, end < tokenizer->length ? end + 1 : end);
 }
 
-// Sections 13.2.5.43 to 51: up to "-->" or "--!>". The two dashes of "<!--" may be those of "-->", not those
-// of
+// Sections 13.2.5.43 to 51: up to "-->" or "--!>". The dashes of "<!--" may overlap with "-->", but not with
 // "--!>".
 static void take_comment(mocra_html_tokenizer *tokenizer, uint32_t start, mocra_html_token *out) {
     const uint8_t *data = tokenizer->data;
@@ -143,7 +142,7 @@ static void take_comment(mocra_html_tokenizer *tokenizer, uint32_t start, mocra_
             return;
         }
     }
-    // What may have begun the end is not part of it.
+    // The comment is unterminated. Drop a partial closing delimiter from its data.
     uint32_t end = length;
     if (end - start >= 3 && data[end - 1] == '!' && data[end - 2] == '-' && data[end - 3] == '-')
         end -= 3;
@@ -173,7 +172,7 @@ static bool is_quote(const mocra_html_tokenizer *tokenizer, uint32_t at) {
     return at < tokenizer->length && (tokenizer->data[at] == '"' || tokenizer->data[at] == '\'');
 }
 
-// Sections 13.2.5.56 to 67: what stands behind the name, which says whether the type forces quirks.
+// Reads the identifiers after the name (sections 13.2.5.56 to 67). Returns whether to force quirks mode.
 static bool take_identifiers(mocra_html_tokenizer *tokenizer, uint32_t *at, mocra_html_token *out) {
     const uint8_t *data = tokenizer->data;
     uint32_t length = tokenizer->length;
@@ -224,7 +223,7 @@ static bool opens_markup(const mocra_html_tokenizer *tokenizer, uint32_t at) {
     return is(next, LETTER) || next == '!' || next == '?' || (next == '/' && left > 2);
 }
 
-// Reads what "<" at the tokenizer's place begins; false if that is no token.
+// Reads the markup at the current "<". Returns false if it yields no token.
 static bool take_markup(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
     uint32_t at = tokenizer->at;
     const uint8_t *next = tokenizer->data + at + 1;
@@ -304,7 +303,7 @@ static uint32_t script_end(const mocra_html_tokenizer *tokenizer) {
         uint8_t byte = data[at];
         if (byte == '<') {
             if (!twice && ends_text(tokenizer, at)) return at;
-            // The name that changes the state: without a slash into the second escape, with one out of it.
+            // In escaped text "<script" enters the double-escaped state, and "</script" leaves it.
             uint32_t start = at + 1 + (twice && at + 1 < length && data[at + 1] == '/');
             if (start > at + 1 || !twice) {
                 if (length - start > NAME_LENGTH && equals_lower(data + start, name, NAME_LENGTH) &&

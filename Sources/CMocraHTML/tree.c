@@ -9,7 +9,7 @@
 
 // A new node, or 0 when there is no room for one.
 static uint32_t add(mocra_html_tree *tree) {
-    // Not again once it failed: a part in the middle would be missing.
+    // Add nothing after a failure, so that the tree is truncated and has no gaps.
     if (tree->is_cut) return 0;
     if (tree->count == tree->capacity) {
         uint32_t capacity = tree->capacity * 2 < tree->count_max ? tree->capacity * 2 : tree->count_max;
@@ -25,7 +25,8 @@ static uint32_t add(mocra_html_tree *tree) {
     return tree->count++;
 }
 
-// Whether a new last child of `parent` is the last node of all. Each node is left behind once.
+// Whether appending the new node to `parent` preserves document order. Amortized O(1), since the walks pass
+// each node once.
 static bool is_last(const mocra_html_tree *tree, uint32_t parent) {
     uint32_t node = tree->count - 2;
     while (node != parent && node != 0) node = tree->nodes[node].parent;
@@ -36,7 +37,7 @@ __attribute__((always_inline)) static inline void link_node(mocra_html_tree *tre
                                                             uint32_t parent, uint32_t sibling) {
     mocra_html_node *nodes = tree->nodes;
     mocra_html_node *node = &nodes[number];
-    // Where the sibling has been taken out meanwhile, the place above it counts.
+    // If the sibling has been detached, append to `parent` instead.
     if (sibling != 0 && nodes[sibling].parent == 0 && nodes[0].first_child != sibling) sibling = 0;
     if (sibling != 0) parent = nodes[sibling].parent;
     node->parent = parent;
@@ -124,7 +125,7 @@ void html_tree_add_attributes(mocra_html_tree *tree, uint32_t node, mocra_html_r
 }
 
 static int init_empty(mocra_html_tree *tree, const uint8_t *data, size_t length) {
-    // A node for each 32 bytes is what pages have, more or less.
+    // Typical pages have about one node per 32 bytes.
     uint32_t count_max = (uint32_t)(length < UINT32_MAX ? length / 2 : UINT32_MAX / 2) + 4096;
     uint32_t capacity = (uint32_t)(length < UINT32_MAX ? length / 32 : 0) + 64;
     *tree = (mocra_html_tree){

@@ -1,4 +1,4 @@
-// Short names as numbers, so that they are compared at once. Knows no names.
+// Packs short names into integers, so that one instruction compares them.
 #ifndef MOCRA_WORDS_H
 #define MOCRA_WORDS_H
 

@@ -503,7 +503,7 @@ static void on_received(mocra_loop *loop, connection *item, const mocra_driver_e
 void connection_pause(mocra_loop *loop, connection *item, bool pauses) {
     item->is_paused = pauses;
     if (item->machine.state == MOCRA_CONNECTION_CLOSING) return;
-    // Cancelled or not, the end of this receive finds out whether another is wanted.
+    // If a receive is still being cancelled, its completion decides whether to re-arm.
     if (!wants_input(item) && item->receiving)
         mocra_driver_cancel(loop->driver, owner_of(item), MOCRA_OPERATION_RECEIVE);
     else if (wants_input(item) && !item->receiving && !item->starved)

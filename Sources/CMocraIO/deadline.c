@@ -71,7 +71,7 @@ static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
 }
 
 void fetch_deadline(mocra_loop *loop, fetch *item) {
-    // A stream that never became one; see http2_submit.
+    // The stream could not be submitted; see fail_later in http2.c.
     if (item->state == FETCH_ACTIVE && item->stream == 0 && item->stream_error != MOCRA_OK &&
         connection_at(loop, item->connection)->http2 != NULL) {
         fetch_end(loop, item, MOCRA_EVENT_FAILED, item->stream_error);

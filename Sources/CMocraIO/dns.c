@@ -1,7 +1,6 @@
-// The resolver; see dns.h. A name that is not known is a look-up: two questions, for IPv4 and IPv6 addresses,
-// and those who wait for it. Look-ups beyond what may be under way wait in queues by zone (the last two
-// labels of the name), which take turns and have a limit each, so that a zone whose servers never answer
-// keeps no other from being asked.
+// The resolver; see dns.h. A cache miss starts a look-up, which has an A query, an AAAA query and a list of
+// waiters. Look-ups beyond the concurrency limit are queued by zone (the name's last two labels). Zones are
+// served round-robin and each has its own limit, so an unresponsive zone cannot block the others.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +11,7 @@
 #include "mocra_timers.h"
 
 #define ZONE_LOOKUPS_MAX (LOOKUPS_MAX / 4)
-// Places that only checks of the servers may take, so that a check never waits for silent names.
+// Look-up slots reserved for health checks, so that a check never waits behind unresponsive names.
 #define CHECK_PLACES 4u
 #define CHECK_LABEL_BYTES 14u
 #define TIMEOUT_MS 2000u
@@ -206,7 +205,7 @@ static void start(mocra_resolver *resolver, lookup *item, uint64_t now) {
 }
 
 void lookup_start_queued(mocra_resolver *resolver, uint64_t now) {
-    // A place has two queries, so the client has room for it.
+    // The client holds two queries per look-up slot, so a free slot guarantees capacity.
     while (resolver->checks.queue.first != NULL && resolver->places_free > 0)
         start(resolver, resolver->checks.queue.first, now);
     while (resolver->ready_first != NULL) {
@@ -335,8 +334,8 @@ const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const ui
     return search->count > 0 && needs_dns(resolver, host, length, port, now) ? search : NULL;
 }
 
-// Makes `waiter` wait for a lookup of the name, which it shares with others. MOCRA_OK with *out filled if
-// that has half of its answer.
+// Adds `waiter` to the name's shared lookup, creating it if needed. Returns MOCRA_OK with *out filled if one
+// family's addresses are already available.
 static int join(mocra_resolver *resolver, const char *name, size_t length, bool is_check, uint32_t waiter,
                 uint64_t now, mocra_addresses *out) {
     uint64_t hash = hash_name(resolver, name, length);
@@ -377,7 +376,7 @@ int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t l
 uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter) {
     const lookup *item = waiter < resolver->waiters_capacity ? resolver->waiters[waiter].owner : NULL;
     if (item == NULL) return 0;
-    // Behind its own zone's look-ups it waits for that zone's servers, and not for the window.
+    // A look-up that only its zone's limit holds back is not delayed by the window.
     if (item->place == MOCRA_NONE) return item->zone->ready ? MOCRA_NEVER : 0;
     return item->held_until;
 }

@@ -32,19 +32,19 @@ void mocra_resolver_destroy(mocra_resolver *resolver);
 // selects among the overrides. The returned addresses have no port.
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
-// Tests the DNS servers, past the window, with a random name that no cache can hold. The name is a sibling of
-// `host`, or with `is_top_level` a name in its top-level domain. Results as above; ARGUMENT if `host`
-// resolves without DNS.
+// Tests the DNS servers with a random name that no cache can hold, bypassing the window. The name is a
+// sibling of `host`, or with `is_top_level` a name in its top-level domain. Results are as above, or ARGUMENT
+// if `host` resolves without DNS.
 int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                          bool is_top_level, uint32_t waiter, uint64_t now, mocra_addresses *out);
 bool mocra_resolver_has_waiter(const mocra_resolver *resolver, uint32_t waiter);
-// Until when the window kept `waiter`'s look-up from starting: MOCRA_NEVER while it does, 0 if it never did.
+// When the window let `waiter`'s look-up start: MOCRA_NEVER if it is still held, 0 if it was not delayed.
 uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter);
 const dns_shared *mocra_resolver_shared(const mocra_resolver *resolver);
 // The search list to apply to a host. NULL if the list is empty or the host resolves without DNS.
 const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
                                               uint16_t port, uint64_t now);
-// Of names that are neither addresses nor this machine's own: how many the cache had, and how many not.
+// The DNS cache's hits and misses. IP literals and locally resolved names are not counted.
 void mocra_resolver_counts(const mocra_resolver *resolver, uint64_t *hits, uint64_t *misses);
 // `waiter` is not called any more. No effect if it does not wait.
 void mocra_resolver_cancel(mocra_resolver *resolver, uint32_t waiter);

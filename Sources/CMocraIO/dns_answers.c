@@ -1,4 +1,4 @@
-// What DNS answers mean for a lookup: when its waiters are told, and how long the cache keeps the result.
+// Handles DNS results: when to notify a lookup's waiters, and how long to cache the result.
 #include <string.h>
 
 #include "dns_private.h"
@@ -28,7 +28,7 @@ static int conclude(const lookup *item, uint64_t *lifetime_ns) {
     for (int family = V4; family <= V6; family++) {
         if (item->questions[family] != QUESTION_ANSWERED) continue;
         if (has_failed(item, family)) error = item->errors[family];
-        // That the other family has no addresses does not shorten the life of this one's.
+        // A negative result for one family does not shorten the TTL of the other's addresses.
         bool counts = has_any ? has[family] : item->errors[family] == MOCRA_ERR_DNS_NAME;
         if (counts && item->ttl_s[family] < ttl_s) ttl_s = item->ttl_s[family];
     }
@@ -44,7 +44,7 @@ static void end_delay(mocra_resolver *resolver, lookup *item) {
     item->delay_ends = 0;
 }
 
-// Gives the waiters one family's addresses. They stay, to get the other's.
+// Notifies the waiters of one family's addresses. They remain registered for the other's.
 static void tell_half(mocra_resolver *resolver, lookup *item, uint64_t now, mocra_resolved resolved,
                       void *context) {
     end_delay(resolver, item);

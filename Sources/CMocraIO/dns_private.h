@@ -66,7 +66,7 @@ struct zone {
     lookup_list queue;
     uint32_t lookups;  // queued or under way
     uint32_t under_way;
-    bool ready;  // in the list of zones that have a turn
+    bool ready;  // in the round-robin list of ready zones
 };
 
 struct mocra_resolver {
@@ -108,9 +108,9 @@ static inline void list_remove(lookup_list *list, lookup *item) {
 // Later requests for the name no longer find this lookup.
 void lookup_unlink(mocra_resolver *resolver, lookup *item);
 void lookup_free(mocra_resolver *resolver, lookup *item);
-// Starts queued lookups, zone by zone in turn, as far as the limits allow.
+// Starts queued lookups, round-robin across zones, as far as the limits allow.
 void lookup_start_queued(mocra_resolver *resolver, uint64_t now);
-// Stops or resumes the retries of its queries, by whether anybody needs their answers.
+// Enables retries only for those of the lookup's queries whose results are still needed.
 void lookup_update_retries(mocra_resolver *resolver, lookup *item);
 // Adds a waiter that has been in a list before, so that it needs no memory.
 void lookup_link_waiter(mocra_resolver *resolver, lookup *item, uint32_t waiter, bool is_late);

@@ -227,7 +227,7 @@ void dns_client_reread_servers(dns_client *client) {
     if (mocra_dns_servers_equal(&servers, &client->servers)) return;
     close_channels(client);
     client->servers = servers;
-    // Without memory, the servers that have a channel remain.
+    // If allocation fails, only the servers whose channels opened are used.
     (void)open_channels(client);
     for (uint32_t index = client->returned.first; index != MOCRA_NONE; index = client->queries[index].next) {
         query *item = &client->queries[index];
@@ -303,7 +303,7 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *da
     query *item = context;
     dns_client *client = item->client;
     client->channels[item->server].waiting--;
-    // c-ares's own verdict counts only where there is no message to read.
+    // Use c-ares's status only if there is no response to parse.
     item->error = data != NULL && size > 0 ? mocra_dns_answer_parse(data, (size_t)size, item->name,
                                                                     item->length, item->type, &item->answer)
                                            : translate(status);

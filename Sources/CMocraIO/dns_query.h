@@ -29,13 +29,13 @@ void dns_client_destroy(dns_client *client);
 // Switches to the servers that /etc/resolv.conf names now, unless the client was given its own. Queries in
 // flight start again there.
 void dns_client_reread_servers(dns_client *client);
-// Whether the window that the process's loops share leaves this one `count` more queries. A loop without
-// any in flight may always send, so a loop that is refused will be woken by its own queries.
+// Whether the process-wide window lets this loop send `count` more queries. A loop with none in flight may
+// always send, so a loop that is refused will be woken by its own queries.
 bool dns_client_may_send(const dns_client *client, uint32_t count);
 // Lives as long as the client.
 const dns_shared *dns_client_shared(const dns_client *client);
-// Asks; fewer than DNS_QUERIES_MAX may be in flight. The result comes with dns_client_take, and bears the
-// tag. Returns a number for dns_client_abandon, valid until then.
+// Sends a query. Fewer than DNS_QUERIES_MAX must be in flight. dns_client_take returns the result with `tag`.
+// Returns an ID for dns_client_abandon, which is valid until the result is taken.
 uint32_t dns_client_ask(dns_client *client, uint32_t tag, const char *name, size_t length, uint16_t type,
                         uint64_t now);
 // Marks a query as having no waiters, so that it is not retried. `abandoned` false undoes that.

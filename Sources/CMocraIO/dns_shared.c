@@ -7,7 +7,8 @@
 
 #include "mocra_dns_window.h"
 
-// A reduction for this much loss shows that timeouts say little about their names, for this many timeouts.
+// After a window reduction for loss above LOSS_OF_OVERLOAD, the servers count as overloaded for
+// OVERLOAD_TIMEOUTS timeout periods. A timeout then says little about the name itself.
 #define LOSS_OF_OVERLOAD 0.3
 #define OVERLOAD_TIMEOUTS 4u
 

@@ -1,4 +1,4 @@
-// What this machine says of names and routes: its hosts file, search list and usable address families.
+// The system's resolver configuration: hosts file, search list and usable address families.
 #ifndef MOCRA_DNS_SYSTEM_H
 #define MOCRA_DNS_SYSTEM_H
 
@@ -13,7 +13,7 @@ void dns_system_destroy(dns_system *system);
 // Looks up a name (as mocra_dns_name writes it) in the hosts file, ordered by dns_system_order. The file is
 // reloaded when it changes. If that fails, the old entries stay.
 bool dns_system_find(dns_system *system, const char *name, size_t length, uint64_t now, mocra_addresses *out);
-// Reads the search list again if resolv.conf has changed, and says so. It looks at most once a second.
+// Reloads the search list and returns true if resolv.conf has changed. Checks at most once a second.
 bool dns_system_reread_resolv_conf(dns_system *system, uint64_t now);
 const mocra_dns_search *dns_system_search(const dns_system *system);
 // Whether addresses of the family are worth asking for.

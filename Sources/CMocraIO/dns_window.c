@@ -11,7 +11,7 @@
 // The window grows below the first level of loss, and shrinks above the second.
 #define LOSS_LOW 0.04
 #define LOSS_HIGH 0.12
-// Independent loss cannot give more second answers than first ones. More show an interruption.
+// Random loss cannot yield more answers on second attempts than on first ones. More indicate an outage.
 #define LOSS_OF_INTERRUPTION 1.5
 // Loss this high hardly falls with one reduction, so only the smallest window can show that it is steady.
 #define LOSS_SATURATED 0.45

@@ -170,7 +170,8 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
         fetch_finish(loop, item, result);
         return;
     }
-    // A check must not wait for the fetches that it is to judge, and an upgraded connection has no end.
+    // A health check must not queue behind the fetches that it diagnoses, and an upgraded connection would
+    // hold its slot indefinitely.
     bool is_exempt = loop->window.path == NULL || item->check != MOCRA_CHECK_NONE || item->upgrades;
     if (is_exempt || window_enter(loop, item)) fetch_launch(loop, item);
 }
@@ -275,7 +276,7 @@ void fetch_acquire(mocra_loop *loop, fetch *item) {
     uint32_t origin;
     mocra_pool_decision decision;
     int result = mocra_pool_origin(loop->pool, key, proxy_pool_key(item, key), &origin);
-    // What one origin may have says nothing about a proxy that serves them all.
+    // A forward proxy's connections serve all origins, so the per-origin limit does not apply.
     if (result == MOCRA_OK && proxy_is_forward(item))
         mocra_pool_set_limit(loop->pool, origin, loop->options.connections_max);
     if (result == MOCRA_OK)

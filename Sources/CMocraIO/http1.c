@@ -203,7 +203,7 @@ static void content_length_read(const uint8_t *data, mocra_span value, facts *fa
         facts->length = length;
         facts->lengths++;
     }
-    // A comma that nothing follows.
+    // A trailing comma is invalid.
     facts->length_bad = facts->length_bad || data[value.offset - 1] == ',';
 }
 

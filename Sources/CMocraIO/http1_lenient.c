@@ -78,7 +78,7 @@ bool http1_lenient_field(const uint8_t *data, size_t *at, size_t end, mocra_head
     size_t from = start + name_length;
     while (from < to && is_blank(data[from])) from++;
     if (name_length == 0 || from == to || data[from++] != ':') return false;
-    // Such a cookie could not be sent back.
+    // Ignore a cookie with control characters, which could not be sent back.
     if (name_length == strlen(cookie) && strncasecmp((const char *)data + start, cookie, name_length) == 0 &&
         has_control(data, from, to))
         return false;

@@ -24,12 +24,12 @@ struct http2_session {
     connection *item;
     uint32_t streams_first;  // fetches
     uint32_t streams;
-    uint32_t buffer;      // that the bytes being received lie in
-    uint64_t idle_bytes;  // since something of use came
-    uint64_t late_bytes;  // of content that may still come for streams that we have reset
+    uint32_t buffer;      // the buffer that holds the input being parsed
+    uint64_t idle_bytes;  // received since the last head or content
+    uint64_t late_bytes;  // content that may still arrive for streams that we have reset
     uint64_t pinged_ns;   // 0 before the first PING
-    uint32_t served;      // answers that came whole
-    bool is_retired;      // takes no more streams: GOAWAY, or out of numbers
+    uint32_t served;      // completed responses
+    bool is_retired;      // takes no more streams: GOAWAY, or stream IDs exhausted
     bool is_rejected;     // the server sent GOAWAY with a protocol error
     int fault;            // why the session must end, found inside a callback
 };

@@ -49,7 +49,7 @@ void liveness_stream_ends(mocra_loop *loop, connection *carrier, const fetch *ow
     uint64_t since = owner->response.requested_ns;
     if (owner->phase == PHASE_IDLE) since = error == MOCRA_ERR_IDLE_TIMEOUT ? loop->now - owner->idle_ns : 0;
     if (!is_silent_since(carrier, since)) return;
-    // A caller may cancel at any time, so only a PING can tell then.
+    // A cancellation can come at any time, so it shows a dead connection only if a PING is unanswered.
     bool is_unanswered =
         is_silent_since(carrier, session->pinged_ns) && loop->now >= session->pinged_ns + PATIENCE_NS / 4;
     if (error != MOCRA_ERR_CANCELLED || is_unanswered)

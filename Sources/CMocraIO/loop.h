@@ -103,10 +103,10 @@ typedef struct fetch {
     bool repeatable;
     bool retried;  // retried after a stale connection; the next one must be new and is the last
     bool notify_requested;
-    bool is_noted;    // in the list of fetches whose request is on its way
-    bool copying;     // the body goes to memory of its own
+    bool is_noted;    // listed for a MOCRA_REQUESTED notification
+    bool copying;     // the body is copied out of the receive buffers
     bool http2;       // may go over HTTP/2
-    bool downgraded;  // would have, but its origin failed over HTTP/2
+    bool downgraded;  // uses HTTP/1.1 because its origin failed over HTTP/2
     bool idempotent;
     bool uses_search;     // the search domains apply to its host
     bool search_failed;   // a DNS server failed for one of the candidate names
@@ -157,9 +157,8 @@ typedef struct fetch {
     uint64_t body_limit;  // for this response: body_bytes_max, or less for media
     uint64_t min_bytes_per_s;
     uint64_t paused_at;
-    uint64_t paused_ns;  // total time paused, which does not count toward the minimum rate
-    uint64_t
-        slow_deadline;  // when the answer is too slow unless more of it comes; MOCRA_NEVER without a minimum
+    uint64_t paused_ns;      // total time paused, which does not count toward the minimum rate
+    uint64_t slow_deadline;  // when the body falls below the minimum rate; MOCRA_NEVER without a minimum
     // The window.
     bool has_place;
     uint8_t idle_extensions;
@@ -236,9 +235,9 @@ struct connection {
     bool is_dirty;   // listed as having HTTP/2 frames to send
     uint32_t next_dirty;
     http2_session *http2;   // NULL unless multiplexed
-    uint32_t tls_chatter;   // ciphertext that reading made, not asked for by a request
+    uint32_t tls_chatter;   // ciphertext that reads have generated, such as key updates
     uint8_t place;          // in the race of its fetch, while connecting
-    uint32_t uses_left;     // answers that it may still bring
+    uint32_t uses_left;     // responses left under the server's Keep-Alive limit
     uint32_t throttled;     // its fetches that the window has stopped; it receives nothing meanwhile
     uint32_t out_of_order;  // packets, when last inspected
     uint64_t received_ns;
@@ -343,7 +342,7 @@ struct mocra_loop {
     uint32_t notices_first;    // FIFO of streamed fetches with pending notifications
     uint32_t notices_last;
     uint64_t now;
-    bool eager_wait;   // the last wait for a batch brought nothing
+    bool eager_wait;   // the last wait returned nothing, so do not wait for a batch
     uint8_t *scratch;  // plaintext when no plaintext buffer is left
     uint64_t body_copies;
     uint64_t buffer_shortages;
@@ -387,7 +386,7 @@ static inline bool fetch_may_send(const fetch *item) {
 }
 // Ends a fetch that has not finished, for a reason from outside its connection.
 void fetch_end(mocra_loop *loop, fetch *item, uint8_t event, int error);
-// Ends a fetch that has not finished, for a fault of ours.
+// Fails an unfinished fetch with a local error.
 void fetch_fail(mocra_loop *loop, fetch *item, int error);
 void fetch_resolved(void *loop, uint32_t index, int error, const mocra_addresses *addresses);
 // Resolves the host that the fetch must connect to.
@@ -405,9 +404,9 @@ void fetch_deadline(mocra_loop *loop, fetch *item);
 
 // connection.c
 connection *connection_at(mocra_loop *loop, uint32_t index);
-// A socket for a connection to `address`. DESCRIPTORS, MEMORY, CONNECT_….
+// Opens a socket for `address`. May fail with DESCRIPTORS, MEMORY or CONNECT_….
 int connection_open_socket(const mocra_loop *loop, const mocra_address *address, int *out);
-// Begins an attempt to connect for the fetch, in a place of its race. DESCRIPTORS, MEMORY, CONNECT_….
+// Starts a connection attempt in `place` of the fetch's race. Fails like connection_open_socket.
 int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address, uint32_t place);
 void connection_assign(mocra_loop *loop, connection *item, fetch *owner);
 void connection_event(mocra_loop *loop, connection *item, mocra_connection_event event);
@@ -453,7 +452,7 @@ void http2_fallback_failed(mocra_loop *loop, const fetch *item, int error);
 // liveness.c
 // When to test the connection of a request that has just been sent; MOCRA_NEVER for a new connection.
 uint64_t liveness_test_time(const mocra_loop *loop, const fetch *item);
-// That time has come. The fetch may end.
+// Tests the connection once liveness_test_time has passed. This may end the fetch.
 void liveness_test(mocra_loop *loop, fetch *item);
 // The fetch has timed out. Fails its connection, and returns true, if a PING on it is still unanswered.
 bool liveness_gives_up(mocra_loop *loop, fetch *item);
@@ -508,10 +507,10 @@ void connection_pause(mocra_loop *loop, connection *item, bool pauses);
 int race_start(mocra_loop *loop, uint32_t origin, fetch *item);
 // Starts the next attempt when its timer fires.
 void race_tick(mocra_loop *loop, fetch *item);
-// The lookup that had given the fetch half of its addresses is complete.
+// Updates the race when a lookup that had returned only one address family completes.
 void race_update_addresses(mocra_loop *loop, fetch *item, const mocra_addresses *all);
 void race_failed(mocra_loop *loop, connection *attempt, int error);
-// The attempt connected: it becomes the fetch's connection, the others end. MEMORY.
+// Makes the connected attempt the fetch's connection, and ends the others. May fail with MEMORY.
 int race_won(mocra_loop *loop, connection *attempt);
 // Ends every attempt and the fetch.
 void race_stop(mocra_loop *loop, fetch *item, int error);
@@ -524,7 +523,7 @@ void race_retry_descriptors(mocra_loop *loop);
 uint64_t race_next_retry(const mocra_loop *loop);
 
 // proxy.c
-// Copies the proxy of a fetch that is being started. ARGUMENT, MEMORY, ADDRESS_BLOCKED.
+// Copies a starting fetch's proxy options. May fail with ARGUMENT, MEMORY or ADDRESS_BLOCKED.
 int proxy_take(mocra_loop *loop, fetch *item, const mocra_proxy_options *options);
 void proxy_forget(fetch *item);
 // The key of the fetch in the pool; returns its length.

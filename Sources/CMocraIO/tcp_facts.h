@@ -14,7 +14,7 @@ typedef struct tcp_facts {
     uint64_t round_trip_ns;
 } tcp_facts;
 
-// All zero if the kernel does not tell.
+// All zero if TCP_INFO cannot be read.
 tcp_facts tcp_facts_read(int fd);
 
 #endif

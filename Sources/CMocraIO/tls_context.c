@@ -29,7 +29,7 @@ static X509_STORE *system_store;
 
 static const char debian_bundle[] = "/etc/ssl/certs/ca-certificates.crt";
 
-// The archive's OpenSSL looks for the system's bundle under the name that Debian does not have.
+// Whether this OpenSSL, as in the release archive, defaults to a CA bundle path that Debian lacks.
 static bool misses_debian_bundle(void) {
     return secure_getenv(X509_get_default_cert_file_env()) == NULL &&
            strcmp(X509_get_default_cert_file(), "/etc/ssl/cert.pem") == 0;
@@ -199,7 +199,7 @@ static int configure(mocra_tls_context *context, const mocra_tls_options *option
     // The context starts with the MinProtocol of openssl.cnf, which may be stricter than ours.
     long minimum = options->min_version >= TLS1_3_VERSION ? TLS1_3_VERSION : TLS1_2_VERSION;
     if (SSL_CTX_get_min_proto_version(openssl) < minimum) SSL_CTX_set_min_proto_version(openssl, minimum);
-    // A library without one of them keeps its own order.
+    // If OpenSSL rejects this list, its default order stays.
     (void)SSL_CTX_set_ciphersuites(openssl, suites);
     SSL_CTX_set_session_cache_mode(openssl, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
     SSL_CTX_sess_set_new_cb(openssl, tls_session_came);

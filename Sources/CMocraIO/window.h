@@ -87,17 +87,17 @@ void window_sample(mocra_loop *loop);
 bool window_enter(mocra_loop *loop, fetch *item);
 // The fetch is over, or was cancelled in the queue.
 void window_leave(mocra_loop *loop, fetch *item, int error);
-// The fetch's response is gone.
+// Releases the memory reserved for the fetch's body, once its response is discarded.
 void window_free_memory(fetch *item);
 // More of the body has arrived. Stops the transfer if bandwidth or memory is used up.
 void window_body_grew(mocra_loop *loop, fetch *item);
 // Ends the wait of a throttled transfer.
 void window_unthrottle(mocra_loop *loop, fetch *item);
-// Postpones a deadline that has passed through our own doing. Returns whether it has.
+// Extends a deadline that expired because of our own load or throttling. Returns whether it did.
 bool window_extends(mocra_loop *loop, fetch *item);
-// Starts and resumes what now fits.
+// Starts queued fetches and resumes throttled ones, as far as the limits allow.
 void window_continue(mocra_loop *loop);
-// When to sample or continue again; MOCRA_NEVER if that is not a matter of time.
+// When to sample or continue next; MOCRA_NEVER if no timer is needed.
 uint64_t window_next(const mocra_loop *loop);
 
 #endif

@@ -11,7 +11,7 @@
 #define TRANSFERS_MIN 8.0
 // Transfers beyond this multiple of their target are too many.
 #define TRANSFERS_SLACK 1.5
-// Either shows that the link is full.
+// A queueing delay or a share of lossy transfers this high means that the link is full.
 #define QUEUE_NS 25000000u
 #define LOSSY_SHARE 0.15
 
@@ -68,13 +68,13 @@ static double share_of(const mocra_window_ratio *ratio) {
     return ratio->whole > 0 ? ratio->part / ratio->whole : 0;
 }
 
-// The part in units of what `threshold` allows, less two standard deviations, so that chance is no signal.
+// The part relative to what `threshold` allows, less two standard deviations to discount random noise.
 static double level_of(const mocra_window_ratio *ratio, double threshold) {
     double allowed = threshold * ratio->whole;
     return ratio->part < 2.5 ? 0 : (ratio->part - 2 * sqrt(allowed * (1 - threshold))) / allowed;
 }
 
-// A queue that stands delays even the fastest of several handshakes.
+// A standing queue delays even the fastest of several handshakes.
 static void measure_queue(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
     if (now >= window->queue_measured_ns + 3 * SECOND_NS) window->queue_ns = 0;
     uint32_t count = sample->connects - sample->connects_late;
@@ -150,7 +150,7 @@ static void note_limit(mocra_window *window, mocra_window_limit limit, uint64_t 
     window->limited_ns = now;
 }
 
-// What is measured from now on shows the effect of this reduction.
+// Reduces the window and resets the ratios, so that they measure only the effect of this reduction.
 static void cut_to(mocra_window *window, double size, uint64_t now) {
     window->size = fmin(window->size, size);
     window->cut_ns = now;
@@ -254,7 +254,7 @@ static void try_more_transfers(mocra_window *window, uint64_t now) {
     window->trial_ns = now + TRIAL_NS;
 }
 
-// Slow after the load was close to a limit, and faster the longer ago that is.
+// Grows the window slowly just after the load was near a limit, and faster as that time recedes.
 static void grow(mocra_window *window, const reading *read, const mocra_window_sample *sample, uint64_t now) {
     double quiet = seconds(now - window->near_ns);
     if (now < window->scarce_ns && window->size >= window->ceiling) {

@@ -7,7 +7,8 @@
 #include "window.h"
 
 #define SECOND_NS 1000000000ull
-// An older witness may have gone for reasons of its own. This also ends the probes of a path that stays down.
+// A witness is a host that recently accepted a connection. An older one may have gone down by itself. The
+// expiry also ends the probing of a path that stays down.
 #define WITNESS_NS (30 * SECOND_NS)
 #define PAUSE_NS (2 * SECOND_NS)
 #define UNANSWERED_SHARE 0.2
@@ -49,7 +50,7 @@ static void open_probes(window_prober *prober, const mocra_loop *loop) {
         if (seen_ns != 0 && loop->now < seen_ns + WITNESS_NS)
             chosen[count++] = &prober->witnesses[place].address;
     }
-    // One or two servers may have stopped, or banned the crawler.
+    // One or two witnesses prove nothing: they may have stopped, or banned the crawler.
     if (count < PROBES) {
         prober->is_blocked = false;
         return;

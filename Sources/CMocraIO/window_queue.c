@@ -6,16 +6,16 @@
 #define POLL_NS 10000000u
 // How far the received bytes may be ahead of the cap.
 #define DEBT_NS 100000000u
-// A fetch with a smaller limit, as for robots.txt, says nothing about the size of pages.
+// A fetch with a smaller body limit, as for robots.txt, is left out of the body size estimate.
 #define PAGE_LIMIT_BYTES (1u << 20)
 #define ESTIMATE_BYTES_MIN (32u << 10)
-// On a full link, a transfer gets more time while it brings this much per extension.
+// On a full link, a transfer's timeout is extended if it receives this many bytes per extension.
 #define PROGRESS_BYTES 4096u
 #define EXTENSION_NS 10000000000ull
 #define TOTAL_TIMEOUTS_MAX 20u
 #define IDLE_EXTENSIONS_MAX 2u
 
-// For the bodies of all loops of the process, from a fetch's start to the release of its response.
+// The memory reserved for bodies in all loops, from a fetch's start to the release of its response.
 static _Atomic uint64_t reserved_bytes;
 
 static void append(mocra_loop *loop, fetch_list *list, fetch *item) {
@@ -66,7 +66,7 @@ static void set_flag(bool *flag, _Atomic uint32_t *count, bool value) {
     *count += value ? 1u : UINT32_MAX;
 }
 
-// A loop that has an equal share leaves a free place to one that has not.
+// Takes a window slot. A loop that already has its fair share yields to any loop that is starved.
 static bool take_place(window_share *own) {
     window_path *path = own->path;
     uint32_t size = path->size;
@@ -85,7 +85,7 @@ static bool admit(mocra_loop *loop, fetch *item) {
     window_share *own = &loop->window;
     uint64_t bytes = item->body_bytes_max < own->body_estimate ? item->body_bytes_max : own->body_estimate;
     if (item->lookup_only) bytes = 0;
-    // A loop on which nothing else runs may exceed the budget, so that every wait ends.
+    // A loop with nothing in flight may exceed the memory budget, which guarantees progress.
     if (is_over_cap(loop) || (own->in_flight > 0 && !has_memory(loop, bytes))) {
         set_flag(&own->is_starved, &own->path->starved_loops, false);
         return false;
@@ -142,7 +142,7 @@ void window_body_grew(mocra_loop *loop, fetch *item) {
     // A decoder may collect its input, and expand it only at the end.
     uint64_t held = response->body_bytes > response->wire_bytes ? response->body_bytes : response->wire_bytes;
     uint64_t declared = item->parsed.framing == MOCRA_FRAMING_LENGTH ? item->parsed.content_length : 0;
-    // Whoever reads a stream writes at least the rest of it somewhere else.
+    // A stream's reader stores the excess elsewhere, so count at most the loop's body limit.
     uint64_t limit = item->streams_body ? loop->options.body_bytes_max : item->body_limit;
     if (held > limit) held = limit;
     if (declared > limit) declared = limit;
@@ -167,12 +167,12 @@ void window_leave(mocra_loop *loop, fetch *item, int error) {
         if (error != MOCRA_OK && item->paused_ns >= EXTENSION_NS / 2) own->path->troubled_ns = loop->now;
         uint64_t size = item->response.body_bytes;
         if (item->streams_body && size > loop->options.body_bytes_max) size = loop->options.body_bytes_max;
-        // Until its release, the response holds what it has and not what it was expected to have.
+        // Replace the estimate with the actual size, which stays reserved until the response is released.
         window_free_memory(item);
         if (error == MOCRA_OK) reserve(item, size);
         if (error == MOCRA_OK && !item->lookup_only && item->body_bytes_max >= PAGE_LIMIT_BYTES) {
             if (size < ESTIMATE_BYTES_MIN) size = ESTIMATE_BYTES_MIN;
-            // It rises faster than it falls.
+            // The estimate rises faster than it falls.
             uint64_t weight = size > own->body_estimate ? 4 : 32;
             own->body_estimate = (own->body_estimate * (weight - 1) + size) / weight;
         }
@@ -187,7 +187,7 @@ void window_leave(mocra_loop *loop, fetch *item, int error) {
 
 // Deadlines
 
-// Giving up a transfer that is slow because of our other transfers would waste what it has received.
+// Extends the timeout of a transfer that our other transfers slow down, so that its bytes are not wasted.
 static bool extends_transfer(const mocra_loop *loop, fetch *item) {
     const window_path *path = loop->window.path;
     const mocra_response *response = &item->response;
@@ -250,7 +250,7 @@ static void resume_transfers(mocra_loop *loop) {
         reserve(item, item->wanted_bytes);
         window_unthrottle(loop, item);
         if (!item->is_paused) fetch_set_phase(loop, item, PHASE_IDLE);
-        // What it reads is paid for before the next one resumes.
+        // Under a bandwidth cap, resume one transfer per turn, so that its bytes are counted first.
         if (own->path->bytes_per_s > 0) return;
     }
 }
@@ -258,7 +258,7 @@ static void resume_transfers(mocra_loop *loop) {
 void window_continue(mocra_loop *loop) {
     window_share *own = &loop->window;
     resume_transfers(loop);
-    // Memory goes to the bodies that have begun.
+    // Transfers in progress get memory before queued fetches do.
     if (own->throttled.count > 0 && fetch_at(loop, own->throttled.first)->wanted_bytes > 0) return;
     while (own->queued.count > 0) {
         fetch *item = fetch_at(loop, own->queued.first);

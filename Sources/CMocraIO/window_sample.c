@@ -78,7 +78,7 @@ void window_sample(mocra_loop *loop) {
             uint64_t due = item->phase_deadline - item->connect_ns + SYN_TIMEOUT_NS;
             if (due > own->sampled_ns && due <= loop->now) own->unanswered++;
         }
-        // One that waits for memory takes nothing from the link.
+        // A transfer that waits for memory uses no bandwidth.
         if (item->state != FETCH_ACTIVE || !item->has_place || !is_transfer(item) || item->wanted_bytes > 0)
             continue;
         transfers++;

@@ -21,7 +21,7 @@ struct mocra_script_scan {
     size_t capacity;
 };
 
-// A value that is not converted leaves its brackets balanced; a broken one does not.
+// NOT_LITERAL leaves the brackets balanced, so conversion can continue. BROKEN does not.
 typedef enum outcome { CONVERTED, NOT_LITERAL, BROKEN } outcome;
 
 static void *allocated(void *pointer) {
@@ -74,7 +74,7 @@ static uint64_t take_digits(const uint8_t **at, const uint8_t *end, unsigned bas
     return value;
 }
 
-// `at` is behind the backslash. ECMAScript, section 12.9.4.
+// `at` points just after the backslash. ECMAScript, section 12.9.4.
 static const uint8_t *put_escape(mocra_script_scan *scan, const uint8_t *at, const uint8_t *end) {
     uint8_t byte = *at++;
     if (byte == 'u' && at < end && *at == '{') {
@@ -214,7 +214,7 @@ static outcome convert_object(mocra_script_scan *scan, unsigned depth) {
     return CONVERTED;
 }
 
-// Moves behind the closing parenthesis of a call.
+// Advances past the closing parenthesis of a call.
 static outcome end_call(mocra_script_scan *scan, outcome outcome) {
     if (outcome == BROKEN) return BROKEN;
     if (take(scan, ')')) return outcome;
@@ -233,7 +233,7 @@ static size_t percent_decode(uint8_t *text, size_t length) {
     return count;
 }
 
-// Behind "JSON.parse(".
+// Converts the argument that follows "JSON.parse(".
 static outcome convert_parse_call(mocra_script_scan *scan, unsigned depth) {
     bool is_encoded = script_is_word(scan->tokens.current, "decodeURIComponent") && take(scan, TOKEN_WORD) &&
                       take(scan, '(');
@@ -297,7 +297,7 @@ static bool is_name(const mocra_script_scan *scan, script_token token) {
            (start == 0 || (token.kind == TOKEN_WORD && token.text[start - 1] == '.'));
 }
 
-// Moves behind `NAME =`, `["NAME"] =`, `NAME:`, `NAME(` or `NAME ||`.
+// Advances past `NAME =`, `["NAME"] =`, `NAME:`, `NAME(` or `NAME ||`.
 static bool seek_named(mocra_script_scan *scan) {
     while (!take(scan, TOKEN_END)) {
         script_tokens_advance(&scan->tokens);
@@ -321,7 +321,7 @@ static bool seek_any(mocra_script_scan *scan) {
     return false;
 }
 
-// A string or number may be only the first operand of an expression.
+// Whether `next` ends the value. If not, the string or number was just an expression's first operand.
 static bool ends_value(script_token next) {
     if (next.kind == TOKEN_WORD) return next.text[0] != '.';
     return next.kind == TOKEN_END || (next.kind < TOKEN_END && strchr(";,})", next.kind) != NULL);

@@ -37,7 +37,7 @@ static int spawn(pid_t *process, const char *command, const posix_spawn_file_act
     posix_spawnattr_setsigmask(&attributes, &signals);
     sigfillset(&signals);
     posix_spawnattr_setsigdefault(&attributes, &signals);
-    // Its own process group keeps Ctrl-C from it, so that a crawl can finish the pages in flight.
+    // A separate process group shields the converter from Ctrl-C, so a crawl can finish its pages in flight.
     posix_spawnattr_setflags(&attributes,
                              POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP);
     error = posix_spawnp(process, arguments[0], actions, &attributes, arguments, environment);
@@ -45,7 +45,7 @@ static int spawn(pid_t *process, const char *command, const posix_spawn_file_act
     return error;
 }
 
-// A limit that is lower already stays.
+// Lowers a resource limit, but never raises it.
 static int lower_limit(pid_t process, enum __rlimit_resource resource, uint64_t value) {
     struct rlimit limit;
     if (prlimit(process, resource, NULL, &limit) != 0) return errno;

@@ -62,7 +62,7 @@ static value_type best_type(size_t *counts) {
 }
 
 static void decide_type(column *column, tally *tally) {
-    // An empty list says little beside lists of objects, however many there are.
+    // If objects and nested lists outnumber plain lists, count the empty lists as JSON too.
     if (tally->values[TYPE_JSON] > tally->lists) {
         tally->values[TYPE_JSON] += tally->empty_lists;
     } else {

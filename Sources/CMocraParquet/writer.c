@@ -136,7 +136,8 @@ static int decide_schema(mocra_parquet *writer) {
     if (table->is_decided) return 0;
     slice lines = buffer_slice(&writer->sample);
     if (lines.length < writer->limits.sample_bytes) mocra_parquet_put_schema(table, &table->declared_schema);
-    // The row of another value looks like that of an object with the field `_item`, so it cannot be undone.
+    // A line that is not an object is stored like an object with the field `_item`. Its row cannot be turned
+    // back into that line, so the schema becomes final.
     if (!mocra_parquet_infer_schema(table, lines)) buffer_free(&table->declared_schema);
     writer->measured_bytes = writer->sample_rows = 0;
     int result = 0;

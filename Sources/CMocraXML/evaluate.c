@@ -4,7 +4,7 @@
 
 #include "expression.h"
 
-// In steps, of which one is a visit to a node.
+// Costs in steps, where one step is a visit to a node.
 enum { CALL_COST = 4, BYTES_PER_STEP = 16 };
 
 static bool is_constant(const expression *expression) {
@@ -159,7 +159,7 @@ static double calculate(operation operation, double left, double right) {
     return operation == OP_DIVIDE ? left / right : fmod(left, right);
 }
 
-// Of a number, or of a Boolean as 0 or 1.
+// Evaluates a numeric expression, or a Boolean one as 0 or 1.
 static double compute_number(evaluator *evaluator, expression *expression, focus focus) {
     struct expression *first = expression->operands;
     switch (expression->operation) {

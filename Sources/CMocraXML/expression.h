@@ -22,7 +22,7 @@ typedef struct entry {
     uint32_t parent;
     // The previous sibling, or 0.
     uint32_t previous;
-    // The entry behind this one's attributes and descendants.
+    // The first entry after this one's attributes and descendants.
     uint32_t end;
     uint8_t type;
 } entry;
@@ -82,7 +82,7 @@ typedef struct step {
     expression *positional;
     // How many nodes of the axis can matter.
     uint32_t limit;
-    // Only nodes count from which the following steps select something.
+    // A node matches only if the following steps select something from it.
     bool needs_rest;
     // The last evaluation, because the rows of a table reach the same ancestors.
     node_set *last_input;
@@ -137,7 +137,7 @@ struct expression {
     xmlXPathFunction function;
     bool uses_node;
     bool uses_position;
-    // An expression that uses neither is evaluated once, and has its value here like a literal.
+    // An expression that uses neither the context node nor its position is evaluated once and cached here.
     bool has_value;
     double number;
     xmlChar *string;

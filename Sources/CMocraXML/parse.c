@@ -4,7 +4,7 @@
 
 #include "expression.h"
 
-// Of nested expressions, and of operators in a row: evaluation recurses through both.
+// The limit covers both nesting and chains of operators, because evaluation recurses through both.
 enum { DEPTH_MAX = 200, DEPTH_PER_NESTING = 5 };
 
 typedef struct parser {
@@ -19,7 +19,7 @@ static const char *const AXES[] = {
     "following", "preceding-sibling", "preceding", "parent",     "ancestor",           "ancestor-or-self",
 };
 
-// By ascending precedence. Of two with the same start the longer comes first.
+// Operators by ascending precedence. Each comes before any operator that is a prefix of it.
 static const struct {
     const char *text;
     unsigned precedence;
@@ -114,7 +114,7 @@ static const xmlChar *interned(parser *parser, size_t length) {
     return xml_allocated(name);
 }
 
-// What the user of a node-set needs of it
+// Early termination of paths
 
 static bool is_sideways(const step *step) {
     return step->axis >= AXIS_FOLLOWING_SIBLING && step->axis <= AXIS_PRECEDING;
@@ -290,7 +290,7 @@ static expression *parse_literal(parser *parser, bool is_number) {
     return literal;
 }
 
-// NULL at a location path.
+// Returns NULL if a location path comes next.
 static expression *parse_primary(parser *parser) {
     if (take(parser, "(")) {
         expression *inner = parse_expression(parser);

@@ -14,7 +14,7 @@
 // The limit of one evaluation is about a second's work, plus some passes over the tree. All evaluations on a
 // tree together may take a few times that.
 enum { STEPS_MAX = 20 * 1000 * 1000, STEPS_PER_NODE = 64, TREE_STEPS_FACTOR = 3, TREE_STEPS_PER_NODE = 1024 };
-// What the caller spends on each result.
+// The steps charged for the caller's handling of each result.
 enum { RESULT_STEPS = 4 };
 enum { PARSED_MAX = 128, STACK_CAPACITY = 16 };
 
@@ -24,7 +24,7 @@ typedef const xmlError reported_error;
 typedef xmlError reported_error;
 #endif
 
-// An expression with what it has learned about the tree. A module evaluates the same ones for every row.
+// A parsed expression with its caches for this tree. A module evaluates the same ones for every row.
 typedef struct parsed {
     char *text;
     bool wants_first;
@@ -329,7 +329,7 @@ static mocra_xml_status evaluate(mocra_xml_tree *tree, expression *expression, u
 
 static mocra_xml_status evaluate_in_libxml2(mocra_xml_tree *tree, const char *text, uint32_t node) {
     xmlResetError(&tree->context->lastError);
-    // A limit of 0 is none.
+    // Add one, because libxml2 treats 0 as unlimited.
     tree->context->opLimit = tree->evaluator.steps_left + 1;
     tree->context->opCount = 0;
     tree->result = xmlXPathNodeEval(tree->nodes[node], (const xmlChar *)text, tree->context);

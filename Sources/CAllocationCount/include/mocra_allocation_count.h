@@ -1,7 +1,6 @@
-// Counts the heap allocations of the process and of each thread, for mocra-bench and for gates in tests.
-// Knows nothing of what is measured, and never belongs into a library that others embed: it takes malloc's
-// place in every program that links it. Works with Swift's library linked dynamically and statically; a fully
-// static executable (glibc's own archive) does not link with it, as malloc is then defined twice.
+// Counts heap allocations per process and per thread, for mocra-bench and allocation tests. It replaces
+// malloc in every program that links it, so it must never be part of a library that others embed. It works
+// with a dynamic or static Swift runtime, but not with a static glibc, where malloc would be defined twice.
 #ifndef MOCRA_ALLOCATION_COUNT_H
 #define MOCRA_ALLOCATION_COUNT_H
 
@@ -12,12 +11,12 @@
 // where the C library is not glibc.
 bool mocra_allocation_count_available(void);
 
-// Calls since the process started, in all threads, to malloc, calloc, realloc, aligned_alloc, posix_memalign
-// and memalign (so also to Swift's allocations and C++'s operator new). 0 where nothing is counted.
-// The difference of two readings is exact once the threads that allocate are at rest.
+// The calls to malloc, calloc, realloc, aligned_alloc, posix_memalign and memalign in all threads since the
+// process started. These include Swift's allocations and C++'s operator new. 0 if counting is unavailable.
+// The difference of two readings is exact if no other thread is allocating during either.
 uint64_t mocra_allocation_count(void);
 
-// The same of the calling thread alone: exact while other threads allocate. 0 where nothing is counted.
+// The count for the calling thread, exact even while other threads allocate. 0 if counting is unavailable.
 uint64_t mocra_allocation_count_thread(void);
 
 #endif

@@ -37,7 +37,8 @@ typedef enum __attribute__((enum_extensibility(closed))) mocra_client_option {
     mocra_client_option_database,
     // The table, routing key, topic or stream.
     mocra_client_option_target,
-    // If set, an item replaces the row with its id, and an item without JSON deletes it. Those come first.
+    // If set, an item replaces the row with its id, and one without JSON deletes it. Deletions must come
+    // first in a batch.
     mocra_client_option_upsert,
     mocra_client_option_exchange,
 } mocra_client_option;

@@ -8,7 +8,7 @@
 #define MOCRA_CONTENT_OUTPUT_BYTES_BASE 1048576
 #define MOCRA_CONTENT_OUTPUT_GROWTH_MAX 8
 
-// A longer label is no icon's.
+// Longer text is not treated as an icon's label.
 #define MOCRA_CONTENT_LABEL_BYTES_MAX 200
 
 typedef enum mocra_content_format {

@@ -1,20 +1,19 @@
-// The elements that HTML has rules for, and which rules: HTML Standard, sections 13.2.4.2, 13.2.4.3 and
-// 13.2.6. Knows no tokens.
+// The elements that have special parsing rules: HTML Standard, sections 13.2.4.2, 13.2.4.3 and 13.2.6.
 #ifndef MOCRA_HTML_ELEMENTS_H
 #define MOCRA_HTML_ELEMENTS_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-// What holds for an element.
+// An element's parsing categories.
 typedef enum mocra_html_trait {
-    MOCRA_HTML_SPECIAL = 1 << 0,       // ends the search for what an end tag ends
-    MOCRA_HTML_FORMATTING = 1 << 1,    // is opened again in what follows
+    MOCRA_HTML_SPECIAL = 1 << 0,       // stops the search for an end tag's open element
+    MOCRA_HTML_FORMATTING = 1 << 1,    // is reopened after an implicit close
     MOCRA_HTML_EMPTY = 1 << 2,         // has no content, and no end tag
     MOCRA_HTML_BREAKS_OUT = 1 << 3,    // ends SVG and MathML
-    MOCRA_HTML_BOUNDS_SCOPE = 1 << 4,  // what is outside is out of the reach of tags within
-    MOCRA_HTML_BLOCK = 1 << 5,         // ends a paragraph when it begins
-    MOCRA_HTML_ENDS_IMPLIED = 1 << 6,  // ends by itself where its parent does
+    MOCRA_HTML_BOUNDS_SCOPE = 1 << 4,  // ends the search for an element in scope
+    MOCRA_HTML_BLOCK = 1 << 5,         // its start tag closes an open paragraph
+    MOCRA_HTML_ENDS_IMPLIED = 1 << 6,  // has an implied end tag
     MOCRA_HTML_HEADING = 1 << 7,
     MOCRA_HTML_TABLE_PART = 1 << 8,  // has no text of its own
 } mocra_html_trait;
@@ -140,7 +139,7 @@ typedef enum mocra_html_trait {
     X(WBR, MOCRA_HTML_SPECIAL | MOCRA_HTML_EMPTY, 'w', 'b', 'r')                                            \
     X(XMP, MOCRA_HTML_SPECIAL, 'x', 'm', 'p')
 
-// X(NAME, traits, name): longer ones.
+// X(NAME, traits, name): names of more than eight bytes.
 #define MOCRA_HTML_LONG_ELEMENTS(X)                                                            \
     X(ANNOTATION_XML, 0, "annotation-xml")                                                     \
     X(BLOCKQUOTE, MOCRA_HTML_SPECIAL | MOCRA_HTML_BREAKS_OUT | MOCRA_HTML_BLOCK, "blockquote") \
@@ -157,13 +156,13 @@ typedef enum mocra_html_element {
         MOCRA_HTML_ELEMENTS_END,
 } mocra_html_element;
 
-// By element, a bit for each trait.
+// Each element's mocra_html_trait bits.
 extern const uint16_t mocra_html_traits[MOCRA_HTML_ELEMENTS_END];
 
-// The element of a tag's name, in any case.
+// Looks up an element by its case-insensitive tag name. MOCRA_HTML_OTHER if the name is unknown.
 mocra_html_element mocra_html_element_named(const uint8_t *name, size_t length);
 
-// The bits of its traits, for those who cannot read the array.
+// The element's trait bits, for Swift, which cannot subscript the C array.
 static inline uint16_t mocra_html_element_traits(mocra_html_element element) {
     return mocra_html_traits[element];
 }

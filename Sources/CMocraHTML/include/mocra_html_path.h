@@ -1,4 +1,4 @@
-// Tells the links that resolve without a URL parser.
+// Detects links that can be resolved without a URL parser.
 #ifndef MOCRA_HTML_PATH_H
 #define MOCRA_HTML_PATH_H
 

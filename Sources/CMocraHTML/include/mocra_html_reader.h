@@ -1,13 +1,12 @@
-// Tokens as a document's parser would see them: start tags choose how the text behind them is read, and SVG
-// and MathML are told from HTML. Knows which elements need that and which refer to other pages; builds no
-// tree.
+// Tokenizes HTML without building a tree. Like a full parser, it switches the tokenizer's state after start
+// tags such as <script>, and tracks foreign content (SVG and MathML). It also finds link attributes.
 #ifndef MOCRA_HTML_READER_H
 #define MOCRA_HTML_READER_H
 
 #include "mocra_html_elements.h"
 #include "mocra_html_tokenizer.h"
 
-// Names that are told apart within one SVG or MathML.
+// The maximum number of distinct tag names tracked in one foreign context.
 enum { MOCRA_HTML_NAMES_MAX = 24 };
 
 // SVG or MathML within HTML, or HTML again within one of them.
@@ -15,9 +14,9 @@ typedef struct mocra_html_context {
     mocra_html_element element;
     uint32_t depth;  // elements of that name that are open
     bool is_foreign;
-    bool is_entered;  // a start tag stood in it
+    bool is_entered;  // a start tag has been seen inside it
     uint32_t opened_count;
-    uint32_t opened[MOCRA_HTML_NAMES_MAX];  // hashes of the names that start tags in it had
+    uint32_t opened[MOCRA_HTML_NAMES_MAX];  // hashes of the start tag names seen inside it
 } mocra_html_context;
 
 enum { MOCRA_HTML_CONTEXTS_MAX = 32 };
@@ -26,7 +25,7 @@ typedef struct mocra_html_reader {
     mocra_html_tokenizer tokenizer;
     // Set by the caller for XHTML: any tag may close itself, and there are CDATA sections anywhere.
     bool is_xml;
-    // Open templates, whose content is no part of the page (section 4.12.3).
+    // The number of open templates, whose content is not part of the page (section 4.12.3).
     uint32_t templates;
     uint32_t contexts_count;
     mocra_html_context contexts[MOCRA_HTML_CONTEXTS_MAX];
@@ -35,8 +34,8 @@ typedef struct mocra_html_reader {
 // As mocra_html_tokenizer_init.
 void mocra_html_reader_init(mocra_html_reader *reader, const uint8_t *data, size_t length);
 
-// The next token and, of a tag, its element; `is_foreign` where that is one of SVG or MathML. No tree is
-// built: where tags are nested wrongly, what is foreign is a good guess.
+// Reads the next token and, for a tag, its element. Sets `is_foreign` for SVG and MathML. Without a tree,
+// `is_foreign` is only an estimate if tags are misnested.
 void mocra_html_reader_next(mocra_html_reader *reader, mocra_html_token *out, mocra_html_element *element,
                             bool *is_foreign);
 
@@ -53,11 +52,11 @@ typedef enum mocra_html_link_attribute {
 } mocra_html_link_attribute;
 
 typedef struct mocra_html_link_attributes {
-    uint32_t present;  // a bit for each that is there
+    uint32_t present;  // a bit for each attribute found
     mocra_html_range values[MOCRA_HTML_LINK_ATTRIBUTES];
 } mocra_html_link_attributes;
 
-// Finds them in a tag; of two with one name the first counts.
+// Finds the link attributes of a tag. The first duplicate wins.
 void mocra_html_link_attributes_find(const uint8_t *data, mocra_html_range attributes,
                                      mocra_html_link_attributes *out);
 

@@ -1,5 +1,5 @@
-// What the bytes of a token mean: character references, line ends, NUL and the case of names.
-// HTML Standard, sections 13.2.3.5 and 13.2.5.72 to 80. Knows no tokens.
+// Decodes a token's text: character references, newlines, NUL and the case of names. HTML Standard, sections
+// 13.2.3.5 and 13.2.5.72 to 80.
 #ifndef MOCRA_HTML_TEXT_H
 #define MOCRA_HTML_TEXT_H
 
@@ -8,39 +8,38 @@
 #include <stdint.h>
 
 typedef enum mocra_html_form {
-    // A text read as data: references, and NUL as it is.
+    // Ordinary text. Character references are decoded, and NUL is preserved.
     MOCRA_HTML_FORM_DATA = 0,
-    // Of a title or textarea: references.
+    // The text of a title or textarea. Character references are decoded.
     MOCRA_HTML_FORM_RCDATA,
     // Scripts, styles, comments, identifiers of document types.
     MOCRA_HTML_FORM_RAW,
-    // A CDATA section: NUL as it is.
+    // A CDATA section. NUL is preserved.
     MOCRA_HTML_FORM_CDATA,
-    // References as attributes have them: "&copy=" is none.
+    // An attribute value. Character references are decoded, except unterminated ones such as "&copy=".
     MOCRA_HTML_FORM_ATTRIBUTE,
-    // Of tags, attributes and document types: letters in lower case.
+    // The name of a tag, attribute or document type. ASCII letters are lowercased.
     MOCRA_HTML_FORM_NAME,
 } mocra_html_form;
 
-// Decoding makes a text this many times as long at most.
+// The maximum ratio of decoded length to input length.
 #define MOCRA_HTML_TEXT_GROWTH_MAX 3
 
-// Whether the bytes mean themselves, so that they need no decoding.
+// Whether the bytes can be used without decoding.
 bool mocra_html_text_is_plain(const uint8_t *data, size_t length, mocra_html_form form);
 
-// Writes what the bytes mean and gives its length. `out` has room for MOCRA_HTML_TEXT_GROWTH_MAX times
-// `length`.
+// Decodes into `out` and returns the length. `out` must hold MOCRA_HTML_TEXT_GROWTH_MAX * `length` bytes.
 size_t mocra_html_text_decode(const uint8_t *data, size_t length, mocra_html_form form, uint8_t *out);
 
-// Appends a text to `written` bytes of `out`, each run of Unicode's white space as one space, and none at the
-// beginning. `*gap` says whether white space came before, and then whether it did at the end. A NUL stands
-// for nothing. Gives the new length; `out` has room for `length` and one more.
+// Appends text after the first `written` bytes of `out`, and returns the new length. It collapses each run of
+// Unicode white space to one space, and drops leading white space and NULs. `*gap` carries a pending space
+// from one call to the next. `out` needs `length` + 1 free bytes.
 size_t mocra_html_text_collapse(const uint8_t *data, size_t length, uint8_t *out, size_t written, bool *gap);
 
 // How many bytes at the start are ASCII and not NUL.
 size_t mocra_html_text_ascii_length(const uint8_t *data, size_t length);
 
-// Whether "charset" stands in the bytes, in letters of either case.
+// Whether the bytes contain "charset", ignoring case.
 bool mocra_html_text_mentions_charset(const uint8_t *data, size_t length);
 
 #endif

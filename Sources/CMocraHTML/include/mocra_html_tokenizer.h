@@ -1,6 +1,6 @@
-// A tokenizer for HTML documents that are in memory as a whole: HTML Standard, section 13.2.5.
-// Tokens are ranges of the caller's bytes; nothing is copied, nothing allocated. Knows no element's meaning:
-// which text a start tag begins is told by mocra_html_reader.h, what ranges mean by mocra_html_text.h.
+// A tokenizer for HTML documents that are entirely in memory: HTML Standard, section 13.2.5. Tokens are
+// ranges of the caller's bytes, so it neither copies nor allocates. mocra_html_reader.h switches its state
+// after start tags, and mocra_html_text.h decodes the ranges.
 #ifndef MOCRA_HTML_TOKENIZER_H
 #define MOCRA_HTML_TOKENIZER_H
 
@@ -10,13 +10,13 @@
 
 #include "mocra_html_text.h"
 
-// Of the document, end not included.
+// A half-open range of byte offsets in the document.
 typedef struct mocra_html_range {
     uint32_t start;
     uint32_t end;
 } mocra_html_range;
 
-// How the bytes at hand are read. Start tags change it by what follows them.
+// The tokenizer's state. The caller changes it after start tags such as <script> and <title>.
 typedef enum mocra_html_state {
     MOCRA_HTML_IN_DATA = 0,
     MOCRA_HTML_IN_RCDATA,
@@ -37,13 +37,13 @@ typedef enum mocra_html_kind {
 
 typedef struct mocra_html_token {
     mocra_html_kind kind;
-    // Of a text: how it is decoded.
+    // How to decode a text token.
     mocra_html_form form;
     // The text, the comment's data, or the name of the tag or document type, as written.
     mocra_html_range content;
-    // Of a tag, for mocra_html_attribute_next.
+    // A tag's attributes, for mocra_html_attribute_next.
     mocra_html_range attributes;
-    // Of a document type, where it has them.
+    // A document type's identifiers, if present.
     mocra_html_range public_id;
     mocra_html_range system_id;
     bool has_public_id;
@@ -69,17 +69,15 @@ typedef struct mocra_html_tokenizer {
     uint32_t last_name_length;
 } mocra_html_tokenizer;
 
-// Reads UTF-8 from `data` on, which has to stay as long as tokens are asked for; a document longer than 4 GiB
-// ends there.
+// `data` is UTF-8 and must outlive the tokenizer. Input beyond 4 GiB is ignored.
 void mocra_html_tokenizer_init(mocra_html_tokenizer *tokenizer, const uint8_t *data, size_t length);
 
-// The next token; MOCRA_HTML_END again and again at the end. Any bytes give tokens, in time linear in their
-// number. A tag that the document ends in is none.
+// Reads the next token. At the end, every call yields MOCRA_HTML_END. Any input is tokenized in linear time.
+// A tag that is cut off by the end of the document is dropped.
 void mocra_html_tokenizer_next(mocra_html_tokenizer *tokenizer, mocra_html_token *out);
 
-// The next attribute of a tag, false when there is none. `at` begins as the start of the tag's `attributes`
-// and `end` is their end. Of two with one name the first counts (section 13.2.5.33), which is the caller's to
-// see to.
+// Reads a tag's next attribute, or returns false. Initialize `at` and `end` from the tag's `attributes`. The
+// caller must ignore later duplicates of a name (section 13.2.5.33).
 bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out);
 
 #endif

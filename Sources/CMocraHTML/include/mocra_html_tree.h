@@ -1,5 +1,5 @@
-// A document as a tree that refers to its bytes: nodes are numbers in one array, names, attributes and texts
-// are ranges. Knows no selectors.
+// A document tree. Nodes are indices into one array, and their names, attributes and text are ranges of the
+// source bytes.
 #ifndef MOCRA_HTML_TREE_H
 #define MOCRA_HTML_TREE_H
 
@@ -14,23 +14,23 @@ typedef enum mocra_html_space {
     MOCRA_HTML_SPACE_XML,
 } mocra_html_space;
 
-// A number of 0 is no node: the document itself is nobody's child or neighbour.
+// Node 0 is the document. It is never a child or sibling, so 0 in those links means none.
 typedef struct mocra_html_node {
     uint32_t parent;
     uint32_t first_child;
     uint32_t last_child;
     uint32_t previous;
     uint32_t next;
-    // Of an element its name as written, empty where no tag stands for it; of a text the text.
+    // A text node's text, or an element's name as written. Empty for an implied element.
     mocra_html_range content;
-    // Of an element.
+    // Only for elements.
     mocra_html_range attributes;
     // A byte each: mocra_html_element, mocra_html_space, mocra_html_form of a text.
     uint8_t element;
     uint8_t space;
     uint8_t form;
     bool is_text;
-    // Of a text: it goes on from the one before it, since nothing came of the tag that stood between them.
+    // This text node continues the previous one, because the tag between them produced no node.
     bool continues;
 } mocra_html_node;
 
@@ -40,19 +40,19 @@ typedef struct mocra_html_tree {
     uint32_t count;
     uint32_t capacity;
     uint32_t count_max;
-    // Bytes of attributes that more elements may have; behind that they have none. It takes elements that are
-    // opened again and again to come there: each has the attributes of the first.
+    // The remaining budget of attribute bytes. Elements that exceed it get no attributes. Only reopened
+    // formatting elements can exhaust it, since each repeats the original's attributes.
     uint64_t attributes_left;
-    // The rest of the document is missing: memory ran out, or there were more nodes than half the bytes. Few
-    // bytes can ask for many, since what is left open is opened again and again.
+    // The tree is truncated: memory ran out, or it reached `count_max`, about one node per two bytes. A small
+    // input can produce many nodes, because unclosed formatting elements are reopened repeatedly.
     bool is_cut;
-    // Numbers follow the order of the document: no node was moved.
+    // Node indices are in document order.
     bool is_ordered;
     // XML only: tags were mismatched, left open or nested too deeply, and the parser recovered.
     bool is_malformed;
 } mocra_html_tree;
 
-// Reads UTF-8 from `data`, which has to stay as long as the tree. 0, or -ENOMEM with nothing to free.
+// Parses `data`, which is UTF-8 and must outlive the tree. Returns 0, or -ENOMEM with nothing to free.
 //
 // - is_xml: XHTML, where any tag may close itself and CDATA sections stand anywhere.
 int mocra_html_tree_init(mocra_html_tree *tree, const uint8_t *data, size_t length, bool is_xml);
@@ -65,14 +65,13 @@ mocra_html_range mocra_html_xml_root(const uint8_t *data, size_t length);
 
 void mocra_html_tree_free(mocra_html_tree *tree);
 
-// The node behind this one in the order of the document, within `root`; 0 at the end.
+// The next node in document order within `root`; 0 at the end.
 uint32_t mocra_html_tree_next(const mocra_html_tree *tree, uint32_t node, uint32_t root);
 
-// The node behind this one and all that is in it, within `root`; 0 at the end.
+// The first node after this one's subtree within `root`; 0 at the end.
 uint32_t mocra_html_tree_skip(const mocra_html_tree *tree, uint32_t node, uint32_t root);
 
-// The value of an attribute, whose name is in lower case; false where it is missing. Of two with one name the
-// first counts.
+// Finds an attribute's value, or returns false. `name` must be in lower case. The first duplicate wins.
 bool mocra_html_tree_attribute(const mocra_html_tree *tree, uint32_t node, const char *name, size_t length,
                                mocra_html_range *out);
 

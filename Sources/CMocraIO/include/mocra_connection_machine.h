@@ -17,7 +17,7 @@ typedef enum mocra_connection_state {
     MOCRA_CONNECTION_CONNECTING = 1,   // one attempt of a race; exits: CONNECTED, FAILED, EVICT
     MOCRA_CONNECTION_HANDSHAKING = 2,  // exits: HANDSHAKEN, FAILED, END, DEADLINE, CANCEL
     MOCRA_CONNECTION_REQUESTING =
-        3,  // sent or being sent, no byte of the answer yet; exits: BYTES, FAILED, END, …
+        3,  // being sent or sent, no response byte yet; exits: BYTES, FAILED, END, …
     MOCRA_CONNECTION_RESPONDING = 4,   // exits: COMPLETE, FAILED, END, DEADLINE, CANCEL
     MOCRA_CONNECTION_IDLE = 5,         // in the pool; exits: ASSIGN, BYTES, FAILED, END, EVICT
     MOCRA_CONNECTION_CLOSING = 6,      // operations are being cancelled; exits: DRAINED

@@ -35,7 +35,7 @@ typedef struct mocra_dns_window {
     uint64_t steady_ns;
 } mocra_dns_window;
 
-// `timeout_ns`: of one attempt.
+// `timeout_ns` is the timeout of one attempt.
 void mocra_dns_window_init(mocra_dns_window *window, uint64_t timeout_ns);
 // A query was sent for the first time.
 void mocra_dns_window_sent(mocra_dns_window *window, uint64_t now);

@@ -1,5 +1,5 @@
-// Scanning primitives of the HTTP/1 parser, internal to CMocraIO; in this folder so that tests can compare
-// every path on the same input. Knows bytes and character classes, not messages.
+// The HTTP/1 parser's byte scanners. They are internal, but exported so that tests can compare every
+// implementation on the same input.
 #ifndef MOCRA_HTTP1_SCAN_H
 #define MOCRA_HTTP1_SCAN_H
 

@@ -17,7 +17,7 @@
 #include "mocra_window_machine.h"
 
 #define MOCRA_REASON_BYTES 256
-// Ten years: a timeout that never expires, and that no sum of times overflows with.
+// Ten years: in effect no timeout, yet small enough that adding times cannot overflow.
 #define MOCRA_TIMEOUT_NS_MAX 315360000000000000ull
 
 typedef struct mocra_loop mocra_loop;
@@ -70,7 +70,7 @@ typedef struct mocra_proxy_options {
     uint32_t password_length;
 } mocra_proxy_options;
 
-// Tests of our own side of the network. Those of the resolver are ARGUMENT for a host that needs no DNS.
+// Health checks of the local network. The DNS checks fail with ARGUMENT for a host that needs no DNS.
 typedef enum mocra_check {
     MOCRA_CHECK_NONE = 0,
     MOCRA_CHECK_SIBLING,     // with `lookup_only`: look up a random name in the host's parent domain
@@ -93,11 +93,10 @@ typedef struct mocra_fetch_options {
     const uint8_t *host;  // name, or address (IPv6 in brackets); copied
     uint32_t host_length;
     uint16_t port;
-    bool secure;  // https
-    bool head;    // the request's method is HEAD
-    bool
-        repeatable;  // idempotent: may be sent again over another connection when a pooled one turns out dead
-    uint64_t tag;    // comes back in the completion
+    bool secure;      // https
+    bool head;        // the request's method is HEAD
+    bool repeatable;  // idempotent: may be resent on another connection if a pooled one is dead
+    uint64_t tag;     // comes back in the completion
     uint64_t total_ns;
     uint64_t connect_ns;  // for DNS, then again for connecting: all addresses, proxy and TLS
     uint64_t first_byte_ns;
@@ -238,13 +237,13 @@ typedef struct mocra_loop_statistics {
 
 // All zero for a loop without a window.
 typedef struct mocra_window_state {
-    uint32_t share;  // of the window, for each loop that has fetches
+    uint32_t share;  // each busy loop's share of the window
     mocra_window_limit limit;
     uint64_t troubled_ns;  // when our own load could last have made a fetch fail
 } mocra_window_state;
 
-// Opens a loop for the calling thread. RING_UNAVAILABLE, DESCRIPTORS, MEMORY, TLS_CA_FILE, TLS_FILE,
-// TLS_CLIENT_CERT, DNS_SETTINGS; `reason` (MOCRA_REASON_BYTES) then says why, for a person.
+// Opens a loop for the calling thread. Fails with RING_UNAVAILABLE, DESCRIPTORS, MEMORY, TLS_CA_FILE,
+// TLS_FILE, TLS_CLIENT_CERT or DNS_SETTINGS, and writes a message to `reason` (MOCRA_REASON_BYTES).
 int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char *reason);
 // Every fetch must have been released. Closes every descriptor.
 void mocra_loop_destroy(mocra_loop *loop);
@@ -263,7 +262,7 @@ uint64_t mocra_loop_busy_us(const mocra_loop *loop);
 void mocra_loop_window_state(const mocra_loop *loop, mocra_window_state *out);
 // The fetches that wait for a place in the window.
 uint32_t mocra_loop_window_queued(const mocra_loop *loop);
-// A request whose attempt at `failed_ns` got no response has succeeded since.
+// Reports that a request that got no response at `failed_ns` has succeeded on a retry.
 void mocra_loop_window_recovered(mocra_loop *loop, uint64_t failed_ns);
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out);
 // Why the loop does not use io_uring; empty if it does. Valid as long as the loop.

@@ -43,7 +43,7 @@ typedef struct mocra_negotiation {
     mocra_bytes input;  // the response so far
 } mocra_negotiation;
 
-// Starts: appends the first message to `output`. MEMORY.
+// Starts the negotiation by appending its first message to `output`. May fail with MEMORY.
 int mocra_negotiation_begin(mocra_negotiation *negotiation, const mocra_proxy_target *target,
                             mocra_bytes *output);
 // Consumes the proxy's bytes and appends any reply to `output`. MOCRA_OK means that the tunnel is

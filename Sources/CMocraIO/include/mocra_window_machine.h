@@ -58,7 +58,7 @@ typedef struct mocra_window_sample {
     uint32_t recoveries;     // fetches that failed after `cut_ns`, and have succeeded since
 } mocra_window_sample;
 
-// A count and a part of it, in which old events fade.
+// A ratio of two exponentially decaying counts.
 typedef struct mocra_window_ratio {
     double part;
     double whole;
@@ -68,7 +68,7 @@ typedef struct mocra_window_ratio {
 typedef struct mocra_window_episode {
     uint64_t began_ns;  // 0: there is none
     uint64_t high_ns;   // when the signal was last high
-    // At its start.
+    // The values when the episode began.
     double size;
     double load;
     double strength;
@@ -98,11 +98,11 @@ typedef struct mocra_window {
     uint32_t group_count;
     uint64_t base_ns[2];
     uint64_t epoch_began_ns;
-    uint64_t queue_ns;  // the last group's handshake above the base
+    uint64_t queue_ns;  // the last group's shortest handshake minus the base
     uint64_t queue_measured_ns;
     uint64_t queue_at_cut_ns;
-    // A trial of more transfers: the rate before it and its end. Otherwise 0, and since when one has been
-    // due.
+    // During a trial of more transfers: the rate before it, and its end time. Otherwise `trial_rate` is 0,
+    // and `trial_ns` is the time from which the pause before the next trial is measured.
     double trial_rate;
     uint64_t trial_ns;
     uint64_t trial_pause_ns;

@@ -13,7 +13,7 @@ typedef struct mocra_script_value {
     // Valid until the next call. It is JSON, but decodeURIComponent() may have made it ill-formed UTF-8.
     const uint8_t *json;
     size_t length;
-    // The offset behind the literal in the script.
+    // The offset just after the literal in the script.
     size_t end;
 } mocra_script_value;
 

@@ -35,7 +35,7 @@ void mocra_xml_tree_finish(mocra_xml_tree *tree);
 typedef struct mocra_xml_status {
     // A static string, or NULL on success.
     const char *error;
-    // Of the error in the expression, in bytes.
+    // The byte offset of the error in the expression.
     size_t offset;
     bool is_too_costly;
     // From mocra_xml_check: the result does not depend on the context node.
