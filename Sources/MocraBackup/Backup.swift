@@ -7,22 +7,22 @@ import MocraFastPath
 protocol BackupWriter: AnyObject {
     typealias Take = (Span<UInt8>) throws(StoreError) -> Void
 
-    /// Takes a file, whose content `pieces` gives.
+    /// Adds a file. `pieces` supplies its content in chunks.
     ///
-    /// - Returns: the hash of a copy that is there already; its content is not asked for.
+    /// - Returns: The checksum of an existing copy that was reused, in which case `pieces` is not called.
     func add(
         _ file: SnapshotFile, _ pieces: (Take) throws(StoreError) -> Void
     ) throws(StoreError) -> ContentHash?
-    /// Takes the list of sums, with which all is there. On return the disk has it.
+    /// Writes the checksum list, which completes the backup. The backup is durable on return.
     func finish(_ sums: [UInt8]) throws(StoreError)
 }
 
 /// Copies of a node's or a crawl's data directory, made while a process writes there.
 package enum Backup {
-    /// What a backup has.
+    /// The size of a backup.
     package struct Summary: Sendable, Equatable, CustomStringConvertible {
         package var files = 0
-        /// Before they are packed.
+        /// The total size of the files before compression.
         package var bytes = 0
         /// What was sent to an object store.
         package var uploadedBytes: Int?
@@ -37,9 +37,9 @@ package enum Backup {
 
     /// Which backups are deleted after a new one.
     package struct Policy: Sendable {
-        /// How many of the directory's own remain. Nil for all.
+        /// How many backups of this directory to keep. Nil keeps all.
         let keep: Int?
-        /// Whether those of other directories go, such as the one that this one was restored from.
+        /// Whether to delete the backups of other directories, such as the one that this was restored from.
         let deletesOthers: Bool
 
         package init(keep: Int? = nil, deletesOthers: Bool = false) {
@@ -50,7 +50,7 @@ package enum Backup {
     /// The last file of a backup, which `BackupSums` reads.
     static let sumsName = "SHA256SUMS"
 
-    /// Copies a directory as it is now. `onProgress` hears after each file.
+    /// Writes a snapshot's files and their checksums. Calls `onProgress` after each file.
     static func write(
         _ snapshot: DirectorySnapshot, to writer: some BackupWriter, onProgress: (Summary) -> Void
     ) throws(StoreError) -> Summary {

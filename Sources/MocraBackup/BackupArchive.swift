@@ -11,10 +11,10 @@ import MocraFastPath
     private let descriptor: Int32
     private let archive: OpaquePointer
 
-    /// Where the file grows until it is whole.
+    /// The temporary path of an archive that is still being written.
     package static func partialPath(of path: String) -> String { path + ".partial" }
 
-    /// Copies a directory to a file, which has its name once it is whole.
+    /// Writes a snapshot to a temporary file, and renames it to `path` once it is complete.
     package static func write(
         _ snapshot: DirectorySnapshot, to path: String, onProgress: (Backup.Summary) -> Void
     ) throws(StoreError) -> Backup.Summary {
@@ -32,9 +32,9 @@ import MocraFastPath
         }
     }
 
-    /// Puts a few small files into one, for whoever is to look at them.
+    /// Writes small in-memory files to a new archive.
     package static func write(_ files: [(name: String, bytes: [UInt8])], to path: String) throws(StoreError) {
-        // It may be a backup, whose name ends alike.
+        // An existing file may be a backup, which has the same extension.
         guard unsafe access(path, F_OK) != 0 else {
             throw .io(path: path, reason: "the file already exists: choose another name, or remove it")
         }
@@ -91,7 +91,7 @@ import MocraFastPath
         unsafe archive_entry_set_filetype(entry, S_IFREG)
         unsafe archive_entry_set_perm(entry, mode)
         unsafe archive_entry_set_mtime(entry, modifiedS, 0)
-        // A warning is about a name that is no text here: it is kept as it is.
+        // libarchive warns about a name that is invalid in the locale, but stores its bytes unchanged.
         guard unsafe archive_write_header(archive, entry) >= ARCHIVE_WARN else { throw failure() }
     }
 
@@ -108,10 +108,10 @@ import MocraFastPath
 
     // MARK: Reading
 
-    /// Brings a backup back to a new directory.
+    /// Restores an archive to a new directory.
     ///
-    /// Errors: `foreign` where the directory holds anything; `io` where the file is no whole backup. The
-    /// directory is then as before.
+    /// Errors: `foreign` if the target is not empty; `io` if the file is not a complete backup. The target is
+    /// then unchanged.
     package static func restore(_ path: String, to target: String, region: String? = nil) throws(StoreError)
         -> Backup.Summary
     {

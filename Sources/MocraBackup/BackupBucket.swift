@@ -157,7 +157,7 @@ final class BackupBucket {
         init(_ owner: BackupBucket, name: String, previous: Manifest?, stored: Set<String>, before: [String])
         {
             (self.owner, self.name, self.before) = (owner, name, before)
-            // What failed attempts have uploaded.
+            // Reuse the objects that failed attempts have uploaded since the last backup.
             for object in stored where BackupBucket.uploader(of: object) ?? "" > before.last ?? "" {
                 objects[object.suffix(64)] = object
             }

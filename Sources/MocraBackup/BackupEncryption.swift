@@ -29,7 +29,7 @@ struct BackupEncryption {
         return head.flatMap(StoreCipher.keyID)
     }
 
-    /// The file as the backup stores it.
+    /// Returns the file as the backup stores it: a plaintext file is renamed and set to be encrypted.
     func protecting(_ file: SnapshotFile) throws(StoreError) -> SnapshotFile {
         guard try file.isReadable() else { return file }
         var file = file
@@ -37,7 +37,7 @@ struct BackupEncryption {
         return file
     }
 
-    /// Makes the user's files among the restored ones readable again, and moves them to their places.
+    /// Decrypts the restored files that were plaintext in the source, and moves them to their original paths.
     func restoreReadable(_ names: [String], in directory: String) throws(StoreError) {
         for name in names where name.hasPrefix(folder + "/") {
             let (source, target) = (directory + "/" + name, directory + name.dropFirst(folder.count))

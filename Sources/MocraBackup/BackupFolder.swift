@@ -11,15 +11,15 @@ package final class BackupFolder: BackupWriter {
     private let previous: String?
     private var previousSums: [String: ContentHash] = [:]
 
-    /// Copies a directory to a new folder in `destination`, and returns its name. What the newest one before
-    /// has as well costs no room and no time. Afterwards it applies the policy.
+    /// Copies a snapshot to a new folder in `destination`, applies the retention policy, and returns the
+    /// folder's name. Files that are unchanged since the directory's previous backup are hard-linked.
     package static func write(
         _ snapshot: DirectorySnapshot, in destination: String, at time: WallClockInstant,
         policy: Backup.Policy = Backup.Policy(), onProgress: (Backup.Summary) -> Void
     ) throws(StoreError) -> (name: String, summary: Backup.Summary) {
         try StoreDirectory(destination).make()
         try snapshot.checkIsOutside(destination)
-        // Another one at the same time would take this one's files for leftovers.
+        // A concurrent backup would delete this one's partial files as leftovers.
         let lock = try StoreDirectory(destination).lock()
         defer { StoreDirectory.unlock(lock) }
         let earlier = try backups(in: destination)
@@ -36,7 +36,7 @@ package final class BackupFolder: BackupWriter {
             let writer = try BackupFolder(partial, previous: previous)
             summary = try Backup.write(snapshot, to: writer, onProgress: onProgress)
         } catch {
-            // What it took is needed: the disk may be full. What stays is removed by the next one.
+            // Free the space, since the disk may be full. The next backup removes whatever remains.
 
             try? FileManager.default.removeItem(atPath: partial)
             throw error
@@ -55,7 +55,7 @@ package final class BackupFolder: BackupWriter {
         return (name, summary)
     }
 
-    /// The names of whole backups, the oldest first.
+    /// The names of the complete backups, oldest first.
     package static func backups(in destination: String) throws(StoreError) -> [String] {
         try named(in: destination).filter { isWhole("\(destination)/\($0)") }
     }
@@ -77,7 +77,7 @@ package final class BackupFolder: BackupWriter {
             summary: Backup.Summary(files: sizes.count, bytes: sizes.reduce(0) { $0 + ($1 ?? 0) }))
     }
 
-    /// Also those that are half removed.
+    /// The names of all backup folders, including partly deleted ones.
     private static func named(in destination: String) throws(StoreError) -> [String] {
         try StoreDirectory(destination).names().filter { $0.wholeMatch(of: /\d{8}T\d{6}Z/) != nil }.sorted()
     }
@@ -86,9 +86,9 @@ package final class BackupFolder: BackupWriter {
         FileManager.default.fileExists(atPath: backup + "/" + Backup.sumsName)
     }
 
-    /// Removes these backups, and what an earlier removal left.
+    /// Deletes these backups, and the remains of earlier interrupted deletions.
     private static func drop(_ expired: [String], in destination: String) throws(StoreError) {
-        // Without its sums it is none any more, whatever ends this here.
+        // The checksum file goes first, so that an interrupted deletion never looks like a complete backup.
         for name in expired {
             unsafe unlink("\(destination)/\(name)/\(Backup.sumsName)")
         }
@@ -101,7 +101,7 @@ package final class BackupFolder: BackupWriter {
     private init(_ partial: String, previous: String?) throws(StoreError) {
         self.partial = partial
         self.previous = previous
-        // There is none, most often. One that stays is in the way of the first file, which says so.
+        // Remove the remains of an interrupted backup. If that fails, creating a file there reports it.
         try? FileManager.default.removeItem(atPath: partial)
         try DataDirectory.make(partial)
         guard let previous else { return }
@@ -122,7 +122,8 @@ package final class BackupFolder: BackupWriter {
         }
         let copy = try NewFile(partial + "/" + file.name, mode: file.mode)
         try pieces { piece throws(StoreError) in try copy.write(piece) }
-        // One that may still change within its second gets a time that the next backup does not take for it.
+        // A recently modified file can change again without a new mtime. Backdating the copy keeps the next
+        // backup from reusing it.
         try copy.finish(modifiedS: file.modifiedS - (file.isSettled ? 0 : 2))
         return nil
     }
@@ -139,7 +140,7 @@ package final class BackupFolder: BackupWriter {
         try list.finish()
     }
 
-    /// Brings a backup back to a new directory; of a folder with several the newest one.
+    /// Restores a backup to a new directory. If `path` holds several backups, restores the newest.
     ///
     /// Errors: as `BackupArchive.restore`.
     package static func restore(_ path: String, to target: String, region: String? = nil) throws(StoreError)

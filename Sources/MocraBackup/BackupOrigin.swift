@@ -40,7 +40,7 @@ struct BackupRetention {
     /// The backups of other directories that have stayed although there is a limit.
     private(set) var others = 0
 
-    /// - Parameter origin: That of the new backup.
+    /// - Parameter origin: The origin of the new backup.
     init(_ policy: Backup.Policy, _ origin: BackupOrigin, isRestored: Bool) {
         (self.policy, self.origin, self.isRestored) = (policy, origin, isRestored)
     }

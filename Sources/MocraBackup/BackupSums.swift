@@ -13,15 +13,15 @@ struct BackupSums {
     private(set) var region: String?
     private let text: [UInt8]
 
-    /// Completes the lines of the files.
+    /// Appends the region and HMAC lines to the files' checksum lines.
     static func text(_ lines: String, region: String?, key: DataKey?) -> [UInt8] {
         let text = Array((lines + (region.map { "\(regionMark)\($0)\n" } ?? "")).utf8)
         return text + (key.map { codeLine(for: text, $0) } ?? [])
     }
 
-    /// Reads those of a backup in a folder.
+    /// Reads the checksum file of the backup in a folder.
     ///
-    /// Errors: `io` if they are missing or invalid.
+    /// Errors: `io` if the file is missing or invalid.
     init(in folder: String) throws(StoreError) {
         guard let file = try SnapshotFile(folder, Backup.sumsName) else {
             throw .io(path: folder, reason: "the backup is incomplete: \(Backup.sumsName) is missing")

@@ -6,9 +6,9 @@ package import MocraEngine
 
 /// The files of a directory with crawls: a node's, or one crawl's.
 ///
-/// Whatever is read last is the newest, and a restart bears that in one order alone: first what says how far
-/// a run is, then its store, then its items, of which it drops those that the store does not know. A node's
-/// shared store has the records too, so it comes before all runs.
+/// Files that are read later are newer, and recovery tolerates that in only one order: a run's progress
+/// records, then its store, then its items. Recovery drops the items that the store has not committed. A
+/// node's shared store also holds run records, so it is read before all runs.
 package struct DirectorySnapshot {
     /// A cluster member's Raft directory, which a backup always names `raft`.
     package struct Raft {
@@ -27,7 +27,7 @@ package struct DirectorySnapshot {
     /// What the backup records about itself.
     package var region: String?
     package var position: UInt64?
-    /// Ends a backup early, with an error.
+    /// Polled while files are copied. Returning true aborts the backup with an error.
     package var isCancelled: () -> Bool = { false }
 
     /// Set by `identified`.
@@ -47,7 +47,7 @@ package struct DirectorySnapshot {
         return snapshot
     }
 
-    /// Errors: `foreign` where no crawl is kept.
+    /// Errors: `foreign` if the directory holds no crawl state.
     package init(_ path: String, raft: Raft? = nil) throws(StoreError) {
         self.path = path
         self.raft = raft
@@ -59,7 +59,7 @@ package struct DirectorySnapshot {
             throw .foreign(path: path, reason: "no crawl state found")
         }
         encryption = try BackupEncryption.of(path)
-        // A backup has room for one key.
+        // A backup can hold only one data key.
         if let raft, let id = BackupEncryption.keyID(ofStore: raft.path + "/store"), id != encryption?.key.id
         {
             throw .io(path: raft.path, reason: "it is encrypted with another data key than \(path)")
@@ -69,7 +69,7 @@ package struct DirectorySnapshot {
     /// For reading only the store in a directory.
     private init(storeIn path: String) { (self.path, raft) = (path, nil) }
 
-    /// Refuses a place for copies that would be part of the next one.
+    /// Refuses a destination inside the directory, because the next backup would include it.
     ///
     /// Errors: `foreign`.
     func checkIsOutside(_ folder: String) throws(StoreError) {
@@ -79,7 +79,7 @@ package struct DirectorySnapshot {
         }
     }
 
-    /// Gives every file to `body`, which may read it until it returns.
+    /// Calls `body` with each file. The file is open only during the call.
     func forEachFile(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
         guard let encryption else { return try visitAll(body) }
         try body(SnapshotFile(name: Keyring.fileName, content: encryption.keyring.json))
@@ -103,7 +103,7 @@ package struct DirectorySnapshot {
         try visit("", depth: 0, body)
     }
 
-    /// Links are followed; deeper ones lead in a circle.
+    /// Symbolic links are followed, so deeper nesting is taken for a link loop.
     private static let depthMax = 32
 
     private func visit(
@@ -118,7 +118,7 @@ package struct DirectorySnapshot {
         do throws(StoreError) {
             names = try StoreDirectory(path + "/" + folder).names()
         } catch {
-            // A run that was dropped meanwhile is no part of this.
+            // Skip a run that was deleted during the backup.
             if !folder.isEmpty, unsafe access(path + "/" + folder, F_OK) != 0 { return }
             throw error
         }
@@ -157,7 +157,7 @@ package struct DirectorySnapshot {
         return folder == "raft" || FilePaths.resolved(path + "/" + folder) == FilePaths.resolved(raft.path)
     }
 
-    /// What says how far things are; then the stores; then items, wherever they are below the directory.
+    /// The copy order: progress records, the shared store, other stores and runs, then items and the rest.
     private static func rank(_ name: String) -> Int {
         switch name {
         case "node.json", "run.json", "crawl.json", "schedules.json", "schedules": 0
@@ -167,8 +167,8 @@ package struct DirectorySnapshot {
         }
     }
 
-    /// What a new process makes anew: which work was in whose hands, who has the directory, answers of sites,
-    /// and files that were being replaced. And the sums of a backup that somebody has unpacked by hand.
+    /// Whether a backup omits the file. Omitted are those that a new process recreates, such as leases,
+    /// locks, caches and temporary files, and the checksum file of a backup that was unpacked by hand.
     private static func isPassing(_ name: String) -> Bool {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name == RaftFiles.liveMarkerName || name == RunRecordWriter.trashName
@@ -180,7 +180,7 @@ package struct DirectorySnapshot {
 
     // MARK: Stores
 
-    /// For a backup of one run of a node: its rows as a store of their own.
+    /// For a backup of one run of a node: exports the run's rows from the shared store to a separate store.
     private func visitExport(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
         let folder = FileManager.default.temporaryDirectory.path + "/mocra-run-\(UUID())"
         guard unsafe mkdir(folder, 0o700) == 0 else {
@@ -199,9 +199,10 @@ package struct DirectorySnapshot {
         try DirectorySnapshot(storeIn: folder).visitStore("store", body)
     }
 
-    /// Open files keep their content when RocksDB removes them, so only the moment has to be right: between
-    /// two looks at the directory nothing may have come or gone, nor RocksDB's journal of its files have
-    /// grown. What the log gains meanwhile was written later than all else, and may be there or not.
+    /// Visits a consistent set of a RocksDB store's files. Open files stay readable after RocksDB deletes
+    /// them, so it is enough that the listing and the MANIFEST's size do not change while they are opened.
+    /// Writes that reach the write-ahead log meanwhile are newer than all else, so the copy may include or
+    /// omit them.
     private func visitStore(
         _ folder: String, _ body: (SnapshotFile) throws(StoreError) -> Void
     ) throws(StoreError) {
@@ -215,7 +216,8 @@ package struct DirectorySnapshot {
         throw .io(path: path + "/" + folder, reason: "its files change too fast to be copied: try again")
     }
 
-    /// Flushes are seconds apart, and a look takes far less than one.
+    /// The maximum number of attempts. Flushes are seconds apart, and an attempt takes far less than a
+    /// second.
     private static let looksMax = 10_000
 
     private func look(at folder: String) throws(StoreError) -> (files: [SnapshotFile], isWhole: Bool) {
@@ -237,8 +239,8 @@ package struct DirectorySnapshot {
         }
     }
 
-    /// Without RocksDB's diary, and the file that says who writes. The journal comes before the tables that
-    /// it lists, which are whole by then.
+    /// The store's files, without RocksDB's info logs and lock file. The MANIFEST sorts before the tables
+    /// that it lists, so those are complete when they are opened.
     private func storeNames(_ folder: String) throws(StoreError) -> [String] {
         try StoreDirectory(path + "/" + folder).names().filter { $0 != "LOCK" && !$0.hasPrefix("LOG") }
             .sorted(by: >)

@@ -4,7 +4,7 @@ import Foundation
 import MocraEngine
 import MocraFastPath
 
-/// The files of a backup on their way to a new directory, which has its name once all of them are there.
+/// Writes a backup's files to a staging directory, and moves them to the target once all are verified.
 struct Restoring: ~Copyable {
     private let target: String
     private let partial: String
@@ -14,16 +14,16 @@ struct Restoring: ~Copyable {
     private var sums: [String: ContentHash] = [:]
     private var summary = Backup.Summary()
 
-    /// Errors: `foreign` where the target holds anything.
+    /// Errors: `foreign` if the target is not empty.
     init(to target: String, region: String?) throws(StoreError) {
         self.region = region
         var target = target
         while target.count > 1, target.hasSuffix("/") { target.removeLast() }
         self.target = target
-        // A directory that is there may be a disk of its own, which no other one can take the place of.
+        // An existing target may be a mount point, which a rename cannot replace, so staging goes inside it.
         isInside = FileManager.default.fileExists(atPath: target)
         partial = isInside ? target + "/.restoring" : target + ".restoring"
-        // What an earlier attempt left.
+        // Remove the remains of an earlier attempt.
         giveUp()
         if isInside, try !StoreDirectory(target).names().allSatisfy({ $0 == "lost+found" }) {
             throw .foreign(path: target, reason: "it is not empty")
@@ -31,7 +31,7 @@ struct Restoring: ~Copyable {
         try DataDirectory.make(partial)
     }
 
-    /// Writes a file, whose content `pieces` gives.
+    /// Writes a file. `pieces` supplies its content in chunks.
     mutating func add(
         _ name: String, mode: mode_t, _ pieces: (BackupWriter.Take) throws(StoreError) -> Void
     ) throws(StoreError) {
@@ -62,9 +62,9 @@ struct Restoring: ~Copyable {
         summary.bytes += byteCount
     }
 
-    /// Compares all files with the backup's sums, and gives the directory its name.
+    /// Verifies all files against the backup's checksums, and moves them to the target.
     ///
-    /// Errors: `io`, with a file that is another one, or missing; `format`, of another version.
+    /// Errors: `io` if a file is damaged or missing; `format` if a store's format version is unsupported.
     mutating func finish() throws(StoreError) -> Backup.Summary {
         let mark = "/store/CURRENT"
         let sealed = encryption.map { $0.folder + "/" } ?? "/"
@@ -136,7 +136,7 @@ struct Restoring: ~Copyable {
         try RunDirectory.repairAll(in: partial, from: shared)
     }
 
-    /// Restored by root, a directory of somebody else is still theirs, with what is in it.
+    /// When root restores into another user's directory, gives the restored files to that user.
     private func keepOwner() {
         var attributes = stat()
         guard geteuid() == 0, isInside, unsafe stat(target, &attributes) == 0, attributes.st_uid != 0
@@ -146,6 +146,6 @@ struct Restoring: ~Copyable {
         }
     }
 
-    /// Leaves nothing behind. What cannot be removed is found by the next attempt.
+    /// Deletes the staging directory. If that fails, the next restore tries again.
     func giveUp() { try? FileManager.default.removeItem(atPath: partial) }
 }

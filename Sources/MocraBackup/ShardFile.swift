@@ -8,7 +8,7 @@ import MocraFastPath
 /// "mocra-shard" | version (1 byte, 1) | run (16 bytes) | shard (1 byte) | rows | SHA-256 of all before it
 ///   row: table (1 byte) | key length (4 bytes) | value length (4 bytes) | key | value
 /// ```
-/// Numbers have their highest byte first. A table's byte is its place in `tables`.
+/// Numbers are big-endian. A table's byte is its index in `tables`.
 final class ShardFile {
     typealias Visit = (StoreTable, RawSpan, RawSpan) throws(StoreError) -> Void
 
@@ -69,7 +69,7 @@ final class ShardFile {
 
     /// Opens the file and verifies its checksum.
     ///
-    /// Errors: `io` with the reason why it is no complete export.
+    /// Errors: `io` if the file is not a complete export.
     init(_ path: String) throws(StoreError) {
         var status = stat()
         // Opening a FIFO would wait for a writer.

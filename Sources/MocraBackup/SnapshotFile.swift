@@ -4,7 +4,7 @@ import Glibc
 import MocraEngine
 import MocraFastPath
 
-/// A file that is open, with as much of it as there was.
+/// An open file. Reads stop at the length that it had when it was opened.
 struct SnapshotFile {
     private static let pieceBytes = 1 << 20
 
@@ -17,7 +17,7 @@ struct SnapshotFile {
     private let sourceBytes: Int
     let mode: mode_t
     let modifiedS: Int
-    /// It never changes, or last did so long ago that a change would give it another `modifiedS`.
+    /// Whether the file is immutable, or old enough that any further write would change `modifiedS`.
     let isSettled: Bool
     private let path: String
     private let descriptor: Int32
@@ -32,7 +32,7 @@ struct SnapshotFile {
         (sourceBytes, mode, modifiedS, isSettled, stamp) = (content.count, 0o600, time(nil), false, "")
     }
 
-    /// Opens a file, until `close`. Nil: it is not there.
+    /// Opens a file, which the caller must `close`. Nil if it does not exist.
     init?(_ folder: String, _ name: String, isFinal: Bool = false) throws(StoreError) {
         let path = folder + "/" + name
         descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
@@ -51,7 +51,7 @@ struct SnapshotFile {
 
     func close() { Glibc.close(descriptor) }
 
-    /// Whether it is longer or shorter by now.
+    /// Whether the file's size has changed since it was opened.
     var hasChanged: Bool {
         var status = stat()
         return unsafe fstat(descriptor, &status) != 0 || Int(status.st_size) != sourceBytes
@@ -92,15 +92,15 @@ struct SnapshotFile {
     }
 }
 
-/// A file that is written from its beginning to its end.
+/// A new file that is written sequentially.
 struct NewFile: ~Copyable {
     private let path: String
     private let descriptor: Int32
 
-    /// Errors: it is there already, or cannot be made.
+    /// Errors: the file already exists, or cannot be created.
     init(_ path: String, mode: mode_t) throws(StoreError) {
         self.path = path
-        // Its owner has to be able to remove it, and to go on with it.
+        // The owner always gets read and write access, so that a restored crawl can resume with the file.
         descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode & 0o777 | 0o600)
         guard descriptor >= 0 else { throw StoreError(errno: errno, path: path, what: "cannot be written") }
     }
@@ -119,7 +119,7 @@ struct NewFile: ~Copyable {
         }
     }
 
-    /// The disk has all of it.
+    /// Sets the modification time, if one is given, and syncs the file to disk.
     func finish(modifiedS: Int? = nil) throws(StoreError) {
         if let modifiedS {
             let time = timespec(tv_sec: modifiedS, tv_nsec: 0)

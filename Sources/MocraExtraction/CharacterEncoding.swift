@@ -33,7 +33,7 @@ package enum CharacterEncoding: Sendable, Equatable {
         }
     }
 
-    /// What queries of links are written in, on a page in this encoding.
+    /// The encoding of URL queries in the links of a page with this encoding.
     package var queryEncoding: URLQueryEncoding {
         switch self {
         case .utf8, .utf16LittleEndian, .utf16BigEndian: .utf8
@@ -42,7 +42,7 @@ package enum CharacterEncoding: Sendable, Equatable {
         }
     }
 
-    /// The encoding that a byte order mark in front of the bytes shows, and the mark's length.
+    /// The encoding that a leading byte order mark indicates, and the mark's length.
     package static func byteOrderMark(of bytes: Span<UInt8>) -> (encoding: CharacterEncoding, length: Int)? {
         guard bytes.count >= 2 else { return nil }
         switch (bytes[0], bytes[1]) {
@@ -76,13 +76,13 @@ package enum CharacterEncoding: Sendable, Equatable {
         }
     }
 
-    /// The names that iconv is asked for.
+    /// The iconv names of all legacy encodings.
     package static var iconvNames: Set<String> {
         let others = [URLQueryEncoding.utf8, windows1252Query, userDefinedQuery]
         return Set(URLQueryEncoding.all.filter { !others.contains($0) }.map { iconvName($0) })
     }
 
-    /// iconv's name: of the superset that browsers really decode with, where iconv keeps two apart.
+    /// The encoding's name in iconv. Where browsers decode with a superset, this names the superset.
     static func iconvName(_ encoding: URLQueryEncoding) -> String {
         switch encoding.name {
         case "GBK", "gb18030": "GB18030"

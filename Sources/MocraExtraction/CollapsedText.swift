@@ -5,21 +5,21 @@ struct CollapsedText {
     private var bytes: [UInt8] = []
     private(set) var count = 0
     private var hasGap = false
-    /// Bytes that were read, which may be many more than are kept.
+    /// The number of input bytes, which may far exceed the collapsed length.
     private(set) var bytesRead = 0
 
-    /// What stands before and behind is not one word.
+    /// Inserts a word boundary before the next text.
     mutating func separate() {
         hasGap = true
         bytesRead += 1
     }
 
-    /// UTF-8.
+    /// Appends UTF-8 text.
     @unsafe
     mutating func append(_ text: UnsafeBufferPointer<UInt8>) {
         guard let start = text.baseAddress else { return }
         bytesRead += text.count
-        // A block is written as a whole, and a space before it.
+        // The C code stores whole 16-byte blocks, and may insert a leading space.
         let needed = count + text.count + 17
         if bytes.count < needed {
             bytes.append(contentsOf: repeatElement(0, count: max(needed - bytes.count, bytes.count)))

@@ -1,6 +1,6 @@
 // Parses as much of Content-Type as a crawl needs, and sniffs the type if the header is missing.
 
-/// A media type with the one parameter that matters here.
+/// A media type and its `charset` parameter.
 ///
 /// Source: RFC 9110 section 8.3, and the MIME Sniffing Standard for leniency and for `sniffsAsHTML`.
 public struct ContentType: Sendable, Equatable {
@@ -33,7 +33,7 @@ public struct ContentType: Sendable, Equatable {
         ["ndjson", "jsonl", "jsonlines", "json-lines", "json-seq"].contains { essence.hasSuffix($0) }
     }
 
-    /// Whether a body is for people or programs to read, and no picture or archive.
+    /// Whether the type is textual, as opposed to an image or an archive, for example.
     package var isText: Bool {
         essence.hasPrefix("text/") || isHTML || isXML || isJSON || isJSONLines
             || essence.hasSuffix("javascript")
@@ -44,7 +44,7 @@ public struct ContentType: Sendable, Equatable {
 
     /// Reads a Content-Type field.
     ///
-    /// Errors: nil when there is no `type/subtype` of token characters in front, as with an empty field.
+    /// Errors: nil unless the field starts with a valid `type/subtype`.
     public static func parse(_ field: String) -> ContentType? {
         var field = field
         return field.withUTF8 { buffer in

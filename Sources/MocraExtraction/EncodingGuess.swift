@@ -1,14 +1,14 @@
 // Guesses the encoding of text that declares none and is not UTF-8.
 
-/// A guess by the letters that languages use most.
+/// Guesses an encoding from the frequency of each language's most common characters.
 ///
-/// Browsers guess as well, each in its own way: no standard says how. What looks like no other language is
-/// windows-1252, which the HTML Standard (section 13.2.3.2) has for most of the world.
+/// No standard defines how browsers guess. The fallback is windows-1252, the HTML Standard's default for most
+/// locales (section 13.2.3.2).
 enum EncodingGuess {
-    /// Bytes that are looked at.
+    /// The maximum number of bytes to examine.
     private static let bytesMax = 1 << 17
 
-    /// Two bytes a character, of which the first is at least 0x81.
+    /// A double-byte encoding, whose lead bytes are at least 0x81.
     private struct Wide {
         var label: String
         var leads: ClosedRange<UInt8>
@@ -20,7 +20,7 @@ enum EncodingGuess {
     private static func single(_ characters: [UInt16]) -> [ClosedRange<UInt16>] { characters.map { $0...$0 } }
 
     private static let wide: [Wide] = [
-        // Hiragana, which no Japanese text is without.
+        // All Japanese text contains hiragana.
         Wide(label: "shift_jis", leads: 0x81...0xFC, trails: 0x40...0xFC, frequent: [0x829F...0x82F1]),
         Wide(label: "euc-jp", leads: 0xA1...0xFE, trails: 0xA1...0xFE, frequent: [0xA4A1...0xA4F3]),
         Wide(
@@ -46,7 +46,7 @@ enum EncodingGuess {
             ])),
     ]
 
-    /// A byte a character, and the letters that are most of a text.
+    /// Single-byte encodings, each with the most frequent letters of its script.
     private static let narrow: [(label: String, frequent: [UInt8])] = [
         ("windows-1251", [0xEE, 0xE5, 0xE0, 0xE8, 0xED, 0xF2, 0xF1, 0xF0, 0xEB, 0xE2]),
         ("koi8-r", [0xCF, 0xC5, 0xC1, 0xC9, 0xCE, 0xD4, 0xD3, 0xD2, 0xCC, 0xD7]),
@@ -65,7 +65,7 @@ enum EncodingGuess {
         ),
     ]
 
-    /// The encoding of a text that is no UTF-8. Complexity: a pass over 128 KiB for each of a few candidates.
+    /// Guesses the encoding of text that is not UTF-8. Complexity: one pass over 128 KiB per candidate.
     static func encoding(of whole: Span<UInt8>) -> CharacterEncoding {
         let text = whole.extracting(first: bytesMax)
         if let wide = wideEncoding(of: text) { return wide }
@@ -77,7 +77,7 @@ enum EncodingGuess {
             highBytes += 1
             if index > 0, text[index - 1] >= 0x80 { neighbours += 1 }
         }
-        // In Latin script the letters outside ASCII stand alone.
+        // In Latin scripts, non-ASCII letters are rarely adjacent.
         guard neighbours * 2 > highBytes else { return .windows1252 }
         let scores = narrow.map { candidate in
             (candidate.label, candidate.frequent.reduce(0) { $0 + counts[Int($1)] })

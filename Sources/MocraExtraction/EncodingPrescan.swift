@@ -3,8 +3,8 @@
 /// HTML's "prescan a byte stream to determine its encoding" (HTML Standard, section 13.2.3.2), with the XML
 /// declaration that XHTML pages open with.
 package struct EncodingPrescan: ~Escapable {
-    /// Bytes that are searched. The standard's authors must keep within 1,024; pages with a long first
-    /// comment or style do not, and four times that still costs nothing beside the parse.
+    /// The number of bytes to search. The standard requires a declaration in the first 1,024, but pages with
+    /// a long first comment or style exceed that. Searching further costs little compared with parsing.
     package static let bytesMax = 4_096
 
     private let bytes: Span<UInt8>
@@ -47,7 +47,7 @@ package struct EncodingPrescan: ~Escapable {
         return nil
     }
 
-    /// `<?xml … encoding="…"`. A page read as bytes cannot be in UTF-16 when this is found.
+    /// Reads `<?xml … encoding="…"`. A page on which these bytes match cannot be in UTF-16.
     private func xmlDeclaration() -> CharacterEncoding? {
         guard bytes.hasPrefix(ignoringCase: "<?xml", at: 0) else { return nil }
         var index = 5
@@ -87,7 +87,7 @@ package struct EncodingPrescan: ~Escapable {
                 (label, needsPragma) = (Self.unquoted(value), false)
             }
         }
-        // A tag that the bytes end in is not a declaration.
+        // A tag that is cut off by the end of the input does not count.
         guard position < bytes.count else { return nil }
         guard let needsPragma, let label, hasPragma || !needsPragma else { return nil }
         return Self.declared(label)
@@ -117,7 +117,7 @@ package struct EncodingPrescan: ~Escapable {
         return nil
     }
 
-    /// The text up to the quote, or nil when it never comes.
+    /// The text up to the closing quote; nil if there is none.
     private static func text(_ bytes: Span<UInt8>, from start: Int, until quote: UInt8) -> String? {
         var end = start
         while end < bytes.count, bytes[end] != quote { end += 1 }

@@ -1,7 +1,7 @@
 // Caches compiled selectors, paths and patterns by their source text.
 internal import Synchronization
 
-/// Expressions that were asked for by their text: a module asks for the same ones on every page.
+/// Compiled expressions by their source text. A module uses the same ones on every page.
 final class ExpressionCache<Expression: Sendable>: Sendable {
     private let known = Mutex<[String: Expression]>([:])
 
@@ -14,7 +14,7 @@ final class ExpressionCache<Expression: Sendable>: Sendable {
         if let expression = known.withLock({ $0[text] }) { return expression }
         let expression = try make(text)
         known.withLock { known in
-            // Whoever makes expressions out of what pages say must not fill the memory with them.
+            // The cache must stay bounded even if a module builds expressions from page content.
             if known.count >= Self.countMax { known.removeAll(keepingCapacity: true) }
             known[text] = expression
         }
@@ -22,7 +22,7 @@ final class ExpressionCache<Expression: Sendable>: Sendable {
     }
 }
 
-/// The first thing that went wrong while a page was searched; shared by all that is made of it.
+/// The first error and the warnings of a page's queries. Its documents and selections share one instance.
 package final class ExtractionFaults: Sendable {
     private let first = Mutex<ExtractionError?>(nil)
     private let noted = Mutex<[CrawlWarning]>([])
@@ -53,6 +53,6 @@ package final class ExtractionFaults: Sendable {
         }
     }
 
-    /// The fault, for whoever deals with it: from now on there is none.
+    /// Returns the error and clears it, so that the caller handles it.
     package func take() -> ExtractionError? { first.withLock { $0.take() } }
 }

@@ -10,7 +10,7 @@ internal import Synchronization
 /// }
 /// ```
 ///
-/// Ownership: has a copy of the page, so that it and what it gives out may be kept.
+/// Ownership: owns a copy of the page, so the document and its nodes may outlive the response.
 ///
 /// Errors: none; any bytes are a document.
 ///
@@ -18,7 +18,7 @@ internal import Synchronization
 ///
 /// Source: HTML Standard, section 13.2.6; Selectors Level 4.
 ///
-/// Guard of `@unchecked Sendable`: text and tree are never changed once made, the rest is behind `state`.
+/// Guard of `@unchecked Sendable`: the text and tree are immutable; mutable state is locked or atomic.
 @safe public final class HTMLDocument: @unchecked Sendable {
     @safe private struct State {
         var search: mocra_html_search
@@ -32,14 +32,14 @@ internal import Synchronization
     private let text: UnsafeMutableBufferPointer<UInt8>
     let tree: UnsafeMutablePointer<mocra_html_tree>
     private let state: Mutex<State>
-    /// Made when XPath asks for it.
+    /// Built on the first XPath query.
     let xpathTree = Mutex<XPathTree?>(nil)
     let jsonBlocks = SearchMemory<HTMLNode.Place, JSONBlock>()
     let scriptValues = SearchMemory<String, JSONSelection>()
     let textSearches = TextSearches()
     /// What `HTMLNode.meteredText` may still read.
     let textBytesLeft: Atomic<Int>
-    /// The matches of selectors on the whole page, which would keep it alive if they were nodes.
+    /// Cached matches of whole-page selectors. They are node numbers, since nodes would form a retain cycle.
     private let selections = SearchMemory<String, [(number: UInt32, value: Range<UInt32>?)]>()
     package let queryEncoding: URLQueryEncoding
     let faults: ExtractionFaults
@@ -48,7 +48,7 @@ internal import Synchronization
     let mainContent = Mutex<ContentSelection?>(nil)
 
     /// - Parameters:
-    ///   - charset: As Content-Type names it.
+    ///   - charset: The `charset` parameter of Content-Type.
     ///   - isXHTML: Whether any tag may close itself, as in `<script src="a.js"/>`.
     public convenience init(_ bytes: RawSpan, url: WebURL, charset: String? = nil, isXHTML: Bool = false) {
         let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: charset) {
@@ -90,7 +90,7 @@ internal import Synchronization
         }
     }
 
-    /// A page that is text already.
+    /// Parses HTML that is already decoded.
     public convenience init(_ text: String, url: WebURL) {
         self.init(text, url: url, faults: ExtractionFaults())
     }
@@ -149,7 +149,7 @@ internal import Synchronization
     public var baseURL: WebURL {
         if let known = state.withLock({ $0.baseURL }) { return known }
         let href = css("base[href]::attr(href)").nodes.first?.text
-        // One that does not parse leaves the document's URL (HTML Standard, section 2.4.2).
+        // An invalid `base` falls back to the document's URL (HTML Standard, section 2.4.2).
         let base = href.flatMap {
             try? WebURL(utf8: Array($0.utf8).span, base: url, queryEncoding: queryEncoding)
         }
@@ -224,8 +224,8 @@ internal import Synchronization
 
     // MARK: Nodes
 
-    /// As much text as may be taken out of the page by one selection. Elements lie in each other, so that few
-    /// bytes can ask for any number of them.
+    /// The most text that one selection may extract. Nested elements repeat their text, so a small page could
+    /// otherwise yield far more than its size.
     package var textBytesMax: Int { unsafe 16 << 20 + 8 * text.count }
 
     var bytesCount: Int { unsafe text.count }
@@ -234,7 +234,7 @@ internal import Synchronization
 
     func node(_ number: UInt32) -> mocra_html_node { unsafe tree.pointee.nodes[Int(number)] }
 
-    /// The node behind this one in the order of the page; 0 at the end. What is in a template is not on it.
+    /// The next node in document order, skipping the content of templates; 0 at the end.
     func node(behind number: UInt32) -> UInt32 {
         let node = node(number)
         let isTemplate = node.element == MOCRA_HTML_TEMPLATE.rawValue && node.space == 0
@@ -245,7 +245,7 @@ internal import Synchronization
     /// The node after this one and its descendants; 0 at the end.
     func node(skipping number: UInt32) -> UInt32 { unsafe mocra_html_tree_skip(tree, number, 0) }
 
-    /// Calls `body` with name and value of each attribute as written, repeats included, until it says false.
+    /// Calls `body` with each attribute's raw name and value, including duplicates, until it returns false.
     func forEachAttribute(of number: UInt32, _ body: (mocra_html_range, mocra_html_range) -> Bool) {
         let range = node(number).attributes
         var at = range.start
@@ -255,7 +255,7 @@ internal import Synchronization
         {}
     }
 
-    /// Calls `body` with what a part of the page means.
+    /// Calls `body` with the decoded bytes of a range of the source.
     @unsafe
     func withMeaning<Result>(
         _ range: mocra_html_range, _ form: mocra_html_form, _ body: (UnsafeBufferPointer<UInt8>) -> Result
@@ -272,7 +272,7 @@ internal import Synchronization
         return unsafe meaning.withUnsafeBufferPointer(body)
     }
 
-    /// What a part of the page means.
+    /// The decoded text of a range of the source.
     func decoded(_ range: Range<UInt32>, _ form: mocra_html_form) -> String {
         let length = range.count
         guard length > 0, let base = unsafe text.baseAddress else { return "" }
@@ -286,7 +286,7 @@ internal import Synchronization
         }
     }
 
-    /// Adds what a text says.
+    /// Appends a text node's decoded content to `text`.
     func collect(_ node: mocra_html_node, _ text: inout CollapsedText) {
         let form = mocra_html_form(UInt32(node.form))
         let length = Int(node.content.end - node.content.start)
@@ -299,7 +299,7 @@ internal import Synchronization
         unsafe text.append(UnsafeBufferPointer(start: start, count: length))
     }
 
-    /// A part of the page as it stands there.
+    /// A range of the source, without decoding.
     func written(_ range: Range<UInt32>) -> String {
         unsafe String(
             decoding: UnsafeBufferPointer(text)[Int(range.lowerBound)..<Int(range.upperBound)], as: UTF8.self)

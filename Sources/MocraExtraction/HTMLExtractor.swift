@@ -3,9 +3,9 @@
 internal import CMocraHTML
 package import MocraFastPath
 
-/// Finds the facts of a page in its bytes.
+/// Extracts a page's `PageFacts` without building a tree.
 ///
-/// Errors: none. Any bytes give facts, at worst without links.
+/// Errors: none. Invalid input at worst yields no links.
 ///
 /// Complexity: linear in the bytes.
 package enum HTMLExtractor {
@@ -14,9 +14,9 @@ package enum HTMLExtractor {
     /// - Parameters:
     ///   - bytes: The decoded body (no content coding left), borrowed for the call.
     ///   - documentURL: The URL that the body came from, after redirects.
-    ///   - charset: The `charset` parameter of Content-Type, if there was one. A byte order mark beats it, an
-    ///     unknown one is ignored; without either the page's own `meta` counts, and then UTF-8.
-    ///   - isXML: It is XHTML by its media type.
+    ///   - charset: The `charset` parameter of Content-Type. A byte order mark overrides it, and an unknown
+    ///     label is ignored. The fallbacks are the page's `meta` declaration, UTF-8, and a guess.
+    ///   - isXML: Whether the media type is XHTML.
     ///   - limits: Bounds on links and memory.
     package static func facts(
         of bytes: RawSpan, documentURL: WebURL, charset: String?, isXML: Bool = false,
@@ -33,7 +33,7 @@ package enum HTMLExtractor {
         builder(of: bytes, charset: charset, isXML: isXML, limits: limits).finish(documentURL: documentURL)
     }
 
-    /// How often the page refers to something, resolved or not; for measurements.
+    /// The number of link references on the page, before they are resolved. For benchmarks.
     package static func referenceCount(in bytes: RawSpan) -> Int {
         builder(of: bytes, charset: nil, isXML: false, limits: ExtractionLimits()).referenceCount
     }
@@ -50,7 +50,7 @@ package enum HTMLExtractor {
     }
 }
 
-/// Hands what the tokens say to the builder.
+/// Tokenizes a page, and passes its links and title to the builder.
 private struct HTMLPage {
     let isXML: Bool
     /// Buffers for decoded values, one for each value that is needed at the same time.
@@ -101,7 +101,7 @@ private struct HTMLPage {
         case MOCRA_HTML_A where isForeign:
             unsafe refer(.a, MOCRA_HTML_WITH_HREF, or: MOCRA_HTML_WITH_XLINK_HREF, found, data, &builder)
         case MOCRA_HTML_A: unsafe refer(.a, MOCRA_HTML_WITH_HREF, found, data, &builder)
-        // The others are not HTML's there.
+        // Inside SVG or MathML, the remaining names are not HTML elements.
         case _ where isForeign: break
         case MOCRA_HTML_AREA: unsafe refer(.area, MOCRA_HTML_WITH_HREF, found, data, &builder)
         case MOCRA_HTML_IFRAME: unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, found, data, &builder)
@@ -160,7 +160,7 @@ private struct HTMLPage {
     }
 }
 
-/// Where the values of a tag's attributes stand.
+/// The source ranges of a tag's link attributes.
 private struct HTMLLinkAttributes {
     var found = mocra_html_link_attributes()
 
@@ -185,11 +185,11 @@ private struct HTMLLinkAttributes {
 }
 
 extension [UInt8] {
-    /// No value that is of use is longer, and one of 100 MB is not to be copied to find that out.
+    /// Longer values are truncated. No useful value is that long, and copying a huge one would be wasteful.
     private static var valueBytesMax: Int { 1 << 20 }
 
-    /// Becomes what a part of the page means. Where that is how it is written, its memory stays for the next
-    /// one.
+    /// Replaces the contents with a decoded range of the source. Reuses the capacity if the range needs no
+    /// decoding.
     fileprivate mutating func decode(
         _ data: UnsafePointer<UInt8>, _ range: mocra_html_range, _ form: mocra_html_form
     ) {

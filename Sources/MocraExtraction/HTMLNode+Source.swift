@@ -17,7 +17,7 @@ extension HTMLNode {
             && writtenText.utf8.contains(UInt8(ascii: "<"))
     }
 
-    /// An empty cell stands for the white space in it.
+    /// Keeps the texts and the blank cells. A blank cell replaces the white-space texts inside it.
     static func textsAndEmptyCells(in nodes: [HTMLNode]) -> [HTMLNode] {
         var emptyCell: HTMLNode?
         return nodes.filter { node in
@@ -45,7 +45,7 @@ extension HTMLNode {
         return found
     }
 
-    /// Where the node leads, as written. Of a source set, that is its largest candidate.
+    /// The node's link target, unresolved. For a `srcset`, that is its largest candidate.
     package var link: String? {
         var link: String?
         if isElement {

@@ -4,17 +4,17 @@ internal import MocraFastPath
 internal import Synchronization
 
 extension HTMLSelection {
-    /// What an XPath expression finds from each of these, without repeats: `.//a/@href`.
+    /// Evaluates an XPath expression, such as `.//a/@href`, from each node. Duplicates are removed.
     public func xpath(_ expression: String) -> HTMLSelection {
         union(expression, nodes.lazy.map { $0.xpath(expression) })
     }
 
-    /// What a regular expression finds in the text of each of these.
+    /// The matches of a regular expression in the text of each node.
     public func regex(_ pattern: String) -> TextMatches {
         TextMatches(pattern, in: texts.map { Array($0.utf8) }, faults: faults)
     }
 
-    /// What a JSONPath query finds in the text of each of these:
+    /// Runs a JSONPath query on the text of each node:
     /// `page.css("script[type='application/ld+json']").json("$.offers.price")`.
     ///
     /// Common mistakes, such as a raw line break in a string, are repaired. If no JSON block has a match, the
@@ -90,7 +90,7 @@ extension HTMLNode {
         TextMatches(pattern, in: [Array(text.utf8)], faults: document.faults)
     }
 
-    /// What a JSONPath query finds in the text, which is JSON: that of a script, say.
+    /// Parses the node's text as JSON, as in a script, and runs a JSONPath query on it.
     public func json(_ path: String) -> JSONSelection {
         HTMLSelection(selector: path, nodes: [self], faults: document.faults).json(path)
     }
@@ -127,7 +127,7 @@ extension HTMLDocument {
         -> HTMLSelection
     {
         let text = expression.description
-        // A value has nothing in it.
+        // An attribute or a computed value has no descendants.
         guard node.value == nil, node.computed == nil else {
             return HTMLSelection(selector: text, nodes: [], faults: faults)
         }

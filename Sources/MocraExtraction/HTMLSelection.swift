@@ -66,24 +66,24 @@ public struct HTMLSelection: Sequence, Sendable {
         return texts
     }
 
-    /// Where these lead to, absolute: texts and values of attributes as they are, of elements their `href`,
-    /// `src` or `srcset` (in XML also their `url` or text). A `srcset` gives its largest candidate. Other
-    /// schemes than http(s) are left out.
+    /// The absolute URLs that the nodes link to. A text or attribute is the link itself. An element gives its
+    /// `href`, `src` or `srcset`, and in XML also its `url` or text. A `srcset` gives its largest candidate.
+    /// Schemes other than http(s) are omitted.
     public var urls: [WebURL] {
         guard let document = nodes.first?.document else { return [] }
         let base = document.baseURL
         return links.compactMap { document.resolve($0, against: base) }
     }
 
-    /// The same as they are written.
+    /// The links of `urls`, unresolved.
     package var links: [String] {
         nodes.compactMap(\.link)
     }
 
-    /// What the selector matches within each of these, without repeats.
+    /// The selector's matches within each node, without duplicates.
     public func css(_ selector: String) -> HTMLSelection {
         var outer: HTMLNode?
-        // What lies in one that was searched is found already.
+        // Skip a node inside one that is already searched, since it adds no matches.
         let nodes = nodes.filter { node in
             if let outer, node.isWithin(outer) { return false }
             outer = node
@@ -92,7 +92,7 @@ public struct HTMLSelection: Sequence, Sendable {
         return union(selector, nodes.lazy.map { $0.css(selector) })
     }
 
-    /// What was found from each of these, without repeats.
+    /// Merges the nodes' selections, removing duplicates.
     func union(_ selector: String, _ selections: some Sequence<HTMLSelection>) -> HTMLSelection {
         var seen: Set<HTMLNode.Place> = []
         var fault = fault
@@ -105,9 +105,9 @@ public struct HTMLSelection: Sequence, Sendable {
     }
 }
 
-/// An element of a page, a text in it, or the value of an attribute. Two that are the same one are equal.
+/// An element, text node or attribute value of a page. Two values are equal if they are the same node.
 public struct HTMLNode: Sendable, Hashable {
-    /// What tells two of a page apart.
+    /// Identifies a node within its document.
     struct Place: Hashable, Sendable {
         var number: UInt32
         var value: UInt32?
@@ -117,7 +117,7 @@ public struct HTMLNode: Sendable, Hashable {
     let number: UInt32
     /// For an attribute, the range of its value.
     var value: Range<UInt32>?
-    /// What XPath has made of the page: a number, a text, true or false.
+    /// A value that XPath computed: a number, string or Boolean.
     var computed: String?
     /// Whether `computed` is a number, whose point is a decimal point in every locale.
     package var isNumber = false
@@ -138,7 +138,7 @@ public struct HTMLNode: Sendable, Hashable {
     /// with white space collapsed.
     public var text: String { readText().text }
 
-    /// As `text`, within the page's limit for all that its fields read. Past it, the page has a fault.
+    /// As `text`, but charged to the page's text budget. Past the budget, it is empty and the page fails.
     package var meteredText: String {
         guard document.textBytesLeft.load(ordering: .relaxed) >= 0 else {
             document.faults.note(.tooCostly(selector: isElement ? name : parent?.name ?? "text"))
@@ -151,7 +151,7 @@ public struct HTMLNode: Sendable, Hashable {
 
     package var isComputed: Bool { computed != nil }
 
-    /// The text, and what it took: bytes that were read, which may be many more, and elements.
+    /// The text and its cost, which counts the source bytes read and the nodes visited.
     package func readText() -> (text: String, cost: Int) {
         if let computed { return (computed, computed.utf8.count) }
         if let value {
@@ -182,7 +182,8 @@ public struct HTMLNode: Sendable, Hashable {
     /// The value of an attribute; nil where it is missing.
     public subscript(attribute: String) -> String? { document.attribute(attribute, of: number) }
 
-    /// What the selector matches within this element. `::text` and `::attr(NAME)` mean its own ones too.
+    /// The selector's matches within this element. `::text` and `::attr(NAME)` also apply to the element
+    /// itself.
     public func css(_ selector: String) -> HTMLSelection {
         guard computed == nil else {
             return HTMLSelection(selector: selector, nodes: [], faults: document.faults)
@@ -206,10 +207,10 @@ public struct HTMLNode: Sendable, Hashable {
 
     // MARK: Helpers
 
-    /// Where the element's name stands on the page. Units: bytes.
+    /// The offset of the element's name in the source. Units: bytes.
     package var offset: Int { Int(document.node(number).content.start) }
 
-    /// Texts as they stand in the element, scripts included.
+    /// The element's direct text children, with white space preserved. For a script, that is its source.
     package var writtenText: String {
         guard value == nil, computed == nil, !document.node(number).is_text else { return text }
         var text = ""
@@ -256,7 +257,7 @@ public struct HTMLNode: Sendable, Hashable {
         return at == other.number
     }
 
-    /// A text with those that go on from it: tags of which nothing came do not divide it.
+    /// A text node joined with its continuations, which ignored tags split off. Nil for an element.
     private func ownText(_ number: UInt32) -> String? {
         var node = document.node(number)
         guard node.is_text else { return nil }
@@ -268,7 +269,7 @@ public struct HTMLNode: Sendable, Hashable {
         return text
     }
 
-    /// NULs in the text of a page stand for nothing (HTML Standard, section 13.2.6.4.7).
+    /// Decodes a text node and drops its NUL characters (HTML Standard, section 13.2.6.4.7).
     func decodedText(_ node: mocra_html_node) -> String {
         let form = mocra_html_form(UInt32(node.form))
         let text = document.decoded(node.content.start..<node.content.end, form)
@@ -276,7 +277,8 @@ public struct HTMLNode: Sendable, Hashable {
         return text.filter { $0 != "\0" }
     }
 
-    /// The node behind this one and behind what ends with it; 0 at the end.
+    /// The next node after the subtree of `place`, within this element; 0 at the end. Adds a word boundary
+    /// for each block that ends on the way.
     private func next(behind place: UInt32, _ text: inout CollapsedText) -> UInt32 {
         var at = place
         while at != number {
@@ -293,7 +295,7 @@ public struct HTMLNode: Sendable, Hashable {
         return element == MOCRA_HTML_SCRIPT || element == MOCRA_HTML_STYLE || element == MOCRA_HTML_TEMPLATE
     }
 
-    /// Whether a reader sees a gap before and behind the element: blocks, cells, options, line breaks.
+    /// Whether the element separates words, as blocks, cells, options and line breaks do.
     static func standsApart(_ node: mocra_html_node) -> Bool {
         let element = mocra_html_element(UInt32(node.element))
         if element == MOCRA_HTML_BR || element == MOCRA_HTML_HR { return true }

@@ -61,7 +61,7 @@ extension HTMLSelector {
         }
         guard result == 0, let selector = unsafe selector else {
             let reason = unsafe fault.reason.map { unsafe String(cString: $0) } ?? "out of memory"
-            // People count characters.
+            // Errors report offsets in characters, not bytes.
             let offset = unsafe String(decoding: text.utf8.prefix(fault.offset), as: UTF8.self).count
             throw .selector(text, offset: offset, reason: reason)
         }

@@ -3,15 +3,15 @@ internal import CMocraHTML
 package import MocraFastPath
 
 package enum HTMLText {
-    /// The text of a body that may be no page: only HTML and XML say in themselves what they are written in.
+    /// Decodes any text body. With `isMarkup`, an HTML or XML encoding declaration in the body is honoured.
     package static func decoded(_ bytes: RawSpan, charset: String?, isMarkup: Bool) -> [UInt8] {
         unsafe with(bytes, charset: charset, isMarkup: isMarkup) { text, _ in unsafe Array(text) }
     }
 
     /// Calls `body` with the page's text, and with the encoding that queries of its links are written in.
     ///
-    /// A byte order mark beats `charset`, which is Content-Type's; an unknown one is ignored. Without either
-    /// the page's own `meta` counts, and then UTF-8 if it can be that, or a guess.
+    /// A byte order mark overrides `charset`, which comes from Content-Type; an unknown label is ignored. The
+    /// fallbacks are the page's own declaration, then UTF-8 if the bytes fit it, then a guess.
     @unsafe
     package static func with<Result>(
         _ bytes: RawSpan, charset: String?, isMarkup: Bool = true,
@@ -32,8 +32,8 @@ package enum HTMLText {
         }
     }
 
-    /// What the page itself declares. Most that have to be asked say nothing, and that is soon seen: there is
-    /// neither an XML declaration nor the word.
+    /// The encoding that the page declares. Most pages that get here declare none, so the prescan runs only
+    /// if the page has an XML declaration or the word "charset".
     private static func prescanned(_ body: Span<UInt8>) -> CharacterEncoding? {
         let first = body.extracting(first: EncodingPrescan.bytesMax)
         let hasWord = unsafe first.withUnsafeBufferPointer {

@@ -1,8 +1,8 @@
 // I-Regexp (RFC 9485), the regular expressions of JSONPath.
 
-/// Checks a text against the grammar of I-Regexp, and says the same in PCRE2's.
+/// Validates an I-Regexp and translates it to PCRE2 syntax.
 ///
-/// A `^` or `$` anchors, as it does once a pattern is handed on by RFC 9485 section 5.
+/// `^` and `$` act as anchors, as they do after the mappings of RFC 9485 section 5.
 struct InteroperablePattern {
     private let text: [UInt8]
     private var at = 0
@@ -12,7 +12,7 @@ struct InteroperablePattern {
     private static let bytesMax = 4_096
     private static let depthMax = 32
 
-    /// Nil for what is no I-Regexp, or too large.
+    /// Nil if the text is not an I-Regexp, or is too large.
     static func compile(_ text: [UInt8], isWhole: Bool) -> TextPattern? {
         guard text.count <= bytesMax else { return nil }
         var pattern = InteroperablePattern(text: text)
@@ -63,7 +63,7 @@ struct InteroperablePattern {
             return false
         default:
             copy()
-            // The rest of a character outside ASCII.
+            // Copy the UTF-8 continuation bytes.
             while let next = peek, next & 0xC0 == 0x80 { copy() }
             return true
         }
@@ -92,7 +92,7 @@ struct InteroperablePattern {
         return at > start
     }
 
-    /// `\.` and its kind, `\n`, `\r`, `\t`, `\p{Lu}`, `\P{Lu}`.
+    /// An escaped metacharacter such as `\.`, or `\n`, `\r`, `\t`, `\p{Lu}` or `\P{Lu}`.
     private mutating func takeEscape() -> Bool {
         copy()
         switch peek {
@@ -120,7 +120,7 @@ struct InteroperablePattern {
         "Cn", "Co",
     ]
 
-    /// A hyphen stands for itself at either end, and for a range between two characters.
+    /// Parses a character class. A hyphen is literal at either end, and otherwise forms a range.
     private mutating func takeClass() -> Bool {
         copy()
         if peek == UInt8(ascii: "^") { copy() }
@@ -151,7 +151,7 @@ struct InteroperablePattern {
         copy()
     }
 
-    /// Whether it is one character; nil for what has no place in a class.
+    /// Consumes one item of a class. True for a character, false for a category, and nil if it is invalid.
     private mutating func takeClassPart(_ byte: UInt8) -> Bool? {
         if byte == UInt8(ascii: "[") { return nil }
         guard byte == UInt8(ascii: "\\") else {

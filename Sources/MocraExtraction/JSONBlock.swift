@@ -1,8 +1,8 @@
 /// A text that should be JSON or contain some: a script, an attribute, a match of a pattern, a JSON string.
 struct JSONBlock: Sendable {
-    /// What the text is if it is JSON as a whole, perhaps after repairs.
+    /// The result of parsing the whole text as JSON, with repairs if needed.
     let document: Result<JSONDocument, ExtractionError>
-    /// Otherwise its literals as JavaScript.
+    /// The text's JavaScript literals, if it is not JSON.
     let literals: [JSONDocument]
 
     /// - Parameter mayBeScript: False for a block that is declared as JSON. A literal inside a broken one
@@ -29,7 +29,7 @@ struct JSONBlock: Sendable {
 }
 
 extension JSONSelection {
-    /// What a query finds in texts that are JSON or JavaScript. It is a fault if none of them is.
+    /// Runs a query on texts that are JSON or JavaScript. Records an error if none of them parses.
     package init(_ path: String, inTexts texts: [String], faults: ExtractionFaults) {
         do throws(ExtractionError) {
             let query = try JSONPath.known(path)

@@ -1,19 +1,19 @@
 internal import CMocraJSON
 internal import Synchronization
 
-/// A text of JSON.
+/// A parsed JSON document.
 ///
 /// ```swift
 /// let document = try JSONDocument(text)
 /// for book in document.json("$.books[?@.price < 10]") { print(book["title"]?.text ?? "–") }
 /// ```
 ///
-/// Ownership: has a copy of the text, so that it and what it gives out may be kept.
+/// Ownership: owns a copy of the text, so the document and its nodes may outlive the input.
 ///
-/// Complexity: linear in the bytes, once; a path then costs a pass over what it looks at.
+/// Complexity: parsing is linear in the bytes; a query then costs a pass over the values that it visits.
 ///
-/// Source: RFC 8259; of two members with one name the last counts, as in browsers. Arrays and objects may be
-/// 1,024 deep.
+/// Source: RFC 8259. Of duplicate member names the last counts, as in browsers. Nesting is limited to 1,024
+/// levels.
 ///
 /// Guard of `@unchecked Sendable`: text and tree never change once they are made.
 @safe public final class JSONDocument: @unchecked Sendable {
@@ -32,7 +32,7 @@ internal import Synchronization
         try self.init(Array(text.utf8).span, faults: ExtractionFaults())
     }
 
-    /// A text that is well-formed UTF-8.
+    /// Parses text that must be well-formed UTF-8.
     package init(_ utf8: Span<UInt8>, faults: ExtractionFaults) throws(ExtractionError) {
         let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: max(1, utf8.count))
         unsafe utf8.withUnsafeBufferPointer { _ = unsafe copy.initialize(from: $0) }
@@ -64,7 +64,7 @@ internal import Synchronization
         unsafe text.deallocate()
     }
 
-    /// The value that the text is.
+    /// The top-level value.
     public var root: JSONNode { JSONNode(document: self, number: 0) }
 
     /// The results of a JSONPath query, in order. An invalid query matches nothing, and fails the document's
@@ -140,7 +140,7 @@ public struct JSONSelection: Sequence, Sendable {
     /// The text of each value.
     public var texts: [String] { nodes.map(\.text) }
 
-    /// Each value as a type of yours.
+    /// Decodes each value as `type`.
     ///
     /// Errors: `ExtractionError.value` for the first value of another type.
     public func decode<Value: Decodable>(_ type: Value.Type) throws(ExtractionError) -> [Value] {

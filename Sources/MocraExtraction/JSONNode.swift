@@ -3,9 +3,9 @@ internal import FoundationEssentials
 
 /// A value of a JSON document.
 ///
-/// Shape: as it was written. A number is converted when it is asked for, and loses nothing before.
+/// Shape: a reference to the source text. Numbers are converted on access, so parsing loses no precision.
 public struct JSONNode: Sendable, JSONRepresentable {
-    /// What a value is.
+    /// The JSON type of a value.
     public enum Kind: Sendable {
         case null, bool, number, string, array, object
     }
@@ -38,7 +38,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
     public var bool: Bool? { kind == .bool ? document.tree.kind(of: number) == MOCRA_JSON_TRUE : nil }
     public var isNull: Bool { kind == .null }
 
-    /// How many elements or members are in it.
+    /// The number of an array's elements or an object's members.
     public var count: Int { Int(document.tree[number].count) }
 
     /// The value of an object's member; nil where there is none.
@@ -49,7 +49,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
 
     /// An array's elements, or the values of an object's members.
     ///
-    /// Complexity: O(elements); ask once for them all rather than for one after the other.
+    /// Complexity: O(elements) on each access, so store the result instead of indexing it repeatedly.
     public var elements: [JSONNode] {
         var elements: [JSONNode] = []
         elements.reserveCapacity(count)
@@ -77,7 +77,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
     /// As above, with a compiled query.
     public func json(_ path: JSONPath) -> JSONSelection { document.json(path, from: number) }
 
-    /// The value as a type of yours. Dates are ISO 8601, data is base64.
+    /// Decodes the value as `type`. Dates are ISO 8601, and data is base64.
     ///
     /// Errors: `ExtractionError.value`, with the position.
     public func decode<Value: Decodable>(_ type: Value.Type) throws(ExtractionError) -> Value {
@@ -93,7 +93,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
     /// Writes the value as JSON, with all its digits.
     public func writeJSON(to writer: inout JSONWriter) { writer.raw(json.span) }
 
-    /// Where the value is: a path that finds it alone, by RFC 9535 section 2.7.
+    /// The value's normalized path (RFC 9535 section 2.7), a query that selects only this value.
     ///
     /// Complexity: O(values before it).
     public var location: String {
@@ -102,7 +102,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
         while at != number {
             let parent = node(at)
             let children = parent.elements
-            // The last one that begins at or before it has it.
+            // The value is inside the last child that starts at or before it.
             guard let place = children.lastIndex(where: { $0.number <= number }) else { break }
             at = children[place].number
             if parent.kind == .array {
@@ -159,7 +159,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
         }
     }
 
-    /// RFC 8259 allows their escapes, but DuckDB, pyarrow and jq refuse a whole file that has one.
+    /// RFC 8259 allows escapes of unpaired surrogates, but DuckDB, pyarrow and jq refuse a file that has one.
     private static func replaceUnpairedSurrogates(in json: inout [UInt8]) {
         let backslash = UInt8(ascii: "\\")
         // The JSON is valid, so four hexadecimal digits follow each `\u`.

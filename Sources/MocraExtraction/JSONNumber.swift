@@ -10,7 +10,7 @@ struct JSONNumber: ~Escapable {
     private let digits: Range<Int>
     private let magnitude: Int
 
-    /// Reads a number that is written as JSON has it.
+    /// Parses a valid JSON number.
     @_lifetime(copy text)
     init(_ text: Span<UInt8>) {
         self.text = text
@@ -42,13 +42,13 @@ struct JSONNumber: ~Escapable {
         guard start < text.count else { return 0 }
         var value = 0
         for at in start..<text.count where ASCII.isDigit(text[at]) {
-            // Beyond that all are alike.
+            // Clamp the exponent to avoid overflow. Larger exponents compare as equal.
             value = min(value * 10 + Int(text[at] & 0x0F), 1 << 50)
         }
         return text[start] == UInt8(ascii: "-") ? -value : value
     }
 
-    /// Below 0 when this one is less, 0 when they are equal.
+    /// Negative if this number is smaller, 0 if they are equal, and positive if it is larger.
     func compare(_ other: borrowing JSONNumber) -> Int {
         if digits.isEmpty || other.digits.isEmpty {
             let sign = digits.isEmpty ? 0 : isNegative ? -1 : 1

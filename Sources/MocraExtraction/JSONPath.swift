@@ -1,7 +1,7 @@
 /// A JSONPath query by RFC 9535: `$.items[?@.price < 10].id`.
 ///
-/// All of it: names, indices, slices, wildcards, descendants, filters, and the functions `length`, `count`,
-/// `match`, `search` and `value`.
+/// The whole standard is supported: names, indices, slices, wildcards, descendants, filters, and the
+/// functions `length`, `count`, `match`, `search` and `value`.
 public struct JSONPath: Sendable, CustomStringConvertible {
     /// As it was written.
     public let description: String
@@ -13,7 +13,7 @@ public struct JSONPath: Sendable, CustomStringConvertible {
         do throws(JSONPathFault) {
             query = try JSONPathParser.parse(text)
         } catch {
-            // People count characters.
+            // Errors report offsets in characters, not bytes.
             let offset = String(decoding: text.utf8.prefix(error.offset), as: UTF8.self).count
             throw .selector(text, offset: offset, reason: error.reason)
         }
@@ -26,16 +26,16 @@ public struct JSONPath: Sendable, CustomStringConvertible {
     }
 }
 
-/// Why a text is no query.
+/// A syntax error in a query.
 struct JSONPathFault: Error {
     /// In bytes from the start of the query.
     var offset: Int
     var reason: String
 }
 
-/// Where to begin, and the steps from there.
+/// A parsed query: its starting node and its segments.
 struct JSONPathQuery: Sendable {
-    /// It begins at the value that a filter looks at, not at the whole document.
+    /// Whether it starts at a filter's current node (`@`) instead of the root (`$`).
     var isRelative: Bool
     var segments: [JSONPathSegment]
     /// Where it ends in the text, which identifies a query inside a filter.
@@ -54,7 +54,7 @@ struct JSONPathQuery: Sendable {
 }
 
 struct JSONPathSegment: Sendable {
-    /// The selectors are for all that is in a value, and for itself.
+    /// Whether the selectors apply to the value and all its descendants (`..`).
     var isDescendant: Bool
     var selectors: [JSONPathSelector]
 }
@@ -69,7 +69,7 @@ enum JSONPathSelector: Sendable {
     case filter(JSONPathCondition)
 }
 
-/// What a filter asks of a value.
+/// The logical expression of a filter.
 indirect enum JSONPathCondition: Sendable {
     case any([JSONPathCondition])
     case all([JSONPathCondition])
@@ -84,7 +84,7 @@ enum JSONPathComparison: Sendable {
     case equal, unequal, less, lessOrEqual, greater, greaterOrEqual
 }
 
-/// One value, or nothing.
+/// An operand of a comparison or function, which evaluates to at most one value.
 indirect enum JSONPathOperand: Sendable {
     case null
     case bool(Bool)
@@ -100,7 +100,7 @@ indirect enum JSONPathOperand: Sendable {
 
 /// The second argument of `match()` and `search()`.
 enum JSONPathPattern: Sendable {
-    /// Nil for a text that is no regular expression: nothing matches it.
+    /// Nil for an invalid pattern, which matches nothing.
     case compiled(TextPattern?)
     /// A pattern that is read from the document.
     case found(JSONPathOperand)

@@ -1,16 +1,16 @@
 // Parses and compiles a JSONPath query. Source: the grammar in RFC 9535, appendix A.
 
-/// Reads one query.
+/// A recursive-descent parser for one query.
 struct JSONPathParser {
     private let text: [UInt8]
     private var at = 0
     private var depth = 0
 
-    /// Longer ones nobody wrote by hand.
+    /// The maximum length of a query, far above that of any handwritten one.
     private static let bytesMax = 1 << 14
-    /// Filters, parentheses and functions in one another.
+    /// The maximum nesting of filters, parentheses and functions.
     private static let depthMax = 64
-    /// I-JSON's whole numbers, which indices have to be: RFC 9535 section 2.1.
+    /// Indices must be in I-JSON's range of exact integers (RFC 9535 section 2.1).
     private static let integerMax = 1 << 53 - 1
 
     static func parse(_ text: String) throws(JSONPathFault) -> JSONPathQuery {
@@ -28,7 +28,7 @@ struct JSONPathParser {
 
     // MARK: Bytes
 
-    /// The byte at hand, 0 at the end; NUL itself has no place in a query.
+    /// The current byte, or 0 at the end. NUL is never valid in a query, so no rule accepts it.
     private var peek: UInt8 { at < text.count ? text[at] : 0 }
 
     private func fault(_ reason: String, at offset: Int? = nil) -> JSONPathFault {
@@ -62,14 +62,14 @@ struct JSONPathParser {
 
     // MARK: Segments
 
-    /// Behind `$` or `@`.
+    /// Parses the segments after `$` or `@`.
     private mutating func query(isRelative: Bool) throws(JSONPathFault) -> JSONPathQuery {
         var segments: [JSONPathSegment] = []
         while true {
             let end = at
             skipSpaces()
             guard peek == UInt8(ascii: "[") || peek == UInt8(ascii: ".") else {
-                // Spaces behind the last segment are not the query's.
+                // Trailing spaces are not part of the query.
                 at = end
                 return JSONPathQuery(isRelative: isRelative, segments: segments, end: end)
             }
@@ -220,9 +220,9 @@ struct JSONPathParser {
         return take(">") ? .greater : nil
     }
 
-    // MARK: What is compared
+    // MARK: Operands
 
-    /// What its place decides on: a query may be a test or a value.
+    /// A parsed term whose role depends on its context: a query can be an existence test or a value.
     private enum Expression {
         case query(JSONPathQuery)
         case operand(JSONPathOperand)
@@ -272,7 +272,7 @@ struct JSONPathParser {
         }
     }
 
-    /// Behind its opening parenthesis.
+    /// Parses a function call, starting after its opening parenthesis.
     private mutating func function(_ name: String, at start: Int) throws(JSONPathFault) -> Expression {
         let result: Expression
         switch name {
@@ -359,7 +359,7 @@ extension JSONPathParser {
         return meaning
     }
 
-    /// Behind a backslash.
+    /// Parses an escape sequence, starting after its backslash.
     private mutating func escape(in quote: UInt8, _ meaning: inout [UInt8]) throws(JSONPathFault) {
         let start = at - 1
         let kind = peek

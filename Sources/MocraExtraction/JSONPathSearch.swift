@@ -3,21 +3,21 @@ internal import CMocraJSON
 
 /// One evaluation of a query.
 ///
-/// Complexity: O(values) for a query that is meant well; bounded for any other. A document can make
-/// `$..*..*` ask for the square of its length.
+/// Complexity: O(values) for ordinary queries. Those such as `$..*..*` can be quadratic in the document's
+/// size, so a step budget bounds the work.
 struct JSONPathSearch {
     private let tree: JSONTree
-    /// What `$` means.
+    /// The node that `$` refers to.
     private let root: UInt32
     private var stepsLeft: Int
     private var patterns: [[UInt8]: TextPattern?] = [:]
     /// The results of the queries in filters that start at `$`, and so are the same for every value.
     private var absoluteResults: [Int: [UInt32]] = [:]
     private(set) var stepsSpent = 0
-    /// Steps ran out: what was found is not all.
+    /// Whether the step budget or a pattern's limit was exceeded, so that the results are incomplete.
     private(set) var isFailed = false
 
-    /// Less than a second's work, and as much again as a pass over the document.
+    /// The base budget, under a second of work. `init` adds a part in proportion to the document's size.
     private static let stepsMax = 4 << 20
     private static let foundSteps = 4
     /// The cost, in steps, of a regular expression that is read from the document.
@@ -39,7 +39,7 @@ struct JSONPathSearch {
                     for selector in segment.selectors { select(selector, in: node, current, &next) }
                     continue
                 }
-                // Only what has something in it is asked.
+                // Selectors can match only in non-empty arrays and objects.
                 for descendant in node..<tree[node].next where !isFailed && tree[descendant].count > 0 {
                     spend(1)
                     for selector in segment.selectors { select(selector, in: descendant, current, &next) }
@@ -112,7 +112,7 @@ struct JSONPathSearch {
         return element
     }
 
-    /// Section 2.3.4.2.2.
+    /// The indices that a slice selects (section 2.3.4.2.2).
     private static func places(_ start: Int?, _ end: Int?, _ step: Int, count: Int) -> StrideTo<Int> {
         func bounded(_ place: Int, _ range: ClosedRange<Int>) -> Int {
             min(max(place < 0 ? count + place : place, range.lowerBound), range.upperBound)
@@ -236,7 +236,7 @@ struct JSONPathSearch {
         return .number(Array("\(tree[node].count)".utf8))
     }
 
-    /// What a string means; nil for any other value.
+    /// The unescaped bytes of a string; nil for any other value.
     private func text(_ value: Value) -> [UInt8]? {
         switch value {
         case .string(let text): text
@@ -277,7 +277,7 @@ struct JSONPathSearch {
 
     // MARK: Comparing
 
-    /// Section 2.3.5.2.2: only numbers and strings have an order, and what is not there equals what is not.
+    /// Only numbers and strings are ordered, and two missing values are equal (section 2.3.5.2.2).
     private mutating func compare(_ left: Value, _ comparison: JSONPathComparison, _ right: Value) -> Bool {
         let order = order(left, right)
         return switch comparison {

@@ -48,7 +48,7 @@ internal import CMocraJSON
         return body(unsafe UnsafeBufferPointer(start: start, count: Int(node.end - node.start)).span)
     }
 
-    /// Calls `body` with what a string means, or with any other node as written.
+    /// Calls `body` with a string's unescaped bytes, or with the source text of any other node.
     func withMeaning<Result>(_ number: UInt32, _ body: (Span<UInt8>) -> Result) -> Result {
         guard self[number].has_escapes else { return withWritten(number, body) }
         return body(decoded(number).span)

@@ -36,7 +36,7 @@ public struct PageFacts: Sendable {
     }
 }
 
-/// A `meta` element whose content has a robots directive, whomever its name addresses.
+/// A `meta` element whose content has a robots directive, for any crawler.
 public struct PageRobotsMeta: Sendable, Equatable {
     /// `robots` for all crawlers, or the name of one, as written.
     public var name: String
@@ -79,15 +79,15 @@ public struct PageLink: Sendable, Equatable {
     }
 }
 
-/// Bounds on what one page may cost. Past one of them the facts found so far are returned, marked as
-/// truncated.
+/// Limits on the extraction from one page. Past a link limit, the links found so far are returned and marked
+/// as truncated.
 public struct ExtractionLimits: Sendable {
-    /// Links kept of one page.
+    /// The maximum number of links.
     public var linksMax: Int
-    /// Bytes of the kept links' URLs together. A long base with many short links multiplies, so a bound on
-    /// the page's size alone would not bound memory.
+    /// The maximum total length of the links' URLs. Each short link expands to include the base URL, so the
+    /// page's size alone does not bound memory.
     public var linkBytesMax: Int
-    /// Bytes of the title, cut at a character's border.
+    /// The maximum length of the title. A longer one is cut at a character boundary.
     public var titleBytesMax: Int
 
     /// Creates the default limits, which ordinary pages stay far below.

@@ -31,14 +31,15 @@ struct PageFactsBuilder {
 
     private enum TitleState { case awaited, open, done }
 
-    /// Canonical links that are tried, so that a page of nothing else stays cheap.
+    /// The maximum number of canonical links to try, which bounds the cost of a page full of them.
     private static let canonicalsMax = 8
 
-    /// Robots elements that are kept, and the bytes of name and content of each: pages have one or two.
+    /// Limits on the number of robots `meta` elements, and on the size of each. Real pages have one or two.
     private static let robotsMax = 32
     private static let robotsBytesMax = 512
 
-    /// `queryEncoding` is that of the page: what reached us as UTF-8 has its queries written in it again.
+    /// `queryEncoding` is the page's original encoding. Link queries arrive as UTF-8 and are encoded back to
+    /// it.
     init(limits: ExtractionLimits, queryEncoding: URLQueryEncoding = .utf8) {
         self.limits = limits
         self.queryEncoding = queryEncoding
@@ -46,7 +47,7 @@ struct PageFactsBuilder {
 
     // MARK: What the parser reports
 
-    /// An element whose URL attribute alone decides: `a`, `area` with `href`; `iframe`, `frame` with `src`.
+    /// Adds the `href` of an `a` or `area`, or the `src` of an `iframe` or `frame`.
     mutating func reference(_ kind: PageLink.Kind, to url: Span<UInt8>, rel: Span<UInt8>?) {
         // An empty src shows about:blank (HTML Standard, section 7.3.2.1); an empty href is the page itself.
         if url.isEmpty, kind == .iframe || kind == .frame { return }
@@ -71,8 +72,8 @@ struct PageFactsBuilder {
         append(.metaRefresh, content.extracting(range), nofollow: false)
     }
 
-    /// A `meta` element with name and content: kept when the content has a robots directive. Whose name
-    /// counts is not known here, so descriptions with such a word are kept as well.
+    /// Keeps a `meta` element whose content has a robots directive. The crawler's name is not known here, so
+    /// any name is accepted, even `description`.
     mutating func meta(name: Span<UInt8>, content: Span<UInt8>) {
         guard robots.count < Self.robotsMax, name.count + content.count <= Self.robotsBytesMax,
             Self.hasRobotsDirective(content)
@@ -84,7 +85,7 @@ struct PageFactsBuilder {
     }
 
     private static func hasRobotsDirective(_ content: Span<UInt8>) -> Bool {
-        // The second letter of a directive is an "o" or an "n".
+        // A quick filter: the second letter of every directive is "o" or "n".
         for index in 0..<max(0, content.count - 1) where content[index + 1] | 0x21 == UInt8(ascii: "o") {
             if content.hasPrefix(ignoringCase: "noindex", at: index)
                 || content.hasPrefix(ignoringCase: "nofollow", at: index)
@@ -118,7 +119,7 @@ struct PageFactsBuilder {
                 titleNeedsSpace = !title.isEmpty
                 continue
             }
-            // One byte more than allowed shows finish() that there is something to cut.
+            // Keep one byte beyond the limit, so that `boundedTitle` can tell whether it cuts a character.
             guard title.count <= limits.titleBytesMax else { return }
             if titleNeedsSpace { title.append(UInt8(ascii: " ")) }
             titleNeedsSpace = false
@@ -134,7 +135,7 @@ struct PageFactsBuilder {
     /// True while the text of the title is wanted.
     var isTitleOpen: Bool { titleState == .open }
 
-    /// What was reported and may be a link.
+    /// The number of references collected, before they are resolved.
     var referenceCount: Int { references.count }
 
     // MARK: Result
@@ -176,7 +177,7 @@ struct PageFactsBuilder {
         return PageScan(summary: facts, links: links)
     }
 
-    /// The title cut to its bound where a character begins.
+    /// The title, cut to its limit at a character boundary.
     private func boundedTitle() -> String? {
         var end = min(title.count, limits.titleBytesMax)
         while end > 0, end < title.count, title[end] & 0xC0 == 0x80 { end -= 1 }
@@ -194,7 +195,7 @@ struct PageFactsBuilder {
             return
         }
         if references.isEmpty {
-            // What most pages need, at once.
+            // Reserve enough for most pages in one step.
             references.reserveCapacity(128)
             arena.reserveCapacity(4_096)
         }

@@ -58,7 +58,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
             entries.append(Entry(target: target, kind: kind, nofollow: nofollow, isRepeat: isRepeat))
             return Int(plain.prefixCount) + range.count - Int(plain.start)
         }
-        // Why a reference is no http URL is of no use to a crawl; how many there are is.
+        // A crawl only counts invalid references, so the error is dropped.
         guard let url = try? parse(range) else { return nil }
         entries.append(Entry(target: .resolved(UInt32(resolved.count)), kind: kind, nofollow: nofollow))
         resolved.append(url)

@@ -1,6 +1,6 @@
 // Parses the `content` attribute of `meta http-equiv=refresh`.
 
-/// Where the URL stands in a refresh directive.
+/// Finds the URL in a refresh directive.
 ///
 /// Source: HTML Standard, section 4.2.5.3, "shared declarative refresh steps".
 package enum RefreshDirective {
@@ -32,7 +32,7 @@ package enum RefreshDirective {
         byte == UInt8(ascii: ";") || byte == UInt8(ascii: ",")
     }
 
-    /// Steps past `url =` and quotes. Whatever begins like the name and then differs is the URL itself.
+    /// Skips `url =` and quotes. Text that only partly matches that prefix is the URL itself.
     private static func afterName(in content: Span<UInt8>, from start: Int) -> Range<Int> {
         var position = start
         if ASCII.lowercased(content[start]) == UInt8(ascii: "u") {

@@ -3,10 +3,10 @@
 
 /// The robots directives of one page for one crawler.
 ///
-/// Fields and meta elements that address the crawler, or all crawlers, add up: what one of them forbids,
-/// another cannot allow. What is not known means nothing.
+/// Header fields and meta elements for this crawler or for all crawlers accumulate: none can lift another's
+/// restriction. Unknown directives are ignored.
 ///
-/// Source: the Robots Exclusion Protocol's page level as the large search engines document it; no RFC has it.
+/// Source: the large search engines' documentation of page-level robots rules. No RFC defines them.
 public struct RobotsDirectives: Sendable, Equatable {
     /// The page must not be indexed, so it yields no item.
     public var noindex = false
@@ -26,13 +26,13 @@ public struct RobotsDirectives: Sendable, Equatable {
 
     // MARK: Reading
 
-    /// Bytes of one field or attribute that are read.
+    /// The most bytes to read of one field or attribute.
     static let bytesMax = 4_096
 
     /// Adds the value of an X-Robots-Tag field.
     ///
-    /// A name and a colon in front address one crawler: `mocra: noindex, nofollow, otherbot: none`. They hold
-    /// up to the next name.
+    /// A `name:` prefix addresses one crawler, up to the next prefix: `mocra: noindex, nofollow, otherbot:
+    /// none`.
     package mutating func add(header value: String, productToken: String) {
         var isAddressed = true
         var rest = Self.bounded(value)
@@ -53,7 +53,7 @@ public struct RobotsDirectives: Sendable, Equatable {
         while let segment = Self.nextSegment(&rest) { add(segment, rest: &rest) }
     }
 
-    /// Adds what stands between two commas; a date may reach into what follows.
+    /// Adds one comma-separated segment. A date that contains a comma also consumes the next segment.
     private mutating func add(_ segment: Substring, rest: inout Substring) {
         if let (name, value) = Self.name(in: segment) {
             guard name == "unavailable_after" else { return }
@@ -62,11 +62,11 @@ public struct RobotsDirectives: Sendable, Equatable {
                 date = comma.date
                 rest = comma.rest
             }
-            // One that cannot be read says nothing.
+            // An invalid date is ignored.
             if let date { unavailableAfter = min(unavailableAfter ?? date, date) }
             return
         }
-        // Commas separate; people write spaces and semicolons as well.
+        // The separator is a comma, but pages also use spaces and semicolons.
         for word in segment.split(whereSeparator: { $0 == " " || $0 == "\t" || $0 == ";" || $0.isNewline }) {
             switch word {
             case "noindex": noindex = true
@@ -79,7 +79,7 @@ public struct RobotsDirectives: Sendable, Equatable {
 
     // MARK: Text
 
-    /// In lower case. What lies beyond the bound is not read.
+    /// The first `bytesMax` bytes, in lower case.
     private static func bounded(_ text: String) -> Substring {
         String(decoding: text.utf8.prefix(bytesMax), as: UTF8.self).lowercased()[...]
     }
@@ -93,7 +93,7 @@ public struct RobotsDirectives: Sendable, Equatable {
         return segment.trimmed
     }
 
-    /// What stands before and behind a colon, if the former is one word.
+    /// Splits `name: value`. Nil unless the name is one word.
     private static func name(in segment: Substring) -> (name: Substring, value: Substring)? {
         guard let colon = segment.firstIndex(of: ":") else { return nil }
         let name = segment[..<colon].trimmed
@@ -105,7 +105,7 @@ public struct RobotsDirectives: Sendable, Equatable {
         name == "unavailable_after" || name.hasPrefix("max-")
     }
 
-    /// A name in lower case, with or without a version behind a slash.
+    /// Whether the name equals the token, ignoring case and any version after a slash.
     private static func isProduct(_ name: Substring, _ token: String) -> Bool {
         let bare = name.prefix { $0 != "/" }.trimmed
         return !bare.isEmpty && bare.lowercased() == token.lowercased()

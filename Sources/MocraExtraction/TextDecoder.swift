@@ -2,10 +2,10 @@
 internal import CMocraHTML
 import Glibc
 
-/// Decoding that never fails: what is not a character becomes U+FFFD.
+/// Decoding that never fails: invalid sequences become U+FFFD.
 ///
-/// NUL bytes become U+FFFD as well, as they do in nearly every state of HTML's tokenizer: what reads the text
-/// need not know them.
+/// NUL bytes also become U+FFFD, as in nearly every state of HTML's tokenizer, so that parsers need not
+/// handle them.
 package enum TextDecoder {
     /// True when the bytes can be parsed as they are: well-formed UTF-8 without NUL.
     static func isCleanUTF8(_ text: Span<UInt8>) -> Bool {
@@ -23,13 +23,13 @@ package enum TextDecoder {
             let hasNull = unsafe piece.withUnsafeBufferPointer {
                 unsafe memchr($0.baseAddress!, 0, $0.count) != nil
             }
-            // Where the text is malformed has no use here: all of it is decoded again.
+            // The error's position is not needed, because the caller then decodes the whole text.
             guard !hasNull, (try? UTF8Span(validating: piece)) != nil else { return false }
             rest = rest.extracting(droppingFirst: end)
         }
     }
 
-    /// What a text is in that nothing names. One that is UTF-8 but for a few bytes, or for NULs, is that.
+    /// Guesses an undeclared encoding. Text that is UTF-8 apart from NULs or a few bad bytes counts as UTF-8.
     static func guess(_ bytes: Span<UInt8>) -> CharacterEncoding {
         if let wide = EncodingGuess.utf16(bytes) { return wide }
         var faults = 0
@@ -82,8 +82,8 @@ package enum TextDecoder {
         text = result
     }
 
-    /// `highByte` is the place of the more significant byte within a unit. A last single byte is dropped into
-    /// one replacement character, as is an unpaired surrogate.
+    /// `highByte` is the index of the more significant byte in a code unit. A trailing odd byte and an
+    /// unpaired surrogate each become U+FFFD.
     private static func decodeUTF16(_ bytes: Span<UInt8>, highByte: Int) -> [UInt8] {
         var units: [UInt16] = []
         units.reserveCapacity(bytes.count / 2 + 1)

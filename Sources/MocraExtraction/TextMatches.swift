@@ -7,11 +7,11 @@ internal import Synchronization
 /// for match in page.regex(#"(?<id>\d+): (?<name>\w+)"#) { print(match["id"], match["name"]) }
 /// ```
 ///
-/// Complexity: a search each time that it is asked; `first()` and `isEmpty` end at the first match.
+/// Complexity: each access searches again; `first()` and `isEmpty` stop at the first match.
 public struct TextMatches: Sequence, Sendable {
     /// The regular expression, for messages.
     public let pattern: String
-    /// Nil when it is wrong, or when what it was to search is.
+    /// Nil if the pattern is invalid, or an earlier query failed.
     private let compiled: CompiledPattern?
     private let sources: [[UInt8]]
     let faults: ExtractionFaults
@@ -19,7 +19,7 @@ public struct TextMatches: Sequence, Sendable {
     /// Earlier results by the number of matches that was wanted, if the search is shared.
     fileprivate var results: SearchMemory<Int, Result<[TextMatch], ExtractionError>>?
 
-    /// Offsets of matches that are kept of a text: 64 MiB.
+    /// The most match offsets to keep for one text, which take 64 MiB.
     private static let offsetsMax = 16 << 20
 
     package init(_ pattern: TextPattern, in sources: [[UInt8]], faults: ExtractionFaults) {
@@ -59,7 +59,7 @@ public struct TextMatches: Sequence, Sendable {
         throw fault ?? .missing(selector: pattern)
     }
 
-    /// The same, nil where there is none.
+    /// As `first()`, but nil if nothing matched.
     package var firstValue: String? { firstMatch?.value }
     package var firstMatch: TextMatch? { find(max: 1).first }
 
@@ -124,7 +124,7 @@ public struct TextMatch: Sendable {
     /// What all matches in a text share.
     final class Table: Sendable {
         let text: [UInt8]
-        /// Begin and end of each match and of its groups.
+        /// The start and end offsets of each match and its groups.
         let offsets: [UInt32]
         let pattern: CompiledPattern
 
@@ -138,13 +138,13 @@ public struct TextMatch: Sendable {
     let table: Table
     let index: Int
 
-    /// All that matched.
+    /// The whole match.
     public var text: String { self[0] ?? "" }
 
-    /// The first group, where the expression has one that took part; else all that matched.
+    /// The first capture group if it participated, or else the whole match.
     public var value: String { self[1] ?? text }
 
-    /// A group by its number, from 1, and all that matched by 0; nil for one that took no part.
+    /// A capture group by its number, where 0 is the whole match. Nil if it did not participate.
     public subscript(group: Int) -> String? {
         guard (0..<table.pattern.groupCount).contains(group) else { return nil }
         let at = 2 * (index * table.pattern.groupCount + group)

@@ -3,8 +3,8 @@ internal import CPCRE2
 
 /// A regular expression in PCRE2's grammar, which is Perl's: `price: (?<amount>[0-9.]+)`.
 ///
-/// Letters and digits are those of all scripts; `(?i)` ignores case, `(?s)` lets a dot mean line ends too,
-/// `(?m)` lets `^` and `$` mean the ends of lines, `(?x)` allows spaces and comments.
+/// Character classes are Unicode-aware. `(?i)` ignores case, `(?s)` lets a dot match line breaks, `(?m)`
+/// anchors `^` and `$` at each line, and `(?x)` allows spaces and comments.
 ///
 /// Complexity: bounded. A search that takes millions of steps at one position, or more than two seconds,
 /// fails with `ExtractionError.tooCostly`.
@@ -32,7 +32,7 @@ public struct TextPattern: Sendable, CustomStringConvertible {
 /// Guard of `@unchecked Sendable`: never changed once it is made.
 @safe final class CompiledPattern: @unchecked Sendable {
     let pointer: OpaquePointer
-    /// Groups and the whole match.
+    /// The number of capture groups, plus one for the whole match.
     let groupCount: Int
     let names: [String: Int]
 
@@ -48,11 +48,11 @@ public struct TextPattern: Sendable, CustomStringConvertible {
         var offset = 0
         let bytes = Array(text.utf8)
         guard let code = unsafe pcre2_compile_8(bytes, bytes.count, options, &error, &offset, nil) else {
-            // People count characters.
+            // Errors report offsets in characters, not bytes.
             let place = String(decoding: bytes.prefix(offset), as: UTF8.self).count
             throw .selector(text, offset: place, reason: Self.reason(error))
         }
-        // Without it, where a system forbids new machine code, matching is slower and nothing else.
+        // JIT compilation fails where executable memory is forbidden. Matching is then only slower.
         unsafe pcre2_jit_compile_8(code, PCRE2_JIT_COMPLETE)
         unsafe pointer = code
         var groups: UInt32 = 0

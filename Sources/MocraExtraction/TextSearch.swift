@@ -3,13 +3,14 @@ internal import CPCRE2
 
 /// Finds the matches of a pattern in a text, from its start on.
 ///
-/// PCRE2 bounds the steps back of each place that a match may begin at, but neither their sum nor the steps
-/// forward. So it is asked for some places at a time, fewer in a long text, and between them the clock is
-/// looked at. Where a place needs more steps than most, it is asked again with more of them and fewer places.
+/// PCRE2 limits backtracking at each start position, but not the total or the forward scanning. So each call
+/// covers a window of start positions, smaller in a long text, and the deadline is checked between calls. A
+/// window that hits the match limit is retried with a higher limit and fewer positions.
 @safe struct TextSearch: ~Copyable {
-    /// What a call may take: up to a second or two.
+    /// The work budget of one PCRE2 call, which takes up to a second or two.
     private static let workMax = 400_000_000
-    /// Steps back a place: of the first try, and of the second for each byte of the text beside them.
+    /// The match limits per start position for the first attempt and the retry. A retry adds 4 per byte of
+    /// text.
     private static let stepsMax = 20_000
     private static let stepsOnceMoreMax = 5_000_000
     private static let timeMax = Duration.seconds(2)
@@ -26,7 +27,7 @@ internal import CPCRE2
     private var options: UInt32 = PCRE2_NO_UTF_CHECK
     private var deadline: ContinuousClock.Instant?
     private var isSecondTry = false
-    /// The text took too long: there may be more matches.
+    /// Whether a time or resource limit ended the search, so that matches may be missing.
     private(set) var isFailed = false
 
     /// The text has to be well-formed UTF-8.
@@ -46,14 +47,14 @@ internal import CPCRE2
         if let stack = unsafe stack { unsafe pcre2_jit_stack_free_8(stack) }
     }
 
-    /// Appends where the next match and its groups begin and end, each `UInt32.max` for a group that took no
-    /// part. False at the end.
+    /// Appends the start and end offsets of the next match and its groups, with `UInt32.max` for a group that
+    /// did not participate. False if there is no further match.
     mutating func next(into offsets: inout [UInt32]) -> Bool {
         while !isFailed, at <= text.count {
             let steps = isSecondTry ? Self.stepsOnceMoreMax + 4 * text.count : Self.stepsMax
             let last = min(at + max(16, Self.workMax / (steps + text.count)), text.count)
             let result = match(upTo: last, steps: steps)
-            // Most searches are over here.
+            // Most searches end without a match in their only window, and need not read the clock.
             if result >= 0 || last < text.count, isLate() { isFailed = true }
             if result == PCRE2_ERROR_MATCHLIMIT, !isSecondTry {
                 isSecondTry = true
@@ -81,7 +82,7 @@ internal import CPCRE2
             offsets.append(unsafe UInt32(truncatingIfNeeded: found?[index] ?? 0))
         }
         let end = unsafe found?[1] ?? 0
-        // The next one begins here too, unless it is as empty as this one.
+        // The next match may start at this one's end, but an empty match must not repeat there.
         let isEmpty = unsafe found?[0] == end
         options = PCRE2_NO_UTF_CHECK | (isEmpty ? PCRE2_NOTEMPTY_ATSTART : 0)
         at = max(at, end)
@@ -91,7 +92,7 @@ internal import CPCRE2
         unsafe pcre2_set_match_limit_8(context, UInt32(clamping: steps))
         unsafe pcre2_set_offset_limit_8(context, last)
         let result = matchOnce()
-        // Most patterns need no more than what each thread has for them.
+        // The default JIT stack is enough for most patterns, so a larger one is allocated only on demand.
         guard result == PCRE2_ERROR_JIT_STACKLIMIT, unsafe stack == nil else { return result }
         unsafe stack = pcre2_jit_stack_create_8(32 << 10, Self.stackBytesMax, nil)
         unsafe pcre2_jit_stack_assign_8(context, nil, UnsafeMutableRawPointer(stack))

@@ -33,7 +33,7 @@ public struct XPathExpression: Sendable, CustomStringConvertible {
         guard text.utf8.count <= Self.bytesMax else {
             throw .selector(text, offset: Self.bytesMax, reason: "the expression is too long")
         }
-        // What it is compiled to cannot be shared by threads, so each page compiles it again.
+        // Threads cannot share a compiled expression, so this only validates it. Each page compiles it again.
         let status = unsafe mocra_xml_check(text)
         if let error = unsafe ExtractionError(status, in: text) { throw error }
         isAbsolute = unsafe status.is_absolute
@@ -54,7 +54,7 @@ extension ExtractionError {
         let (reason, bytes, isTooCostly) = unsafe (
             String(cString: message), status.offset, status.is_too_costly
         )
-        // People count characters.
+        // Errors report offsets in characters, not bytes.
         let offset = String(decoding: expression.utf8.prefix(bytes), as: UTF8.self).count
         self =
             isTooCostly

@@ -39,7 +39,7 @@ struct XPathNames {
     private var axis = ""
     private let characters: [Character]
     private var at = 0
-    /// Open parentheses; nil for those that are no function's.
+    /// The open parentheses; nil for one that is not a function call.
     private var calls: [Call?] = []
 
     var hasPrefixes: Bool { tests.contains { $0.prefix != nil } }

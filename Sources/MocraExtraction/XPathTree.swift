@@ -7,7 +7,8 @@ internal import MocraFastPath
 /// Guard of `@unchecked Sendable`: the lock of the document that it belongs to.
 @safe final class XPathTree: @unchecked Sendable {
     private let tree: OpaquePointer
-    /// Bytes that the copy may still take. Elements that are opened again have the attributes of the first.
+    /// The remaining memory budget. Reopened formatting elements repeat their attributes, so the copy can far
+    /// exceed the page's size.
     private var bytesLeft: Int
     private var vocabulary = XMLVocabulary()
     private var resolutions: [XPathExpression.Source: XMLVocabulary.Resolution] = [:]
@@ -75,7 +76,7 @@ internal import MocraFastPath
     // MARK: Copying
 
     private func copy(_ document: HTMLDocument) {
-        // libxml2 counts them when it sorts two of them.
+        // libxml2 walks adjacent text nodes to sort them, so each costs more than the one before.
         var textsInRow = 0
         var number = document.node(behind: 0)
         while number != 0, !isCut {

@@ -24,12 +24,12 @@ public struct FetchFailure: Error, Sendable, Equatable {
         }
     }
 
-    /// Whether the URL may work later. Unlike `isRetryable`, that is so for a host that was given up.
+    /// Whether the URL may work later. Unlike `isRetryable`, this includes URLs that failed with their host.
     package var isTransient: Bool {
         kind == .dns || kind == .tls || kind == .robots ? isRetryable : kind.isTransient
     }
 
-    /// Whether no TCP connection came about. A handshake that times out has the same kind.
+    /// Whether no TCP connection was established. A TLS handshake timeout has the same kind, but is excluded.
     package var isConnectFailure: Bool {
         kind == .connect || kind == .timeoutConnect && !message.contains("TLS handshake")
     }

@@ -2,9 +2,9 @@
 internal import Glibc
 
 struct ChildProcess {
-    /// Both of its outputs.
+    /// Standard output and standard error, interleaved.
     var output: String
-    /// The exit code, or 128 and the signal that ended it.
+    /// The exit code, or 128 plus the number of the signal that killed it.
     var code: Int
     /// User and system time.
     var cpuUs: Double
@@ -42,7 +42,7 @@ struct ChildProcess {
         )
     }
 
-    /// Starts a program that goes on; both of its outputs go to a new file. Whoever starts it ends it.
+    /// Starts a background process that writes stdout and stderr to a new file. The caller must stop it.
     static func start(_ arguments: [String], output path: String, environment: [String]? = nil) throws
         -> pid_t
     {

@@ -2,7 +2,7 @@
 internal import Glibc
 internal import MocraFastPath
 
-/// The ways that are measured.
+/// The operations that are measured.
 enum CodecRow: String, CaseIterable {
     case encode, view, owned, route
     case jsonEncode = "json_encode"
@@ -19,7 +19,7 @@ enum CodecRow: String, CaseIterable {
         }
     }
 
-    /// Nanoseconds.
+    /// The target time per operation, in nanoseconds.
     var target: Double? {
         switch self {
         case .encode, .view: 90
@@ -29,7 +29,7 @@ enum CodecRow: String, CaseIterable {
         }
     }
 
-    /// What the peer does that compares: it has one way to read.
+    /// The peer's figure to compare with. The peer has only one decoder.
     var peerName: String? {
         switch self {
         case .encode: "encode_ns"
@@ -40,12 +40,12 @@ enum CodecRow: String, CaseIterable {
 }
 
 struct CodecBench {
-    /// Bytes in MessagePack.
+    /// The size of the sample in MessagePack, in bytes.
     static let size = 524
 
     let turns: Int
 
-    /// An envelope of 12 fields, filled up to the size.
+    /// An envelope of 12 fields, padded to `size`.
     static var sample: Envelope {
         var envelope = Envelope(
             .request, namespace: "production", module: "catalogue", node: "detail",
@@ -66,7 +66,7 @@ struct CodecBench {
         let envelope = Self.sample
         let packed = envelope.encodedMessagePack()
         let text = envelope.encodedJSON()
-        // Once without a clock: what is made once is not a turn's.
+        // Warm up, so that one-time initialization is not timed.
         for row in CodecRow.allCases { _ = try turn(row, envelope, packed, text, 100) }
         for _ in 0..<rounds {
             for row in CodecRow.allCases {
@@ -83,7 +83,7 @@ struct CodecBench {
         return result
     }
 
-    /// Something of each result goes into the sum, so that none can be left out.
+    /// Returns a sum that depends on every result, so that the optimizer cannot remove the work.
     private func turn(
         _ row: CodecRow, _ envelope: Envelope, _ packed: [UInt8], _ text: [UInt8], _ turns: Int
     ) throws -> Int {
@@ -115,7 +115,7 @@ struct CodecPeer {
         compiled = try CompiledPeer(.msgpack, in: folder)
     }
 
-    /// Nanoseconds a turn by name.
+    /// Returns nanoseconds per operation, by the figure's name.
     func run(_ packed: [UInt8]) throws -> [String: Double] {
         let digits = packed.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         let run = try ChildProcess.run([compiled.program, digits, "\(turns)"])

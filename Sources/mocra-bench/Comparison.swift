@@ -12,7 +12,7 @@ struct Comparison {
     /// Looks for all programs before any of them runs.
     init(plan: FetchPlan, mode: String, seconds: Double, peers: [Peer], peerFolder: String?) throws {
         self.plan = plan
-        // wrk and h2load know whole seconds only.
+        // wrk and h2load accept only whole seconds.
         self.seconds = max(1, Int(seconds.rounded()))
         own = Self.ownCommand(plan, mode: mode, seconds: self.seconds)
         var compiled: CompiledPeer?
@@ -33,7 +33,7 @@ struct Comparison {
     }
 
     private static func ownCommand(_ plan: FetchPlan, mode: String, seconds: Int) -> [String] {
-        // Without a warm-up every request that the process's time pays for is counted, as for the others.
+        // No warm-up: as with the peers, the process's CPU time must cover only the counted requests.
         var own = [
             "/proc/self/exe", "fetch", "--url", plan.target.description, "--connections",
             "\(plan.connections)", "--streams", "\(plan.streams)", "--warmup", "0", "--seconds", "\(seconds)",
@@ -90,7 +90,7 @@ struct ComparisonResult {
         self.peers = peers.map { (peer: $0.0, turns: $0.1) }
     }
 
-    /// mocra's CPU time a request divided by the peer's in the same round: median, lowest, highest.
+    /// mocra's CPU time per request divided by the peer's in the same round.
     private func ratios(_ turns: [PeerTurn]) -> RoundFigures {
         RoundFigures(zip(mocra, turns).map { $0.cpuUsPerRequest / $1.cpuUsPerRequest })
     }

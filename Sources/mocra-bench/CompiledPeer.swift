@@ -1,20 +1,20 @@
 // Compiles a small C driver for a peer that is a library.
 internal import Glibc
 
-/// One source of `perf/peers`, compiled into a folder that goes away with this value.
+/// A program from `perf/peers`, compiled into a temporary folder that `deinit` removes.
 final class CompiledPeer {
-    /// What is compiled, and what it needs.
+    /// A source file and the library that it needs.
     struct Source {
         var file: String
-        /// As the linker knows it.
+        /// The library's name for `-l`.
         var library: String
-        /// As people know it.
+        /// The library's name for messages.
         var name: String
         /// The header whose absence means that the library is missing.
         var header: String
         /// Debian's package.
         var package: String
-        /// Where headers are that the compiler does not look for by itself.
+        /// An additional include directory.
         var folder = "/usr/include"
 
         static let curl = Source(

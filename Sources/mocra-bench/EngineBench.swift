@@ -6,14 +6,14 @@ internal import MocraFastPath
 struct EngineBench {
     let backend: EngineCommand.Backend
     let size: EngineWeb.PageSize
-    /// Nil: as many as the time allows.
+    /// The number of pages to crawl; nil for as many as the time allows.
     let pages: Int?
     let seconds: Double?
     let sync: EngineCommand.Sync
     let directory: String?
     let port: UInt16
 
-    /// Requests under way, about.
+    /// The approximate number of requests in flight.
     private static let inFlight = 64
 
     func run() async throws -> EngineResult {
@@ -49,7 +49,7 @@ struct EngineBench {
         configuration.politeness.delayMs = 0
         configuration.politeness.perHostConcurrency = perHost
         configuration.download.fetch.addressPolicy = .any
-        // The web of this benchmark is what the guard is there for: one page at any path.
+        // The benchmark serves the same page at every path, which the trap guard would block.
         configuration.frontier.trapGuard = false
         configuration.download.fetch.poolPerHost = perHost
         configuration.download.fetch.poolSize = perHost * hosts
@@ -72,9 +72,9 @@ struct EngineBench {
         }
     }
 
-    /// A crawl that lost or failed something is no measurement.
+    /// Rejects the measurement if the crawl lost or failed any page.
     private func check(_ summary: RunSummary, _ lines: Int, _ treePages: Int) throws {
-        // A connection that breaks now and then is tried again, as anywhere; the figures say how often.
+        // Retries of up to 1% of the pages are tolerated, since connections occasionally break.
         guard summary.errors.isEmpty, summary.retries * 100 <= summary.pages else {
             throw BenchFailure("fetches failed, so the result is invalid: \(summary.text())")
         }

@@ -38,7 +38,7 @@ package enum DocumentFormat: Sendable, Equatable {
         return extensions[name[dot...].dropFirst().lowercased()]
     }
 
-    /// By the bytes of a saved response. Nil also if the file cannot be read.
+    /// Detects the format of a saved response from its bytes. Nil also if the file cannot be read.
     package static func of(fileAt path: String, size: Int) async -> DocumentFormat? {
         await BlockingPool.disk.run { ofEnds(ofFileAt: path, size: size) }
     }

@@ -55,7 +55,7 @@ public struct PageContent: Sendable, Equatable {
     public var isTruncated = false
     /// Whether the selection of main content left out code or much unlinked text.
     package var isDoubtful = false
-    /// Of a PDF.
+    /// The page counts of a PDF; 0 for other formats.
     var pageCount = 0
     var textlessPageCount = 0
 

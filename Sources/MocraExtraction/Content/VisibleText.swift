@@ -96,13 +96,13 @@ private struct RegionReader {
     ]
 
     private let document: HTMLDocument
-    /// These four are by node. `selected` is as `mocra_content_select` writes it.
+    /// The next four arrays are indexed by node. `selected` is the mask from `mocra_content_select`.
     private var roles: [Role]
     private var isInRegion: [Bool]
     private var selected: [UInt8]
     private var styles: [Style]
     private var bytesLeft: Int = .max
-    /// The cells, list items and blocks of text so far. A mark that moves gets another count.
+    /// The number of cells, list items and text blocks so far. Marks include it, so a moved mark is a change.
     private var placeCount: Int = 0
     private var isBetweenBlocks: Bool = true
     private var code = CodeLines()

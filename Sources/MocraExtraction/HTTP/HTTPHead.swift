@@ -2,17 +2,17 @@
 
 import MocraFastPath
 
-/// Status line and fields of an answer.
+/// The status line and header fields of a response.
 package enum HTTPHead {
-    /// Before the name of a field that tells of the wire and not of the body that stands below it.
+    /// The prefix for a header field that describes the body as it was transferred, not as it is stored.
     static let wirePrefix = "X-Crawler-"
 
-    /// The head for a body that is stored in one piece. Fields that describe another form keep their value
-    /// under another name, as in Common Crawl, and `Content-Length` is that of the body. A head that is right
-    /// is returned unchanged.
+    /// Rewrites a head to match the stored, unchunked body. As in Common Crawl, fields that no longer apply
+    /// get `wirePrefix`, and `Content-Length` is the stored length. A head that already matches is returned
+    /// unchanged.
     ///
     /// - Parameters:
-    ///   - bodyBytes: Nil where the length is not about this body, as for HEAD.
+    ///   - bodyBytes: Nil if `Content-Length` does not describe this body, as for HEAD.
     ///   - isDecoded: Whether the body's content coding was removed.
     package static func forStoredBody(_ head: [UInt8], bodyBytes: Int?, isDecoded: Bool = true) -> [UInt8] {
         var lines: [ArraySlice<UInt8>] = []
@@ -41,14 +41,14 @@ package enum HTTPHead {
         return lines.flatMap { $0 } + [0x0D, 0x0A]
     }
 
-    /// Makes a head of what is known of one that nobody has.
+    /// Builds a head from a status and fields, for a response whose original head is not available.
     package static func make(status: Int, fields: [(name: String, value: String)]) -> [UInt8] {
         var text = "HTTP/1.1 \(status) \r\n"
         for (name, value) in fields { text += "\(name): \(value)\r\n" }
         return Array((text + "\r\n").utf8)
     }
 
-    /// An answer's head, taken apart.
+    /// A parsed response head.
     package struct Parsed {
         package var status: Int
         package var fields: [(name: String, value: String)]
@@ -106,7 +106,7 @@ package enum HTTPHead {
         }
     }
 
-    /// The data of chunks (RFC 9112 §7.1), as far as they go; nil where there are none.
+    /// Decodes a chunked body (RFC 9112 §7.1), even a truncated one. Nil if it is not chunked.
     package static func unchunked(_ body: [UInt8]) -> (bytes: [UInt8], isComplete: Bool)? {
         var data: [UInt8] = []
         var start = 0
@@ -118,14 +118,14 @@ package enum HTTPHead {
             guard length > 0 else { return (data, true) }
             data += body[(feed + 1)..<min(feed + 1 + length, body.count)]
             start = min(feed + 1 + length, body.count)
-            // The line end behind the data.
+            // Skip the line ending after the chunk's data.
             while start < body.count, body[start] == 0x0D { start += 1 }
             if start < body.count, body[start] == 0x0A { start += 1 }
         }
         return start == 0 ? nil : (data, false)
     }
 
-    /// No server's head is longer.
+    /// The most bytes to search for the end of a head. No real head is longer.
     private static let bytesMax = 16 << 20
 
     /// Lines with their ends, and the offset after the empty line. Like the fetch core, it skips leading

@@ -1,17 +1,16 @@
 // Parses robots.txt into normalised rules for one crawler (RFC 9309 §2.2). `RobotsRules` matches them.
 
-/// One reading of one file, for one product token.
+/// Parses one file for one product token.
 ///
-/// Two sets of rules are kept side by side, those of the groups that name the crawler and those of `*`:
-/// groups of one name are merged over the whole file (§2.2.1), and the first set wins as soon as it was
-/// named at all.
+/// It collects two sets of rules: those of the groups that name the crawler, and those of `*`. Groups with
+/// the same name are merged across the file (§2.2.1). If any group names the crawler, the first set applies.
 package struct RobotsParser {
     /// §2.5 asks for at least 500 KiB.
     package static let bytesMax = 500 * 1024
-    /// What a longer delay is read as: eleven days, beyond any that a crawl would keep.
+    /// Longer delays are clamped to this, about eleven days, which is more than any crawl would wait.
     static let crawlDelaySecondsMax: Int64 = 1_000_000
-    /// Sitemaps that are kept of one file, and the bytes of each: a site with more names them in an index,
-    /// and the sitemap protocol allows a URL less than 2,048.
+    /// Limits on a file's sitemaps and on each URL's length. A site with more sitemaps uses an index, and the
+    /// sitemap protocol limits URLs to 2,048 characters.
     static let sitemapsMax = 500
     static let sitemapBytesMax = 2_048
 
@@ -35,7 +34,7 @@ package struct RobotsParser {
     private var anyone = Collected()
     private var sitemaps: [String] = []
     private var seenSitemaps: Set<String> = []
-    /// Whom the group being read addresses.
+    /// Whether the current group names the crawler, and whether it names `*`.
     private var addressesNamed = false
     private var addressesAnyone = false
     /// Whether the group has had a rule, so that the next user-agent line opens another.
@@ -68,9 +67,9 @@ package struct RobotsParser {
         return rules
     }
 
-    /// RFC 9309 §2.2 knows UTF-8 only. Of the big crawlers Google's published parser takes a file in UTF-16
-    /// for one without rules, and Common Crawl's reads what its mark says. The author's wish is plain, and
-    /// heeding it costs nothing, so this one reads it; without a mark it is bytes that mean nothing.
+    /// Converts a file with a UTF-16 byte order mark to UTF-8; nil for any other. RFC 9309 §2.2 allows only
+    /// UTF-8. Google's parser finds no rules in such a file, while Common Crawl's decodes it. This one
+    /// decodes it too, because the author's intent is clear.
     private static func transcodedFromUTF16(_ bytes: Span<UInt8>) -> [UInt8]? {
         guard bytes.count >= 2 else { return nil }
         let isLittleEndian = bytes[0] == 0xFF && bytes[1] == 0xFE
@@ -90,14 +89,14 @@ package struct RobotsParser {
 
     // MARK: Lines
 
-    /// CR, LF and CRLF each end a line; the empty line that CRLF leaves means nothing.
+    /// CR, LF and CRLF each end a line. The empty line between CR and LF is ignored.
     private mutating func readLines(_ text: Span<UInt8>, isCut: Bool) {
         var start = 0
         for index in text.indices where text[index] == 0x0A || text[index] == 0x0D {
             readLine(text.extracting(start..<index))
             start = index + 1
         }
-        // A line cut short at the limit could say more than its author did (`Disallow: /` of `/x`).
+        // Drop a truncated last line, which could widen a rule: `Disallow: /x` would become `Disallow: /`.
         if !isCut { readLine(text.extracting(start..<text.count)) }
     }
 
@@ -117,7 +116,7 @@ package struct RobotsParser {
         }
     }
 
-    /// `Disallow /path` and `User-agent name`: the colon is forgotten, the meaning plain, obeying cheap.
+    /// Accepts `Disallow /path` and `User-agent name`, whose intent is clear despite the missing colon.
     private mutating func readWithoutColon(_ line: Span<UInt8>, _ range: Range<Int>) {
         var space = range.lowerBound
         while space < range.upperBound, !Self.isBlank(line[space]) { space += 1 }
@@ -153,7 +152,8 @@ package struct RobotsParser {
             if addressesNamed { Self.add(value, isAllowed: field == .allow, to: &named) }
             if addressesAnyone { Self.add(value, isAllowed: field == .allow, to: &anyone) }
         case .crawlDelay:
-            // Not a rule of the RFC: it neither ends the list of user agents nor reaches those named later.
+            // Crawl-delay is not in the RFC. It does not end the list of user agents, nor apply to later
+            // ones.
             guard let delay = Self.delay(value) else { return }
             if addressesNamed { named.crawlDelay = max(named.crawlDelay ?? .zero, delay) }
             if addressesAnyone { anyone.crawlDelay = max(anyone.crawlDelay ?? .zero, delay) }
@@ -262,7 +262,7 @@ package struct RobotsParser {
         byte >= UInt8(ascii: "A") && byte <= UInt8(ascii: "Z") ? byte | 0x20 : byte
     }
 
-    /// The characters that a name may have; digits and dots besides those of §2.2.1, since names have them.
+    /// The characters of a product token: those of §2.2.1, plus digits and dots, which real names contain.
     private static func isTokenByte(_ byte: UInt8) -> Bool {
         switch lowercased(byte) {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"),

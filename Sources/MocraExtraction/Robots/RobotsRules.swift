@@ -6,8 +6,8 @@
 /// Shape: one array of pattern bytes and one of small records, longest pattern first, so that the first match
 /// decides. A file of the usual size costs a few hundred bytes.
 ///
-/// Source: RFC 9309. What to assume when there is no file is the caller's: `allowAll` for a 4xx response,
-/// `disallowAll` for a server that cannot be reached or answers 5xx (§2.3.1).
+/// Source: RFC 9309. If there is no file, the caller chooses the rules: `allowAll` for a 4xx response, and
+/// `disallowAll` for a 5xx response or an unreachable server (§2.3.1).
 public struct RobotsRules: Sendable, Equatable {
     /// A rule's pattern as a range of `patterns`, in normal form, without the `$` that anchors it.
     package struct Rule: Codable, Sendable, Equatable {
@@ -16,11 +16,11 @@ public struct RobotsRules: Sendable, Equatable {
         var isAllowed: Bool
         var isAnchored: Bool
 
-        /// The octets that decide which rule is the most specific (§2.2.2), the `$` among them.
+        /// The pattern's length including `$`, which decides the most specific rule (§2.2.2).
         var specificity: UInt32 { end - start + (isAnchored ? 1 : 0) }
     }
 
-    /// Longest first; of equally long ones those that allow first.
+    /// Sorted longest first, with Allow before Disallow at equal length.
     package let rules: [Rule]
     package let patterns: [UInt8]
 
@@ -54,8 +54,7 @@ public struct RobotsRules: Sendable, Equatable {
 
     /// Reads the file for the crawler called `productToken`; a version after it (`name/1.2`) is ignored.
     ///
-    /// Whatever the bytes, the result is some set of rules: lines that mean nothing are passed over, and what
-    /// lies beyond 500 KiB is not read (§2.5).
+    /// Parsing never fails. Invalid lines are skipped, and input beyond 500 KiB is ignored (§2.5).
     ///
     /// Complexity: O(n + r log r) for n bytes and r rules.
     public static func parse(_ bytes: Span<UInt8>, productToken: String) -> RobotsRules {
@@ -149,8 +148,8 @@ enum RobotsPath {
 
     /// Whether the pattern matches the target from its start on, to its end when anchored.
     ///
-    /// Each piece between two `*` is searched once, after the one before it: the earliest place for a piece
-    /// leaves the most room for the rest, so nothing is ever tried again.
+    /// Each literal between two `*` is searched for once, after the previous one. Its earliest match leaves
+    /// the most text for the rest, so no backtracking is needed.
     static func matches(_ pattern: Span<UInt8>, isAnchored: Bool, _ target: Span<UInt8>) -> Bool {
         var position = 0
         while position < pattern.count, pattern[position] != star {
@@ -188,10 +187,10 @@ enum RobotsPath {
         return true
     }
 
-    /// The first place of the piece at or after `start`.
+    /// The index of the first occurrence of `piece` at or after `start`.
     ///
-    /// Short pieces are compared place by place; long ones by Knuth, Morris and Pratt's algorithm, so that no
-    /// file can make the search worse than linear in the target times `directLengthMax`.
+    /// Short pieces use a naive search, and long ones Knuth–Morris–Pratt. The worst case is therefore the
+    /// target's length times `directLengthMax`.
     private static func firstIndex(of piece: Span<UInt8>, in target: Span<UInt8>, from start: Int) -> Int? {
         guard piece.count > directLengthMax else {
             var index = start

@@ -3,18 +3,19 @@
 
 import MocraFastPath
 
-/// Finds the encoding in the first bytes, then decodes what follows at places where no character is cut.
+/// Detects the encoding from the first bytes, then decodes the input in chunks that end between characters.
 struct SitemapDecoder: Sendable {
-    /// Bytes in which the declaration is looked for; it stands at the very begin.
+    /// The bytes to buffer before detecting the encoding. An XML declaration must come first in the file.
     private static let headBytesMax = 256
-    /// A file without a line end or tag end is decoded after so much, wherever that cuts it.
+    /// Input without a line feed or `>` is decoded once it exceeds this size, even if that splits a
+    /// character.
     private static let heldBytesMax = 1 << 20
 
     /// Known once the head was seen.
     private var encoding: CharacterEncoding?
     private var held: [UInt8] = []
 
-    /// Decodes a piece; `text` gets what of it is known.
+    /// Appends as much as can be decoded to `text`, and buffers the rest.
     mutating func feed(_ piece: Span<UInt8>, into text: inout [UInt8]) {
         unsafe piece.withUnsafeBufferPointer { unsafe held.append(contentsOf: $0) }
         if encoding == nil, held.count >= Self.headBytesMax { decide() }
@@ -53,10 +54,10 @@ struct SitemapDecoder: Sendable {
         held.removeFirst(length)
     }
 
-    /// How much can be decoded without what follows.
+    /// The number of buffered bytes that can be decoded without more input.
     ///
-    /// In the encodings of several bytes a line feed is never a part of another character, and ends what
-    /// ISO-2022-JP shifted; a `>` is neither, but in that one.
+    /// In the legacy multibyte encodings, a line feed is never part of another character, and ISO-2022-JP is
+    /// back in its initial state there. A `>` is also a safe boundary, except in ISO-2022-JP.
     private func safeLength(_ encoding: CharacterEncoding) -> Int {
         switch encoding {
         case .utf8, .windows1252: return held.count

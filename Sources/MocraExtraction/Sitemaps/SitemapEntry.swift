@@ -2,25 +2,25 @@
 
 package import MocraFastPath
 
-/// One line of a sitemap, a sitemap index or a feed.
+/// One entry of a sitemap, a sitemap index or a feed.
 package struct SitemapEntry: Sendable, Equatable {
     package enum Kind: Sendable, Equatable {
         case page
-        /// Another sitemap, of an index.
+        /// A sitemap that an index lists.
         case sitemap
     }
 
     package var kind: Kind
     /// As written, without white space around it.
     var location: String
-    /// When it changed last; nil where that is not said, or in no way that can be read.
+    /// The last modification time; nil if it is missing or invalid.
     package var lastModified: WallClockInstant?
-    /// 0…1; nil where it is not said.
+    /// 0…1; nil if it is missing or invalid.
     var priority: Double?
 
-    /// The URL, relative ones against that of the sitemap; nil for what is no http or https URL.
+    /// The location, resolved against the sitemap's URL. Nil unless it is an http or https URL.
     package func url(in sitemap: WebURL) -> WebURL? {
-        // Nobody is told of a line that names nothing to fetch; the caller counts it.
+        // The caller only counts invalid locations, so the error is dropped.
         try? WebURL(location, base: sitemap).withoutCredentials.canonicalized()
     }
 }
@@ -29,15 +29,15 @@ package struct SitemapEntry: Sendable, Equatable {
 ///
 /// Source: the sitemap protocol (sitemaps.org) allows 50,000 entries, 50 MiB and URLs below 2,048 characters.
 package struct SitemapLimits: Sendable, Equatable {
-    /// Entries of one file; what comes after them is not read.
+    /// The most entries to read from one file.
     package var entriesMax = 50_000
-    /// Bytes of one location; longer ones are left out.
+    /// The maximum length of a location. Entries with a longer one are skipped.
     var locationBytesMax = 2_048
-    /// Bytes of one file after it was unpacked; what comes after them is not read.
+    /// The most bytes to read from one file, after decompression.
     package var decodedBytesMax = 50 << 20
-    /// Unpacked ÷ packed bytes that make a bomb.
+    /// The decompression ratio above which a file is refused as a gzip bomb.
     var ratioMax: UInt32 = 200
-    /// Steps from index to index. The protocol has one; real sites have two.
+    /// The maximum nesting of sitemap indexes. The protocol allows one level, but real sites use two.
     package var indexDepthMax = 3
 
     package init() {}
@@ -55,24 +55,24 @@ package enum SitemapFormat: String, Sendable, Equatable {
     case unknown
 }
 
-/// What came of reading a sitemap.
+/// The outcome of reading a sitemap.
 package struct SitemapReport: Sendable, Equatable {
     package var format = SitemapFormat.unknown
-    /// Entries that were handed over.
+    /// The number of entries passed to the caller.
     var entries = 0
-    /// Entries without a location, with one too long, and lines of text that are no URL.
+    /// The number of entries with a missing or overlong location, and of text lines that are not URLs.
     package var skipped = 0
-    /// Whether a bound cut it, or the file ended in its middle.
+    /// Whether a limit or an error ended the reading, or the file was incomplete.
     package var isTruncated = false
 }
 
-/// How an entry's place in the queue follows from what its sitemap says.
+/// Derives a request's priority from a sitemap entry.
 package enum SitemapPriority {
-    /// The priority of the request: −10…10 for `priority` 0…1 (nothing for the default of 0.5), and on top of
-    /// it 5 for a page that changed within a day, 3 within a week, 1 within 30 days.
+    /// Maps the entry's `priority` 0…1 to −10…10, so the default of 0.5 gives 0. Adds 5 for a page that
+    /// changed within a day, 3 within a week, and 1 within 30 days.
     ///
-    /// A page without either has 0, as a link has. A change that lies more than a day ahead is an error of
-    /// the site's clock and counts as not said.
+    /// An entry with neither field gets 0, like a link. A date more than a day in the future is taken for a
+    /// clock error and ignored.
     package static func request(_ entry: SitemapEntry, now: WallClockInstant) -> Int {
         let weight = Int(((entry.priority ?? 0.5) * 20 - 10).rounded())
         return max(-10, min(10, weight)) + freshness(entry.lastModified, now)

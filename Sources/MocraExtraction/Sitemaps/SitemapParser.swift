@@ -2,13 +2,13 @@
 
 import MocraFastPath
 
-/// Why a sitemap could not be read on. What was found before stays found.
+/// Why parsing stopped. The entries that were already reported remain valid.
 package enum SitemapError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Its gzip data is damaged.
     case corrupt
-    /// It grows beyond the ratio when it is unpacked.
+    /// Its decompression ratio exceeds the limit.
     case bomb
-    /// There is no memory to unpack it.
+    /// There is not enough memory to decompress it.
     case memory
 
     package var description: String {
@@ -20,11 +20,11 @@ package enum SitemapError: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Reads sitemaps, sitemap indexes, RSS and Atom feeds, and lists of URLs, packed with gzip or not.
+/// Reads sitemaps, sitemap indexes, RSS and Atom feeds, and lists of URLs, with or without gzip.
 ///
 /// Whatever the bytes, memory and time are bounded by `SitemapLimits` and the size of the input.
 ///
-/// Ownership: owns the unpacker. Isolation: one thread at a time.
+/// Ownership: owns the decompressor. Isolation: one thread at a time.
 /// Source: the sitemap protocol (sitemaps.org), RSS 2.0, RFC 4287.
 package struct SitemapParser: ~Copyable {
     private enum Packing { case unknown, none, gzip }
@@ -43,7 +43,7 @@ package struct SitemapParser: ~Copyable {
     private var isLineTooLong = false
     private var decodedBytes = 0
     private var report = SitemapReport()
-    /// After a bound or an error: nothing more is read.
+    /// Set by a limit or an error. Further input is ignored.
     private var isOver = false
     /// Whether one of `SitemapLimits` ended the reading.
     package private(set) var isLimited = false
@@ -56,9 +56,9 @@ package struct SitemapParser: ~Copyable {
 
     // MARK: Events
 
-    /// Takes the next bytes and hands over the entries that they complete.
+    /// Parses the next bytes, and calls `found` with each entry that they complete.
     package mutating func feed(_ piece: Span<UInt8>, _ found: (SitemapEntry) -> Void) throws(SitemapError) {
-        // In parts, so that a large piece that is packed is never unpacked whole.
+        // Work in chunks, so that a large compressed input is never decompressed at once.
         var start = 0
         while start < piece.count, !isOver {
             let end = min(start + 16_384, piece.count)
@@ -67,10 +67,9 @@ package struct SitemapParser: ~Copyable {
         }
     }
 
-    /// No more comes. Hands over what the last bytes complete.
+    /// Ends the input, and calls `found` with the remaining entries.
     ///
-    /// - Parameter isWhole: False when the body was cut by whoever received it, so that its last line may be
-    ///   half a URL.
+    /// - Parameter isWhole: False if the download was truncated, so that the last line may be a partial URL.
     package mutating func finish(
         isWhole: Bool = true, _ found: (SitemapEntry) -> Void
     ) throws(SitemapError) -> SitemapReport {
@@ -92,7 +91,7 @@ package struct SitemapParser: ~Copyable {
         return report
     }
 
-    // MARK: Unpacking
+    // MARK: Decompression
 
     private mutating func take(_ piece: Span<UInt8>, _ found: (SitemapEntry) -> Void) throws(SitemapError) {
         switch packing {
@@ -121,7 +120,7 @@ package struct SitemapParser: ~Copyable {
     private mutating func inflate(
         _ piece: Span<UInt8>, _ found: (SitemapEntry) -> Void
     ) throws(SitemapError) {
-        // In small parts: what a part of 16 KiB may grow to within the ratio is megabytes.
+        // Use smaller chunks here, because 16 KiB can expand to megabytes within the ratio limit.
         var start = 0
         while start < piece.count, !isOver {
             let end = min(start + 1_024, piece.count)
@@ -159,7 +158,7 @@ package struct SitemapParser: ~Copyable {
         }
     }
 
-    /// A bound is reached: what was found counts, the rest is not read.
+    /// Stops at a limit. The entries found so far remain valid.
     private mutating func cut() {
         isLimited = true
         isOver = true
@@ -237,7 +236,7 @@ package struct SitemapParser: ~Copyable {
         if byte == 0x0A || byte == 0x0D { return endLine(found) }
         if line.isEmpty, ASCII.isWhitespace(byte) { return }
         if line.isEmpty, byte == UInt8(ascii: "<"), report.entries == 0 {
-            // Words of a broken server in front of the real file.
+            // The XML starts here, after stray text such as a server's error message.
             content = .xml
             return scan(byte, found)
         }
@@ -248,7 +247,7 @@ package struct SitemapParser: ~Copyable {
         }
     }
 
-    /// The protocol wants whole URLs. Anything else may be anything, so it is nothing.
+    /// Ends a line of a text sitemap. The protocol requires absolute URLs, so other lines are skipped.
     private mutating func endLine(_ found: (SitemapEntry) -> Void) {
         defer {
             line.removeAll(keepingCapacity: true)

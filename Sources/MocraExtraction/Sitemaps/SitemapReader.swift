@@ -3,8 +3,8 @@
 
 /// Turns the tags of one XML file into entries.
 ///
-/// Namespaces are not asked, since they are wrong as often as right: what counts is an element's name, its
-/// place directly in its entry, and that it has the entry's prefix or none; so `image:loc` is no `loc`.
+/// Namespace URIs are ignored, because sites often get them wrong. An element is recognized by its name and
+/// its position in the entry. It must have the entry's prefix or none, so `image:loc` is not `loc`.
 struct SitemapReader: Sendable {
     private enum Field: Sendable { case location, reserve, date, priority }
 
@@ -15,9 +15,9 @@ struct SitemapReader: Sendable {
         var prefix: [UInt8]
         var depth: Int
         var location: [UInt8] = []
-        /// Taken when there is no location: a deeper `loc`, or a feed's `guid`.
+        /// The fallback for a missing location: a nested `loc`, or a feed's `guid`.
         var reserve: [UInt8] = []
-        /// Text directly in the entry: some write `<sitemap>URL</sitemap>`.
+        /// Text directly in the entry, since some sites write `<sitemap>URL</sitemap>`.
         var own: [UInt8] = []
         var date: [UInt8] = []
         var priority: [UInt8] = []
@@ -51,7 +51,7 @@ struct SitemapReader: Sendable {
         }
     }
 
-    /// The file is over; an entry that was not closed is lost, as what it lacks may be the most of its URL.
+    /// Ends the input. An unclosed entry is skipped, because its URL may be truncated.
     mutating func finish() {
         if entry != nil { skipped += 1 }
     }
@@ -66,7 +66,7 @@ struct SitemapReader: Sendable {
         if format == nil { format = Self.format(ofRoot: text) }
         depth += 1
         if let kind = kind(ofEntry: text), entry == nil || prefix == entry?.prefix {
-            // One that begins inside another has lost its end tag.
+            // Entries do not nest, so an entry that is still open lacks its end tag.
             close(found)
             entry = Open(kind: kind, name: name, prefix: prefix, depth: depth)
         } else if var open = entry {
@@ -104,7 +104,7 @@ struct SitemapReader: Sendable {
         case (.sitemap, "priority") where isOwn && isDirect: field = .priority
         default: break
         }
-        // Nil, too: no field has elements of its own, so the one before has lost its end tag.
+        // Assign even nil. Fields have no child elements, so a field that is still open lacks its end tag.
         open.field = field
         open.fieldDepth = depth
     }
@@ -117,13 +117,13 @@ struct SitemapReader: Sendable {
             }
             if depth <= open.fieldDepth { entry?.field = nil }
         }
-        // An end tag too many must not make what follows look deeper than the root.
+        // A stray end tag must not take the depth below that of the open entry, or below 0.
         depth = max(depth - 1, entry.map { $0.depth } ?? 0)
     }
 
     private static func format(ofRoot name: String) -> SitemapFormat {
         switch name {
-        // An entry without a root is a sitemap that lost its first line.
+        // A file that starts with an entry is a sitemap without its root element.
         case "urlset", "sitemapindex", "url", "sitemap": .sitemap
         case "rss", "rdf", "channel": .rss
         case "feed": .atom
@@ -155,7 +155,7 @@ struct SitemapReader: Sendable {
         entry = open
     }
 
-    /// One byte more than allowed is kept, to show that it was too long. White space in front does not count.
+    /// Appends without leading white space. Keeps one byte beyond the limit to mark an overlong location.
     private func keep(_ bytes: [UInt8], in target: inout [UInt8]) {
         let fresh = target.isEmpty ? bytes.drop { ASCII.isWhitespace($0) } : bytes[...]
         target += fresh.prefix(limits.locationBytesMax + 1 - target.count)

@@ -1,16 +1,16 @@
 // A lenient, streaming XML tokeniser for sitemaps and feeds. It reads UTF-8 and reports tags and text,
 // without namespaces or a tree. `SitemapReader` interprets the elements.
 
-/// A scanner for XML that forgives.
+/// A lenient XML tokenizer.
 ///
-/// Entities of a DTD are never looked at: only the five of XML and numeric ones mean something, any other
-/// ampersand stands for itself. So nothing grows, whatever a file declares.
+/// It expands only XML's five predefined entities and numeric references. Any other ampersand is literal, and
+/// DTD entities are ignored, so entity expansion attacks have no effect.
 ///
 /// Shape: a state and three bounded buffers; memory does not depend on the file.
 struct SitemapScanner: Sendable {
-    /// What was found.
+    /// A token.
     enum Event: Sendable, Equatable {
-        /// The name in lower case, split at its colon. `isEmpty`: the tag ends itself.
+        /// A start tag. The name is in lower case, split at its colon. `isEmpty` marks a self-closing tag.
         case opened(prefix: [UInt8], name: [UInt8], attributes: Attributes, isEmpty: Bool)
         case closed(prefix: [UInt8], name: [UInt8])
         /// A run of text; a long one comes in several.
@@ -29,11 +29,11 @@ struct SitemapScanner: Sendable {
         case quotedValue, bareValue, selfClosing, entity, bang, comment, cdata, instruction, declaration
     }
 
-    /// Bytes of a name that are kept; the rest of it is passed over.
+    /// Longer names are truncated.
     private static let nameBytesMax = 128
-    /// Text is handed on when so much of it waits.
+    /// Buffered text is emitted when it reaches this size.
     private static let textBytesMax = 4_096
-    /// The longest entity that means something, `&#x0010FFFF` with some zeros more.
+    /// The longest reference to recognize: `&#x0010FFFF`, with a few more leading zeros.
     private static let entityBytesMax = 12
 
     /// Bytes of an attribute's value that are kept.
@@ -46,13 +46,13 @@ struct SitemapScanner: Sendable {
     private var attributes = Attributes()
     private var quote: UInt8 = 0
     private var entity: [UInt8] = []
-    /// Where the entity stands: in text, or in an attribute's value.
+    /// The state to return to after an entity: text, or an attribute value.
     private var entityReturn = State.text
-    /// In comments, CDATA and the like: how far their end, or their begin, was met.
+    /// How many bytes of the delimiter that ends a comment, CDATA section or instruction have matched.
     private var matched = 0
     private var bracketDepth = 0
 
-    /// Whether anything is open: a file that ends here ends in the middle of a tag.
+    /// Whether the scanner is inside a tag or other markup, so that a file that ends here is truncated.
     var isInMarkup: Bool { state != .text && state != .entity }
 
     init(valueBytesMax: Int) {
@@ -72,7 +72,7 @@ struct SitemapScanner: Sendable {
         }
     }
 
-    /// The file is over: an entity without its end is text.
+    /// Ends the input. An unterminated entity becomes literal text.
     mutating func finish(_ found: (Event) -> Void) {
         if state == .entity { endEntity(found, with: nil) }
         flush(found)
@@ -256,7 +256,7 @@ struct SitemapScanner: Sendable {
         return (Array(name[..<colon]), Array(name[(colon + 1)...]))
     }
 
-    // MARK: What is passed over, and CDATA
+    // MARK: Comments, declarations and CDATA
 
     private mutating func skippedByte(_ byte: UInt8, _ found: (Event) -> Void) {
         switch state {
@@ -268,7 +268,7 @@ struct SitemapScanner: Sendable {
         }
     }
 
-    /// Behind `<!`: a comment, CDATA, or a declaration such as DOCTYPE.
+    /// After `<!`: detects a comment, CDATA, or a declaration such as DOCTYPE.
     private mutating func bangByte(_ byte: UInt8) {
         name.append(byte)
         let comment = Array("--".utf8)
@@ -287,7 +287,7 @@ struct SitemapScanner: Sendable {
         }
     }
 
-    /// A DOCTYPE with all that its brackets hold; quotes hide both.
+    /// Skips a declaration and its internal subset. Brackets and `>` inside quotes do not count.
     private mutating func declarationByte(_ byte: UInt8) {
         if quote != 0 {
             if byte == quote { quote = 0 }
@@ -302,7 +302,7 @@ struct SitemapScanner: Sendable {
         }
     }
 
-    /// Brackets that might have been the end are text when they are not.
+    /// Holds back up to two `]`, and emits them as text unless `>` follows.
     private mutating func cdataByte(_ byte: UInt8, _ found: (Event) -> Void) {
         if byte == UInt8(ascii: "]") {
             if matched == 2 { append(byte, found) } else { matched += 1 }
@@ -316,7 +316,7 @@ struct SitemapScanner: Sendable {
         }
     }
 
-    /// Whether this byte ends the pattern, whose bytes but the last are all alike or one.
+    /// Whether this byte completes the pattern. All bytes of the pattern before its last must be equal.
     private mutating func met(_ byte: UInt8, _ pattern: StaticString) -> Bool {
         let last = pattern.utf8CodeUnitCount - 1
         if unsafe byte == pattern.utf8Start[last], matched == last {
