@@ -10,7 +10,7 @@ import MocraFastPath
 /// path = "items/{module}-{run}.jsonl.zst"
 /// ```
 public struct SinkDeclaration: Sendable, Equatable {
-    /// What takes the items.
+    /// The type of the sink.
     public enum Kind: String, Sendable, CaseIterable {
         case jsonl, csv, warc, http, postgres
 
@@ -42,7 +42,7 @@ public struct SinkDeclaration: Sendable, Equatable {
     var clientCert: String?
     var clientKey: String?
 
-    /// Items go to a file.
+    /// Declares a sink that writes items to a file.
     public init(_ kind: Kind, path: String) {
         self.kind = kind
         self.path = path
@@ -50,7 +50,7 @@ public struct SinkDeclaration: Sendable, Equatable {
 
     // MARK: From a file
 
-    /// Nil, and faults, for an entry that is wrong.
+    /// Reads a `[[sinks]]` entry. If it is invalid, adds the errors to `faults` and returns nil.
     init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults) else { return nil }
         let before = faults.faults.count
@@ -60,7 +60,7 @@ public struct SinkDeclaration: Sendable, Equatable {
         rotateBytes = table.bytes(
             "rotate_bytes", 1_000...500_000_000_000, "1 kB to 500 GB, such as \"100MB\"")
         if let packing: OutputCompression = table.choice("compress") {
-            // The name of a file says how it is packed, to mocra and to whoever reads it.
+            // The path's suffix determines the compression, for mocra and for readers of the file.
             let named = OutputCompression(path: self.path)
             if !self.kind.isFile {
                 table.fault("compress", "only file sinks can be compressed: remove this key")
@@ -82,7 +82,7 @@ public struct SinkDeclaration: Sendable, Equatable {
         clientKey = table.text("client_key")
         table.acceptCommonSinkKeys()
         table.finish()
-        // What is wrong for one type is right for another.
+        // These checks depend on the type, so they are skipped if it is invalid.
         if kind != nil { for (key, fault) in self.faults { table.fault(key, fault) } }
         if faults.faults.count > before { return nil }
     }
@@ -92,7 +92,7 @@ public struct SinkDeclaration: Sendable, Equatable {
         if kind.isFile, let reason = FilePaths.refusal(of: path) {
             faults.append(("path", reason))
         } else if kind.isFile, !path.contains("{run}") {
-            // Two runs at a time would write over one another.
+            // Concurrent runs would overwrite each other's file.
             faults.append(
                 (
                     "path",

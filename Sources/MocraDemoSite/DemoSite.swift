@@ -10,7 +10,7 @@ import Synchronization
 /// far. `POST /_reset` resets the attempt counters, and `POST /_reset?log` also clears the log.
 ///
 /// Ownership: holds its sockets and threads until `shutdown()`.
-/// Isolation: safe to use from everywhere.
+/// Isolation: any thread.
 public final class DemoSite: Sendable {
     private struct Running {
         var group: MultiThreadedEventLoopGroup
@@ -44,7 +44,7 @@ public final class DemoSite: Sendable {
     ///
     /// Errors: a value out of range, a port that is taken or not permitted, a log file that cannot be
     /// written.
-    /// Complexity: O(pages), for the truth.
+    /// Complexity: O(pages), to compute `truth`.
     public static func start(_ configuration: DemoSiteConfiguration) async throws(DemoSiteError) -> DemoSite {
         if let problem = configuration.problem() { throw .invalidConfiguration(problem) }
         let log = try RequestLog(path: configuration.logPath)

@@ -27,7 +27,7 @@ public struct DemoTiming: Sendable, Equatable {
     /// `Retry-After` of the page that responds with 429.
     public var retryAfterSeconds: Int
 
-    /// The times as documented: 1.5 s, 2 s, 1 s, 1 s.
+    /// The defaults are 1.5 s, 2 s, 1 s and 1 s.
     public init(
         slowFirstByteMs: Int = 1500, dripTotalMs: Int = 2000, crawlDelaySeconds: Int = 1,
         retryAfterSeconds: Int = 1
@@ -124,7 +124,7 @@ public enum DemoSiteError: Error, Sendable, Equatable, CustomStringConvertible {
     case noPermission(host: String, port: Int)
     /// The address is not one of this machine's (127.0.0.0/8 is loopback as a whole on Linux only).
     case addressUnavailable(host: String)
-    /// No port was free on all hosts after many tries.
+    /// No port was free on all hosts after repeated attempts.
     case noFreePort(hosts: Int)
     case logFile(path: String, reason: String)
     case system(operation: String, reason: String)

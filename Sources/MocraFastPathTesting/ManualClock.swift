@@ -1,8 +1,7 @@
 internal import MocraFastPath
 internal import Synchronization
 
-/// A clock that stands still until it is advanced, for tests of delays, time-outs and retries that take no
-/// time.
+/// A clock that moves only when it is advanced, so that tests of delays, timeouts and retries need not wait.
 ///
 /// ```swift
 /// let clock = ManualClock()
@@ -75,7 +74,7 @@ public final class ManualClock: Clock {
         } onCancel: {
             cancel(number)
         }
-        // A cancellation may have come after the end.
+        // The cancellation handler may have run after the sleep ended, leaving its ID in the set.
         state.withLock { _ = $0.cancelled.remove(number) }
         if !isOver { throw CancellationError() }
     }

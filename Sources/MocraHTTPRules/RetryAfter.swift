@@ -2,14 +2,14 @@
 
 /// Reads Retry-After. Source: RFC 9110 §10.2.3 and §5.6.7.
 package enum RetryAfter {
-    /// A longer wait is taken for this one: a server must not be able to park a crawl for a year.
+    /// Longer waits are clamped to this, so that a server cannot pause a crawl indefinitely.
     package static let waitMsMax = 3_600_000
 
     /// How long the field asks to wait, at most `waitMsMax`; nil when it is neither a number nor a date.
     package static func waitMs(_ field: String, now: WallClockInstant) -> Int? {
         let text = field.trimmingSpaces
         if !text.isEmpty, text.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }) {
-            // More digits than fit are a long wait like any other.
+            // A number that overflows is clamped like any other long wait.
             return min((Int(text) ?? .max).multipliedSaturating(by: 1_000), waitMsMax)
         }
         guard let date = HTTPDate.parse(text) else { return nil }
@@ -36,7 +36,7 @@ package enum HTTPDate {
                 guard date.count == 3, words[2] == "GMT", let short = number(date[2], digits: 2) else {
                     return nil
                 }
-                // A two-digit year lies within 50 years; until 2044 that makes 45 to 99 the last century's.
+                // Two-digit years must be within 50 years of now. Until 2044, 45 to 99 therefore mean 19xx.
                 return moment(year: short < 45 ? 2000 + short : 1900 + short, date[1], date[0], words[1])
             }
             // IMF-fixdate: "Sun, 06 Nov 1994 08:49:37 GMT".

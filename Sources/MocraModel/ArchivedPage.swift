@@ -1,13 +1,13 @@
 package import MocraFastPath
 
-/// One fetch with all that was sent and received.
+/// A request and its response, for archiving.
 package struct ArchivedPage: Sendable {
     package var url: String
     /// When the fetch began.
     package var date: WallClockInstant
-    /// Head and content, as sent.
+    /// The request's head and body, as sent.
     package var request: [UInt8]
-    /// As received, with its empty line.
+    /// The status line and headers as received, including the final empty line.
     package var responseHead: [UInt8]
     /// Without chunk framing.
     package var body: [UInt8]
@@ -15,14 +15,14 @@ package struct ArchivedPage: Sendable {
     package var coding: String?
     /// The media type of the decoded body.
     package var payloadType: String?
-    /// The answer has no body whatever its fields say: it is one to HEAD.
+    /// Whether the request was HEAD, so that the response has no body whatever its headers say.
     package var isHead = false
     package var isTruncated = false
     /// A 304 response to a request that the crawl's history made conditional.
     package var isNotModified = false
     package var isHTTP2 = false
     package var address: InternetAddress?
-    /// What else the crawl knows of the page.
+    /// Additional crawl metadata about the page.
     package var facts: [(name: String, value: String)] = []
 
     /// Whether other tools would decode a body as mocra has. Some of them know no chained codings, and stop

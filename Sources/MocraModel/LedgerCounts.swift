@@ -6,7 +6,7 @@
 public struct LedgerCounts: Sendable, Equatable {
     /// URLs that were found for the first time.
     public var discovered = 0
-    /// Finished: it got a response, or failed for good.
+    /// Finished: it got a response, or failed permanently.
     public var done = 0
     /// Waiting in the frontier.
     public var queued = 0

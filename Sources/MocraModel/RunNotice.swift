@@ -1,6 +1,6 @@
 /// A message about a seed URL, a module, or how the run fetches.
 public struct RunNotice: Sendable, Equatable {
-    /// The most that a run keeps.
+    /// The maximum number of notices that a run keeps.
     package static let countMax = 20
 
     public var url: String

@@ -1,13 +1,13 @@
 // The metadata that a persistent run stores with each request.
 
-/// Where a request is in the store, and what became of it so far.
+/// A request's key in the store, and its history so far.
 package struct StoredPlace: Sendable, Equatable {
     package var key: FrontierKey
-    /// The log row of the page that led here; 0: a start, or a page whose row is gone.
+    /// The crawl log row of the page that linked here; 0 for a seed URL, or if that row is gone.
     package var parentLog: UInt64 = 0
     /// The log row of its last fetch; 0: none yet.
     package var lastLog: UInt64 = 0
-    /// Processes that ended while a module had its page.
+    /// How many times the process died while a module was processing the page.
     package var deaths = 0
 
     package init(key: FrontierKey, parentLog: UInt64 = 0, lastLog: UInt64 = 0, deaths: Int = 0) {
@@ -18,15 +18,15 @@ package struct StoredPlace: Sendable, Equatable {
     }
 }
 
-/// How often a request was tried, and for whose sake.
+/// A request's attempts, with its retries counted by cause.
 package struct RequestTries: Sendable, Equatable {
     /// Fetches begun so far.
     package var starts = 0
     /// Retries that count against the limit.
     package var retries = 0
-    /// Retries after a fault of this machine, which cost none of the others.
+    /// Retries after a local error. They do not count against the retry limit.
     package var localRetries = 0
-    /// Retries after a fault of the module.
+    /// Retries after an error in the module.
     package var moduleRetries = 0
 
     package init() {}

@@ -1,6 +1,6 @@
 // A suspended task that waits for one value.
 
-/// Resumed exactly once, from any thread; what is dropped without it hangs its task for ever.
+/// A continuation that must be resumed exactly once, from any thread. Dropping it hangs its task forever.
 @usableFromInline @safe package struct Awaiter<Value: Sendable>: Sendable {
     @usableFromInline let continuation: UnsafeContinuation<Value, Never>
 

@@ -1,22 +1,22 @@
 // The sites that `mocra-bench engine` crawls. A private nginx serves a few files as many pages on many hosts.
-/// A web without end on loopback addresses.
+/// Generated sites on loopback addresses.
 ///
-/// Links are relative, so that one file is as many pages as there are paths: a page has ten links to pages
-/// below it that nobody else links to, and all others lead to its forebears' pages, which are known by then.
-/// The web of small pages ends at a depth that the path names, below which a page links to its neighbours
-/// alone; so as a whole it has one new link a page. The web of large pages has no end.
+/// Links are relative, so one file serves as the page at every path. A page has ten links to its children,
+/// which no earlier page links to. Its other links lead to its ancestors' children, which the crawl already
+/// knows. The small-page site ends at a depth given in the path, where pages link only to their siblings, so
+/// it averages one new link per page. The large-page site is endless.
 final class EngineWeb {
     enum PageSize: String, CaseIterable {
         case small = "1k"
         case large = "32k"
 
         var bytes: Int { self == .small ? 1_024 : 32_768 }
-        /// Links of a page.
+        /// The number of links per page.
         var links: Int { self == .small ? 10 : 100 }
     }
 
     static let hostsMax = 64
-    /// New links of a page.
+    /// The number of new links per page.
     private static let branches = 10
     private static let depthMax = 6
 
@@ -38,9 +38,9 @@ final class EngineWeb {
             core: core, files: pages + [("leaf.html", Self.page(.small, isLeaf: true))], Self.configuration)
     }
 
-    // MARK: Its pages
+    // MARK: Pages
 
-    /// How many pages the web of small ones has below a start, at least `pages` over all hosts.
+    /// The tree depth and the number of hosts that give the small-page site at least `pages` pages.
     static func shape(pages: Int) -> (depth: Int, hosts: Int) {
         var depth = 1
         while depth < depthMax, hostsMax * treePages(depth) < pages { depth += 1 }
@@ -59,12 +59,12 @@ final class EngineWeb {
         return "http://127.0.1.\(host + 1):\(port)/\(folder)"
     }
 
-    /// A page of exactly its size.
+    /// Generates a page, padded to exactly `size.bytes`.
     static func page(_ size: PageSize, isLeaf: Bool, newLinks: Int? = nil) -> String {
         var text = "<!DOCTYPE html><html><head><title>A page of a known size</title></head><body>\n"
         for link in 0..<(newLinks ?? 0) { text += "<a href=\"\(link)/\">\(link)</a>\n" }
         for link in 0..<(newLinks == nil ? size.links : 0) {
-            // Up one level for each ten: the ten beside it, then those beside its parent, and so on.
+            // Each group of ten links starts one level higher: children, then siblings, and so on.
             let levels = link / branches + (isLeaf ? 1 : 0)
             let target = String(repeating: "../", count: levels) + "\(link % branches)/"
             text +=
@@ -81,7 +81,8 @@ final class EngineWeb {
 
     private static func configuration(port: UInt16) -> String {
         let listens = (1...hostsMax).map { "listen 127.0.1.\($0):\(port) backlog=4096;" }
-        // A regular expression goes before a prefix, so the leaves of a depth are told from what is above.
+        // nginx prefers a regular expression to a prefix location, so paths at the last depth get the leaf
+        // page.
         let leaves = (1...depthMax).map { depth in
             "location ~ \"^/1k/\(depth)/([0-9]/){\(depth)}$\" { try_files /leaf.html =404; }"
         }

@@ -7,20 +7,20 @@ struct FetchPlan: Sendable {
         case http1, http2
     }
 
-    /// Sent in turn. Never empty.
+    /// The requests, sent round robin. Never empty.
     var requests: [FetchRequest]
     var connections: Int
-    /// At once on each connection.
+    /// Concurrent requests per connection.
     var streams = 1
-    /// nil: what the server prefers.
+    /// Nil lets the server choose the HTTP version.
     var version: Version?
-    /// Ask for gzip and decode it; otherwise only unpacked answers are asked for.
+    /// Whether to request and decode gzip. Otherwise requests accept only uncompressed responses.
     var gzip = false
     var caFile: String?
     /// Nil leaves enough time for thousands of connections to open at once.
     var timeoutMs: Int?
 
-    /// Requests under way at once.
+    /// The total number of concurrent requests.
     var inFlight: Int { connections * streams }
 
     var target: WebURL { requests[0].url }
@@ -45,7 +45,7 @@ struct FetchPlan: Sendable {
         return configuration
     }
 
-    /// Opens a fetcher, and fetches once, so that what is wrong is said before a clock starts.
+    /// Opens a fetcher and sends one request, so that setup errors are reported before timing starts.
     func open(_ configuration: FetchConfiguration, tally: inout FetchTally) async throws -> Fetcher {
         let name = Redaction.text(target.description)
         let fetcher: Fetcher

@@ -21,9 +21,9 @@ struct FetchResult {
     var percentilesUs: [Double]
     var tally: FetchTally
     var samples: [Sample]
-    /// When the time was over.
+    /// The number of open connections at the end of the run.
     var connectionsOpen = 0
-    /// What drove the sockets: io_uring or epoll.
+    /// The I/O driver: io_uring or epoll.
     var driver = ""
 
     private var divisor: Double { Double(max(requests, 1)) }

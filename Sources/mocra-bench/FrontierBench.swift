@@ -9,15 +9,15 @@ struct FrontierBench {
     let urls: Int
     let seconds: Double
 
-    /// Pages whose links are on their way at once, and links of a page.
+    /// The number of pages whose links are added concurrently, and the number of links per page.
     private static let pagesInFlight = 64
     private static let linksPerPage = 100
-    /// Few enough to be in the cache of seen URLs all at once.
+    /// Small enough for all of them to fit in the cache of seen URLs.
     private static let recentMax = 50_000
     private static let decisionSeconds = 5.0
 
-    /// Fills a frontier, and has another process start from it: a start has nothing of the one before in its
-    /// memory.
+    /// Fills a frontier, then reopens it in a new process, so that start-up is measured with empty in-process
+    /// caches.
     func run() async throws -> FrontierResult {
         var result = FrontierResult(load: ProcessFacts.loadAverage)
         try await Self.named { try await fill(&result) }
@@ -32,7 +32,7 @@ struct FrontierBench {
         return result
     }
 
-    /// Starts from a frontier that `run` has filled, and asks it for what it knows.
+    /// Reopens a frontier that `run` has filled, and measures lookups of known URLs.
     func start() async throws -> FrontierResult.Start {
         try await Self.named {
             var result = FrontierResult.Start()
@@ -95,12 +95,12 @@ struct FrontierBench {
         }
     }
 
-    /// The text of a link, some 60 bytes; of some 10,000 hosts, one after the other.
+    /// A URL of about 60 bytes. Consecutive numbers cycle through 10,007 hosts.
     private static func url(_ number: Int) -> [UInt8] {
         Array("https://www.site-\(number % 10_007).example/section-\(number % 89)/page-\(number).html".utf8)
     }
 
-    // MARK: A start
+    // MARK: Start-up
 
     private func open(_ result: inout FrontierResult.Start) async throws -> (RocksDBStore, FrontierMeter) {
         let started = Usage.now()
@@ -122,10 +122,10 @@ struct FrontierBench {
         }
     }
 
-    // MARK: Decisions
+    // MARK: Deduplication
 
     private func known(_ meter: FrontierMeter, _ result: inout FrontierResult.Start) throws {
-        // A stride without a common factor goes round all of them, so that the cache has none.
+        // A large stride spreads the lookups over all URLs, so that they miss the cache.
         var number = 0
         var stride = Int(Double(urls) * 0.618) | 1
         while urls % stride == 0 { stride += 2 }
@@ -141,7 +141,7 @@ struct FrontierBench {
         result.recentPerSecond = try decide(meter) { texts[$0 % texts.count] }
     }
 
-    /// Decisions a second; the making of the texts is not counted.
+    /// Returns lookups per second, excluding the time to generate the URLs.
     private func decide(_ meter: FrontierMeter, _ text: (Int) -> [UInt8]) throws -> Double {
         var count = 0
         var seconds = 0.0
@@ -166,7 +166,7 @@ struct FrontierBench {
     }
 }
 
-/// What all who fill share: which URLs are next, and the figures.
+/// The state that the filling tasks share: the next URL number and the measurements.
 private final class Filling: Sendable {
     private struct State {
         var next = 0
@@ -186,7 +186,7 @@ private final class Filling: Sendable {
         self.urls = urls
     }
 
-    /// The first of the next links; nil when there are enough and the time is over.
+    /// Reserves `count` URL numbers and returns the first. Nil once both the URL and time targets are met.
     func next(_ count: Int) -> Int? {
         state.withLock { state in
             guard state.measured == nil || state.next < urls else { return nil }

@@ -1,14 +1,14 @@
 // The results of the frontier benchmark, as text and JSON.
 
 struct FrontierResult {
-    /// How far the filling was at a moment.
+    /// The progress of the filling at one moment.
     struct Sample: Sendable {
         var seconds: Double
         var urls: Int
         var residentBytes: Int
     }
 
-    /// What a new process found.
+    /// The measurements of the process that reopens the frontier.
     struct Start {
         var recentPerSecond = 0.0
         var knownPerSecond = 0.0

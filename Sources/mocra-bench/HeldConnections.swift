@@ -3,11 +3,11 @@ internal import Glibc
 internal import MocraFastPath
 
 struct HeldConnections {
-    /// The memory is that of the connections beyond the first ones, which also touch the receive buffers and
-    /// the loop's tables.
+    /// The connections opened before the baseline measurement. They also touch the receive buffers and the
+    /// loop's tables, so their memory is excluded.
     private static let firstConnections = 256
 
-    /// Opens the connections by as many fetches at once, and measures when all were answered.
+    /// Opens each connection with a concurrent fetch, and measures memory once all responses have arrived.
     /// - Units: bytes of resident memory (statm of proc(5)).
     static func measure(_ plan: FetchPlan) async throws -> HeldResult {
         var configuration = plan.configuration
@@ -48,7 +48,7 @@ struct HeldConnections {
 struct HeldResult {
     var wanted: Int
     var held: Int
-    /// Connections between the two measurements.
+    /// The number of connections opened between the two measurements.
     var beyond: Int
     var failed: Int
     var isSecure: Bool

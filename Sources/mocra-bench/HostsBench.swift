@@ -9,25 +9,25 @@ struct HostsBench {
     let delayMs: Int
     let seconds: Double
     let serverCore: Int
-    /// Where `mocra` is, which serves the web.
+    /// The path of the `mocra` binary that serves the demo site.
     let program: String
 
-    /// When the requests of hosts came that answer at once.
+    /// The timing of requests to the hosts that are not slow.
     struct Arrivals {
         var count = 0
-        /// How much later than its delay after the one before each request reached the server's kernel, but
-        /// for the first of a host, in order. Negative: too early. Units: microseconds.
+        /// For each request after a host's first, the time since the previous one minus the politeness delay,
+        /// as the server's kernel saw it. Sorted; negative means too early. Units: microseconds.
         var lateUs: [Int] = []
         var cpuUs = 0.0
     }
 
-    /// Crawls for `seconds`. So many of the hosts take some seconds for each page; they are no part of the
-    /// result.
+    /// Crawls for `seconds`. The fraction `slowShare` of the hosts takes seconds per page, and is excluded
+    /// from the result.
     func crawl(slowShare: Double) async throws -> Arrivals {
         let slowCount = Int(Double(hosts) * slowShare)
         let folder = try TemporaryFolder.make()
         defer { TemporaryFolder.remove(folder) }
-        // A page for each delay, and some that nobody gets to: a host always has one that waits.
+        // One page per delay interval and five spare ones, so that no host's queue runs empty.
         let pages = hosts * (Int(seconds * 1_000) / delayMs + 5)
         let server = try DemoSiteProcess(
             program, core: serverCore, folder: folder,
@@ -61,7 +61,7 @@ struct HostsBench {
         configuration.download.fetch.poolSize = hosts + 1_024
         do {
             let engine = try Engine(configuration: configuration)
-            // The first one's name is site1.test.
+            // `start` is the URL of site1.test, and the other hosts differ only in the number.
             let starts = try (1...hosts).map { number in
                 try WebURL(start.replacing("site1.", with: "site\(number).", maxReplacements: 1))
             }
@@ -93,7 +93,7 @@ struct HostsBench {
             times[site, default: []].append(time)
         }
         for times in times.values {
-            // Written when they were answered, which may be in another order.
+            // The log is in response order, which may differ from arrival order.
             let times = times.sorted()
             for (before, time) in zip(times, times.dropFirst()) {
                 arrivals.lateUs.append((time - before) / 1_000 - delayMs * 1_000)
@@ -103,7 +103,7 @@ struct HostsBench {
         return arrivals
     }
 
-    /// The digits of a text.
+    /// The number formed by the text's digits, ignoring other characters.
     private static func number(_ text: Substring.UTF8View) -> Int? {
         Int(
             String(
@@ -112,7 +112,7 @@ struct HostsBench {
     }
 }
 
-/// `mocra demo-site` for as long as the object lives.
+/// A `mocra demo-site` process, which `deinit` stops.
 private final class DemoSiteProcess {
     /// The first site's URL.
     private(set) var start = ""
@@ -124,7 +124,7 @@ private final class DemoSiteProcess {
         let server = try ChildProcess.start(
             [taskset, "-c", "\(core)", program, "demo-site"] + options, output: output)
         self.server = server
-        // It plans its web first.
+        // The server generates its sites before it prints the seed URL. Wait up to a minute.
         for _ in 0..<6_000 {
             let said = TemporaryFolder.read(output)
             if let end = said.firstIndex(of: "\n"), said.hasPrefix("http://") {
@@ -144,7 +144,7 @@ private final class DemoSiteProcess {
 
     deinit { stop() }
 
-    /// Ends it, with its log written.
+    /// Stops the server and waits for its exit, after which its log is complete.
     func stop() {
         guard let server else { return }
         self.server = nil

@@ -54,7 +54,7 @@ struct HostsCommand: Benchmark {
     }
 
     func measure() async throws -> Measurements {
-        // Taken over by the server too: it has a socket an address and a connection a host.
+        // The server inherits the limit. It needs a listener per address and a connection per host.
         ProcessFacts.raiseDescriptorLimit()
         try ProcessFacts.pin(to: core ?? min(1, ProcessFacts.coreCount - 1))
         let bench = HostsBench(

@@ -37,7 +37,7 @@ struct MocraBench: AsyncParsableCommand {
         defaultSubcommand: CapacityCommand.self)
 }
 
-/// A command ended in a way that the user must know of; the text is the message.
+/// An error whose description is printed for the user.
 struct BenchFailure: Error, CustomStringConvertible {
     var description: String
     var isWrongUse: Bool
@@ -63,7 +63,7 @@ enum Main {
         }
     }
 
-    /// One line, and the codes of `mocra`: 1 failed, 2 wrong use.
+    /// Prints the error on one line, and exits with `mocra`'s codes: 1 for a failure, 2 for a usage error.
     private static func end(_ error: any Error) -> Never {
         var text = "mocra-bench: \(MocraBench.message(for: error).replacing("\n", with: " "))\n"
         var code: Int32 = MocraBench.exitCode(for: error) == .validationFailure ? 2 : 1
@@ -80,7 +80,7 @@ enum Main {
             }
         }
         text.withUTF8 { memory in
-            // What cannot be written here has no other place to go.
+            // A failure to write to standard error cannot be reported.
             _ = unsafe write(STDERR_FILENO, memory.baseAddress, memory.count)
         }
         exit(code)

@@ -1,16 +1,16 @@
 // Starts and stops a benchmark's private nginx, with its own folder and port.
 internal import Glibc
 
-/// A server that runs for as long as the object lives.
+/// An nginx process, which `deinit` stops.
 final class NginxProcess {
-    /// On all loopback addresses that its configuration names.
+    /// The port for all loopback addresses in the configuration.
     let port: UInt16
-    /// Where its files are; gone with the object.
+    /// The temporary folder with its configuration, logs and site. `deinit` removes it.
     let folder: String
     private(set) var server: pid_t?
 
-    /// Starts it on `core`. `files` are what it can serve; `configuration` is what stands in the http block,
-    /// for the port that it gets, which 127.0.1.1 must be among. `main` and `events` are further directives.
+    /// Starts nginx on `core`, serving `files`. `configuration` returns the contents of the http block for
+    /// the chosen port, and must listen on 127.0.1.1. `main` and `events` add directives to those contexts.
     init(
         core: Int, files: [(name: String, text: String)], main: String = "", events: String = "",
         _ configuration: (_ port: UInt16) -> String
@@ -21,7 +21,7 @@ final class NginxProcess {
         folder = try TemporaryFolder.make()
         port = try Self.freePort()
         for folder in [folder, folder + "/site"] {
-            // The server gives up root's rights where it starts as root: the folder must then be readable.
+            // Workers drop root privileges, so the folders must be world-readable.
             _ = unsafe mkdir(folder, 0o755)
             _ = unsafe chmod(folder, 0o755)
         }
@@ -39,7 +39,7 @@ final class NginxProcess {
         TemporaryFolder.remove(folder)
     }
 
-    /// Ends it, with its logs written.
+    /// Stops nginx and waits for its exit, after which its logs are complete.
     func stop() {
         guard let server else { return }
         self.server = nil
@@ -90,7 +90,7 @@ final class NginxProcess {
         return UInt16(bigEndian: address.sin_port)
     }
 
-    /// 127.0.1.1, of which no other server of this machine is likely to have all ports.
+    /// A socket address on 127.0.1.1, where other local servers are unlikely to listen.
     static func address(port: UInt16) -> sockaddr_in {
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)

@@ -25,7 +25,7 @@ struct ParsedPage {
         (name, self.bytes, self.path) = (path, bytes, path)
     }
 
-    /// 32 KiB of paragraphs with 100 links, as a catalogue has them.
+    /// A catalogue-like page: 32 KiB of paragraphs with 100 links.
     static var sample: ParsedPage {
         var text = "<!DOCTYPE html><html><head><title>Catalogue</title></head><body>\n"
         for index in 0..<100 {
@@ -84,7 +84,7 @@ struct ParseBench {
         return result
     }
 
-    /// All text of the page, and what three selectors find.
+    /// Builds the tree, extracts all text and runs three selectors. Returns the sum of the results' sizes.
     private static func ask(_ page: RawSpan, _ url: WebURL) -> Int {
         let document = HTMLDocument(page, url: url)
         return document.css("html").texts.reduce(0) { $0 + $1.utf8.count }
@@ -101,7 +101,7 @@ struct ParseBench {
     }
 }
 
-/// The page as a file, which goes away with this value if it was made for it.
+/// The page as a file for the peer. A generated page gets a temporary file, which `deinit` removes.
 private final class PeerPage {
     let path: String
     private let isOwn: Bool

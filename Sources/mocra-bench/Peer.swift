@@ -2,7 +2,7 @@
 import ArgumentParser
 internal import MocraFastPath
 
-/// One turn of one client.
+/// One run of one client.
 struct PeerTurn {
     var requests: Int
     var errors: Int
@@ -17,7 +17,7 @@ struct PeerTurn {
 enum Peer: String, CaseIterable {
     case wrk, h2load, curl
 
-    /// Debian's package that brings it, or what it is compiled with.
+    /// The Debian package that provides the program, or the library that it is compiled against.
     var package: String {
         switch self {
         case .wrk: "wrk"
@@ -28,7 +28,7 @@ enum Peer: String, CaseIterable {
 
     func speaks(http2: Bool) -> Bool { self != .wrk || !http2 }
 
-    /// The program and its arguments. None of them verifies certificates, and of them only curl decodes.
+    /// The command line. No peer verifies certificates, and only curl decompresses responses.
     func command(_ program: String, _ plan: FetchPlan, seconds: Int) -> [String] {
         let url = plan.target.description
         let encoding = plan.gzip ? "gzip" : "identity"
@@ -47,7 +47,7 @@ enum Peer: String, CaseIterable {
         }
     }
 
-    /// What a run printed; nil when it is not what is known.
+    /// Parses the client's output; nil if its format is not recognized.
     func read(_ run: ChildProcess, seconds: Int) -> PeerTurn? {
         let text = run.output
         switch self {
@@ -76,13 +76,13 @@ enum Peer: String, CaseIterable {
 }
 
 extension String {
-    /// The number that stands right behind the first `mark`.
+    /// The number directly after the first `mark`.
     func number(after mark: String) -> Double? {
         guard let range = firstRange(of: mark) else { return nil }
         return Double(self[range.upperBound...].prefix { $0.isNumber || $0 == "." })
     }
 
-    /// The number that stands right before the first `mark`.
+    /// The number directly before the first `mark`.
     func number(before mark: String) -> Double? {
         guard let range = firstRange(of: mark) else { return nil }
         let digits = self[..<range.lowerBound].reversed().prefix { $0.isNumber || $0 == "." }

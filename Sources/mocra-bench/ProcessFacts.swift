@@ -2,14 +2,14 @@
 internal import Glibc
 
 enum ProcessFacts {
-    /// Now. Units: bytes.
+    /// The current resident memory.
     static var residentBytes: Int {
         // The second number of statm, in pages (proc(5)).
         let words = TemporaryFolder.read("/proc/self/statm").split(separator: " ")
         return words.count > 1 ? (Int(words[1]) ?? 0) * Int(sysconf(Int32(_SC_PAGESIZE))) : 0
     }
 
-    /// At its most so far. Units: bytes.
+    /// The peak resident memory so far.
     static var residentBytesMax: Int {
         var usage = rusage()
         unsafe getrusage(__rusage_who_t(RUSAGE_SELF.rawValue), &usage)
@@ -18,7 +18,7 @@ enum ProcessFacts {
 
     static var coreCount: Int { max(1, Int(sysconf(Int32(_SC_NPROCESSORS_ONLN)))) }
 
-    /// Keeps all threads, those to come too, on one core.
+    /// Pins all current and future threads to one core.
     static func pin(to core: Int) throws {
         guard let taskset = ChildProcess.find("taskset") else {
             throw BenchFailure("taskset is missing: install Debian's package util-linux")
@@ -27,17 +27,17 @@ enum ProcessFacts {
         guard done.code == 0 else { throw BenchFailure("taskset: \(done.output)") }
     }
 
-    /// A connection is a descriptor; what is allowed beyond the usual limit is taken.
+    /// Raises the soft limit on file descriptors to the hard limit, since each connection needs one.
     static func raiseDescriptorLimit() {
         var limit = rlimit()
         let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
         guard unsafe getrlimit(resource, &limit) == 0, limit.rlim_cur < limit.rlim_max else { return }
         limit.rlim_cur = limit.rlim_max
-        // A refusal leaves the usual limit, which the first connection beyond it will tell of.
+        // If this fails, the first connection beyond the old limit reports the error.
         unsafe setrlimit(resource, &limit)
     }
 
-    /// The folder of this program, where those of the same build are.
+    /// The directory of this executable, which also holds the other programs of the same build.
     static var programs: String {
         var path = [CChar](repeating: 0, count: Int(PATH_MAX))
         let length = unsafe readlink("/proc/self/exe", &path, path.count)

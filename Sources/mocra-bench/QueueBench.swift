@@ -21,19 +21,19 @@ struct QueueBench {
         case local, bounded, across
     }
 
-    /// What one round took.
+    /// The measurements of one round.
     struct Turn {
         var nsPerMessage: Double
         /// Summed over all threads.
         var cpuNsPerMessage: Double
         var allocationsPerMessage: Double
-        /// Waits of either side.
+        /// How often the sender or the receiver had to wait.
         var waits = 0
     }
 
     let messages: Int
     let capacity: Int
-    /// Two loops: a thread each.
+    /// Provides two loops, each with its own thread.
     private let fetcher: Fetcher
 
     init(messages: Int, capacity: Int) throws {
@@ -81,7 +81,7 @@ struct QueueBench {
             allocationsPerMessage: Double(used.allocations) / count)
     }
 
-    // MARK: One loop. The same messages go round, so that only handing on is measured.
+    // MARK: One loop. Messages are reused, so that only the queue operations are measured.
 
     private func local(_ queue: inout LocalQueue<BenchMessage>) -> Turn? {
         var message = BenchMessage(7)
@@ -143,7 +143,7 @@ struct QueueBench {
         return numbers.count == count
     }
 
-    // MARK: Two loops. Each message is written by the sender and looked at by the receiver.
+    // MARK: Two loops. The sender creates each message, and the receiver checks it.
 
     private func across(_ queue: BoundedQueue<BenchMessage>, batch: Int) async -> Turn? {
         let started = Usage.now()

@@ -122,7 +122,7 @@ struct QueueCommand: Benchmark {
         let bench = try QueueBench(messages: messageCount, capacity: capacity)
         for form in QueueBench.Form.allCases {
             for batch in try batches() {
-                // The first round warms up: memory, caches, and whatever is made once.
+                // The first round is a warm-up for memory, caches and one-time initialization.
                 var row = QueueResult.Row(form: form, batch: batch)
                 for round in 0...rounds {
                     let turn = try await bench.run(form, batch: batch)

@@ -80,7 +80,7 @@ enum RealisticOrigin {
 
         """
 
-    /// A domain's leaf is its key type's with another name, signed when a client first asks for it.
+    /// A domain's certificate is a renamed copy of the leaf for its key type, signed on first use.
     private static func certificateScript(folder: String) -> String {
         """
         ffi.cdef [[void *d2i_X509(void *, const char **, long); int i2d_X509(void *, char **);

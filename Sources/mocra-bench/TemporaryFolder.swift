@@ -3,7 +3,7 @@ internal import FoundationEssentials
 internal import Glibc
 
 enum TemporaryFolder {
-    /// A new empty folder, in TMPDIR or where `parent` says.
+    /// Creates an empty folder in `parent`, or else in TMPDIR.
     static func make(in parent: String? = nil) throws -> String {
         let parent = parent ?? CompiledPeer.temporary
         var name = Array("\(parent)/mocra-bench-XXXXXX".utf8CString)
@@ -14,7 +14,7 @@ enum TemporaryFolder {
         return String(decoding: name.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// The folder and all that is in it. What cannot be removed is left: the figures are there by then.
+    /// Removes the folder recursively. Errors are ignored, because the measurement is already complete.
     static func remove(_ folder: String) {
         try? FileManager.default.removeItem(atPath: folder)
     }
@@ -35,14 +35,14 @@ enum TemporaryFolder {
         }
     }
 
-    /// What a file says, nothing when it cannot be read.
+    /// The file's text; empty if it cannot be read.
     static func read(_ path: String) -> String {
         var text = ""
         forEachPiece(of: path) { text += String(decoding: $0, as: UTF8.self) }
         return text
     }
 
-    /// Line feeds and bytes of a file.
+    /// Counts a file's lines and bytes.
     static func count(_ path: String) -> (lines: Int, bytes: Int) {
         var (lines, bytes) = (0, 0)
         forEachPiece(of: path) { piece in

@@ -14,10 +14,10 @@ struct TimeZoneRule: Equatable {
         var seconds: Int64
     }
 
-    /// Seconds east of UTC; nil where the text is empty and nothing is known.
+    /// The standard offset in seconds east of UTC; nil for an empty rule.
     var standard: Int64?
     var summer: Int64 = 0
-    /// Begin and end of the summer time.
+    /// The start and end of summer time.
     var changes: (begin: Change, end: Change)?
 
     /// Returns nil if the rule is invalid.

@@ -11,7 +11,7 @@ package struct Authority: Hashable, Sendable {
         self.port = port
     }
 
-    /// As clients write it in a URL and in the Host field, which is without the default port.
+    /// The authority as written in a URL or Host header, without the default port.
     package var text: String { port == 80 ? host : "\(host):\(port)" }
 }
 

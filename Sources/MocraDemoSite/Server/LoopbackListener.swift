@@ -11,7 +11,7 @@ struct LoopbackListener {
     private static let backlog: CInt = 1024
     private static let freePortTriesMax = 64
 
-    /// Opens one listener a host, all on one port, then the extra ones on the first host.
+    /// Opens one listener per host, all on the same port, then the extra ports on the first host.
     ///
     /// Ownership: the caller closes every descriptor, or hands it on. On an error none stays open.
     static func open(_ configuration: DemoSiteConfiguration) throws(DemoSiteError) -> [LoopbackListener] {

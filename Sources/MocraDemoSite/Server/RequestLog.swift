@@ -43,7 +43,7 @@ public struct DemoRequest: Sendable, Equatable {
 }
 
 enum JSONText {
-    /// RFC 8259 section 7. What came off the wire may hold any character, but Swift made it valid Unicode.
+    /// Quotes a JSON string (RFC 8259 section 7). Request text may hold any character, but is valid Unicode.
     static func quoted(_ text: String) -> String {
         var result = "\""
         for scalar in text.unicodeScalars {

@@ -1,8 +1,8 @@
 /// What is wrong with an envelope, with a message in it, or with the blob that it points to.
 public enum EnvelopeError: Error, Sendable, Equatable {
-    /// The bytes are not MessagePack, or a value is not what it has to be.
+    /// The bytes are not MessagePack, or a value has the wrong type or range.
     case messagePack(MessagePackError)
-    /// The text is not JSON (RFC 8259), or a value is not what it has to be.
+    /// The text is not JSON (RFC 8259), or a value has the wrong type or range.
     case json(JSONFault, offset: Int)
     /// Neither a MessagePack map nor a JSON object.
     case unknownCodec
@@ -22,7 +22,7 @@ public enum EnvelopeError: Error, Sendable, Equatable {
     case damagedPayload
     /// The payload's uncompressed size exceeds `bytesMax`.
     case tooLarge(bytesMax: Int)
-    /// The payload lies in a blob store, and none was given.
+    /// The payload is in a blob store, but no store was provided.
     case noBlobStore
     /// The blob store has no blob with this hash.
     case missingBlob(ContentHash)

@@ -2,7 +2,7 @@
 
 /// Reads one JSON text from its start to its end.
 ///
-/// Errors: any input ends in values or in an `EnvelopeError.json`, in time linear in its length.
+/// Errors: invalid input throws `EnvelopeError.json`. Any input takes linear time.
 ///
 /// Source: RFC 8259.
 struct JSONReader: ~Escapable {
@@ -114,7 +114,7 @@ struct JSONReader: ~Escapable {
         throw fault(.truncated)
     }
 
-    /// What the escape stands for; its backslash was read.
+    /// Decodes an escape sequence, starting after its backslash.
     @_lifetime(self: copy self)
     private mutating func readEscape() throws(EnvelopeError) -> Unicode.Scalar {
         guard position < input.count else { throw fault(.truncated) }
@@ -187,7 +187,7 @@ struct JSONReader: ~Escapable {
         _ = peek()
         let start = position
         try skipNumber()
-        // Digits alone: a fraction or an exponent is no integer here.
+        // Only digits are accepted, not a fraction or an exponent.
         guard let value = Value(String(checked: input.extracting(start..<position))) else {
             position = start
             throw fault(.mismatch)

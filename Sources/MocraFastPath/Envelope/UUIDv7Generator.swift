@@ -1,10 +1,10 @@
 import Glibc
 import Synchronization
 
-/// Makes identifiers by the system's clock and random numbers.
+/// Generates UUIDv7 identifiers from the system's clock and random numbers.
 ///
-/// Isolation: any thread. One generator's identifiers ascend in the order of its calls; those of two
-/// generators by the millisecond only.
+/// Isolation: any thread. One generator's identifiers increase with each call. Those of different generators
+/// are ordered only by millisecond.
 public final class UUIDv7Generator: Sendable {
     private let machine = Guarded(UUIDv7Machine())
 

@@ -61,7 +61,7 @@ public struct RequestMessage: EnvelopeMessage {
     public var depth: UInt32 = 0
     /// The total timeout in milliseconds; 0 uses the configured one.
     public var timeoutMs: UInt32 = 0
-    /// One more than the number of retries allowed; 0: as configured.
+    /// The maximum number of attempts, including the first; 0 uses the configured limit.
     public var attemptsMax: UInt32 = 0
     /// Whether to fetch the URL even if it was already seen.
     public var dontFilter = false
@@ -73,7 +73,7 @@ public struct RequestMessage: EnvelopeMessage {
     public var session: String = ""
     /// A key that identifies duplicate submissions of the request, or empty.
     public var idempotencyKey: String = ""
-    /// The URLs that redirected here, the first one first.
+    /// The URLs that redirected here, oldest first.
     public var redirects: [String] = []
     /// The request whose response led here.
     public var parent: UUIDv7?
@@ -141,7 +141,7 @@ public struct ResponseMessage: EnvelopeMessage {
     public var headers: [HeaderField] = []
     /// The decoded body.
     public var body: [UInt8] = []
-    /// The URLs that redirected there, the first one first.
+    /// The URLs that redirected to `url`, oldest first.
     public var redirects: [String] = []
     /// The body was cut at its limit.
     public var isTruncated = false

@@ -1,7 +1,7 @@
 // Differences between the Encoding Standard's indexes and glibc's iconv, applied by URLQueryIndex.swift.
 
-/// Found by comparing every entry of the Standard's index files (as of 2026) with what glibc 2.36 decodes.
-/// They hold whatever a later glibc says, since they are the Standard's side.
+/// The differences come from comparing every entry of the Standard's index files (as of 2026) with glibc
+/// 2.36. They list the Standard's values, so they stay correct with later versions of glibc.
 extension URLQueryIndex {
     /// Byte sequences, with the code points that the Standard assigns them.
     static func corrections(of kind: URLQueryEncoding.Kind) -> [UInt16: UInt32] {

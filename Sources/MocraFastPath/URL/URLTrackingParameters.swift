@@ -12,7 +12,7 @@ public struct URLTrackingParameters: Sendable, Hashable {
 
     /// Parameters added by ad networks, mailers and analytics. None is known to affect a page's content.
     public static let common = URLTrackingParameters([
-        // Google Analytics and Ads, and what took over their names.
+        // Google Analytics and Ads, and services that use the same parameters.
         "utm_*", "gclid", "gclsrc", "dclid", "gbraid", "wbraid", "gad_source", "gad_campaignid", "srsltid",
         "_ga", "_gl",
         // Meta, Microsoft, Yandex, X, TikTok, LinkedIn, Pinterest, Snapchat, Reddit, Instagram.

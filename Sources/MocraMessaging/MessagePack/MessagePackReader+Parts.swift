@@ -1,6 +1,6 @@
 // Bounds-checked primitives for reading markers, words and lengths.
 
-/// A number as it stands in the input.
+/// A decoded number, before conversion to the requested type.
 @usableFromInline
 enum MessagePackNumber {
     case unsigned(UInt64)

@@ -31,7 +31,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     @_lifetime(copy output)
     public init(_ output: consuming MutableSpan<UInt8>) {
         capacity = output.count
-        // An empty span has no address; nothing is written to this one.
+        // An empty span has no address, so it gets a dummy one that is never written to.
         unsafe base = output.withUnsafeMutableBufferPointer {
             unsafe UnsafeMutableRawPointer($0.baseAddress ?? UnsafeMutablePointer(bitPattern: 1)!)
         }

@@ -3,23 +3,23 @@
 import MocraFastPath
 
 extension Response {
-    /// The request that sends a form of the page, with what stands in it: hidden fields, what is chosen, and
-    /// the name of its button.
+    /// Builds the request that submits a form of the page, including its hidden fields, selected options and
+    /// submit button.
     ///
     /// ```swift
     /// output.follow(try page.form("#login", ["user": user, "password": password]))
     /// ```
     /// - Parameters:
-    ///   - selector: The first form that matches, or that has what matches in it.
-    ///   - values: In the place of what stands there; nil leaves a field out, as a box that is not ticked.
-    ///   - button: The one that is pressed, by a selector within the form; nil for its first one. It may
-    ///     also be an ASP.NET link that calls `__doPostBack`.
+    ///   - selector: Selects the form, or an element inside it. The first match counts.
+    ///   - values: Override the form's values. Nil omits a field, like an unchecked checkbox.
+    ///   - button: A selector within the form for the button to click; nil for the first one. It may also
+    ///     select an ASP.NET link that calls `__doPostBack`.
     ///
     /// Text is sent in the page's encoding, or the form's `accept-charset`. File inputs stay empty:
     /// `Request(_:parts:)` sends files.
     ///
-    /// Errors: `ExtractionError.missing` where there is no such form or button, `.value` for a form that
-    /// leads to no page, `.tooCostly` for one whose texts are some hundred times as long as the page.
+    /// Errors: `ExtractionError.missing` if there is no such form or button, `.value` if the action is not an
+    /// http or https URL, and `.tooCostly` if the form's texts total hundreds of times the page's size.
     ///
     /// Source: HTML Standard, section 4.10.21.
     public func form(

@@ -27,7 +27,7 @@ enum Bottleneck: Hashable {
         } else if evidence.crawler >= Self.saturated * evidence.cores {
             self = .cpu
         } else if evidence.isOriginLocal, sharedUse >= Self.saturated * evidence.originCores {
-            // The two have used up the machine or its cgroup quota together.
+            // The crawler and the origin together saturate the machine or its cgroup quota.
             self = evidence.origin >= (1 - Self.saturated) * sharedUse ? .origin : .cpu
         } else if evidence.busiestThread.share >= Self.saturated {
             self = .thread(evidence.busiestThread.name)

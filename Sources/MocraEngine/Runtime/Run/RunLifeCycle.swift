@@ -10,13 +10,13 @@ protocol RunLifeCycle: Sendable {
     var providedStore: (any Store)? { get }
     /// Whether the rows are in a journal with checksums, and move with the run from node to node.
     var isReplicated: Bool { get }
-    /// The forms of rows that every possible owner of the run can read.
+    /// The next three say which row formats every possible owner of the run can read.
     var separatesWork: Bool { get }
     var storesHostLogs: Bool { get }
     var keepsRoutes: Bool { get }
-    /// Tells the run's crash marks from those of its other shards.
+    /// Distinguishes this shard's crash marks from those of the run's other shards.
     var markOwner: UInt64 { get }
-    /// Since when no node has sent a request for it. Nil if only this node's lease file knows.
+    /// The time after which no node has sent a request for the run. If nil, this node's lease file has it.
     var idleSince: LoopInstant? { get }
     var inheritedRobots: RobotsHandover? { get }
 
@@ -26,7 +26,7 @@ protocol RunLifeCycle: Sendable {
     func remoteShards(_ opening: RunOpening, _ writer: StoreWriter) throws(StoreError) -> RemoteShards?
     func makeCalls(_ plan: RunPlan) -> ShardCalls?
     func preProcess(_ context: RunContext) async throws(EngineError)
-    /// The stored work has been handed out. Takes over the unit of outstanding work that stood for that.
+    /// Called once the stored work is dispatched. Takes over the unit of outstanding work held for that.
     func resumed(_ context: RunContext)
 
     // MARK: Limits

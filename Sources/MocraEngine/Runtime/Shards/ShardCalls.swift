@@ -95,7 +95,7 @@ final class ShardCalls: Sendable {
     }
 
     private static func request(in row: [UInt8]) -> Request? {
-        // As for a call that cannot be decoded.
+        // An undecodable row gets no reply, like an undecodable call.
         unsafe try? FrontierRow(row.span.bytes).request
     }
 }
