@@ -19,7 +19,7 @@ struct CollapsedText {
     mutating func append(_ text: UnsafeBufferPointer<UInt8>) {
         guard let start = text.baseAddress else { return }
         bytesRead += text.count
-        // The C code stores whole 16-byte blocks, and may insert a leading space.
+        // Leave space for a whole block, which the C code may store at once, and for a leading space.
         let needed = count + text.count + 17
         if bytes.count < needed {
             bytes.append(contentsOf: repeatElement(0, count: max(needed - bytes.count, bytes.count)))

@@ -24,7 +24,7 @@ public struct FetchFailure: Error, Sendable, Equatable {
         }
     }
 
-    /// Whether the URL may work later. Unlike `isRetryable`, this includes URLs that failed with their host.
+    /// Whether the URL may work later. Unlike `isRetryable`, this can be true after its host was abandoned.
     package var isTransient: Bool {
         kind == .dns || kind == .tls || kind == .robots ? isRetryable : kind.isTransient
     }
