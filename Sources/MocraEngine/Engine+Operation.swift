@@ -37,8 +37,8 @@ extension Engine {
         try await withRun { run throws(StoreError) in try await run.handle.retryFailed() }
     }
 
-    package func removeLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
-        try await withRun { run throws(StoreError) in try await run.handle.removeLetters(ids) }
+    package func removeDeadLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
+        try await withRun { run throws(StoreError) in try await run.handle.removeDeadLetters(ids) }
     }
 
     /// By step of a module, the number of inputs whose page was refetched. `resets` allows that once more.
@@ -61,7 +61,7 @@ extension Engine {
     /// The connections and buffers of the run's loops.
     package func loops() async -> [LoopStatistics] { await withRun { await $0.handle.loops() } ?? [] }
 
-    package func hosts(_ query: HostQuery) async -> [HostLook] {
+    package func hosts(_ query: HostQuery) async -> [HostSnapshot] {
         await withRun { await $0.handle.hosts(query) } ?? []
     }
 

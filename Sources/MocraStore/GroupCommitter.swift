@@ -167,7 +167,7 @@ private final class CommitRounds: @unchecked Sendable {
     static let lookNanosecondsMax: UInt64 = 50_000
 
     let store: any Store
-    var lookout = MailLookout()
+    var lookout = MailboxSpin()
     var jobs: [GroupCommitter.Job] = []
     private let batchBytesMax: Int
     private let onFailure: @Sendable (StoreError) -> Void

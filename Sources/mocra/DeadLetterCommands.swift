@@ -260,7 +260,7 @@ extension DeadLetterCommand {
                     Ending.wrongUse, "\(file) cannot be read: \(unsafe String(cString: strerror(errno)))")
             }
             try await selection.crawl.open(changing: true) { run in
-                let result = try await run.importLetters(skip ? .skip : .refuse) {
+                let result = try await run.importDeadLetters(skip ? .skip : .refuse) {
                     guard let data = try handle.read(upToCount: 1 << 20), !data.isEmpty else { return nil }
                     return Array(data)
                 }

@@ -38,7 +38,7 @@ struct DeadLetterStreamTests {
         var (rest, sizes) = (bytes[...], sizes ?? [bytes.count])
         let result: DeadLetterImport
         do {
-            result = try await DeadLetterStore(target).importLetters(policy, by: writer, stream: stream) {
+            result = try await DeadLetterStore(target).importDeadLetters(policy, by: writer, stream: stream) {
                 guard !rest.isEmpty else { return nil }
                 let size = sizes.isEmpty ? rest.count : sizes.removeFirst()
                 defer { rest = rest.dropFirst(size) }

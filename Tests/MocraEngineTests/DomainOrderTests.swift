@@ -127,7 +127,7 @@ struct DomainOrderTests {
 
     @Test func `hosts that have fetched get most of a crowded address, and newcomers the rest`() throws {
         let address = try #require(InternetAddress("192.0.2.1"))
-        let place = AddressPlace(address, fetchesMax: 1, turns: AddressTurnMachine(delayMs: 0))
+        let place = AddressSlots(address, fetchesMax: 1, turns: AddressTurnMachine(delayMs: 0))
         for host in 0...200 { _ = place.begin(for: .init(lane: 0, host: host), isReturning: host > 100) }
         let served = (0..<200).compactMap { _ in place.end()?.host }
         #expect(served.prefix(16).filter { $0 <= 100 } == [1, 2])

@@ -24,7 +24,7 @@ struct FrontierAddressTests {
             limits.obeysRobots = false
             limits.delayMs = 0
             change(&limits)
-            let places = AddressPlaces(fetchesMax: fetchesMax, delayMs: delayMs)
+            let places = AddressLimiters(fetchesMax: fetchesMax, delayMs: delayMs)
             frontiers = (0..<count).map { FrontierMachine(limits, places: places, lane: $0) }
             self.address = address
         }

@@ -186,8 +186,8 @@ struct HostPagingTests {
     }
 
     @Test func `an address is forgotten once no host refers to it`() throws {
-        let places = AddressPlaces(fetchesMax: 1)
-        func place(_ number: Int) throws -> AddressPlace {
+        let places = AddressLimiters(fetchesMax: 1)
+        func place(_ number: Int) throws -> AddressSlots {
             let address = try #require(InternetAddress("10.0.\(number / 256).\(number % 256)"))
             return places.place(at: address, now: LoopInstant(nanoseconds: 1))
         }

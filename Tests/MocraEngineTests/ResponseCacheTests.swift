@@ -67,14 +67,14 @@ struct ResponseCacheTests {
     }
 
     @Test func `rows come back as they were, and no others`() throws {
-        let answer = KeptAnswer(
+        let answer = CachedResponse(
             freshUntil: Self.now, storedAt: Self.now, status: 200, varied: Self.fields("accept:x"),
             headers: Self.fields("A:b|A:c"), body: Array("body".utf8))
         let bytes = answer.value
-        #expect(try unsafe KeptAnswer(bytes.span.bytes) == answer)
+        #expect(try unsafe CachedResponse(bytes.span.bytes) == answer)
         for length in bytes.indices {
             let cut = Array(bytes[..<length])
-            #expect(throws: RowError.self) { _ = try unsafe KeptAnswer(cut.span.bytes) }
+            #expect(throws: RowError.self) { _ = try unsafe CachedResponse(cut.span.bytes) }
         }
     }
 

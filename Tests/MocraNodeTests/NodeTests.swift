@@ -174,7 +174,7 @@ struct NodeTests {
     }
 
     @Test("what a cancelled run gave up stays there, and is not queued for nobody")
-    func cancelledLetters() async throws {
+    func cancelledDeadLetters() async throws {
         let origin = try Self.site(300) { path in
             Script([.pause(ms: 20)] + Script.html(path == "/1" ? "<p>nothing" : "<h1>Page</h1>").steps)
         }

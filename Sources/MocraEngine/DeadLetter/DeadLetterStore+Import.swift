@@ -77,7 +77,7 @@ extension DeadLetterStore {
     ///
     /// - Parameter read: Returns the stream's next chunk, or nil at its end.
     /// - Errors: those of `read` and the store. Invalid records are listed in the result.
-    package func importLetters(
+    package func importDeadLetters(
         _ policy: DeadLetterImportPolicy, by writer: StoreWriter, stream: DeadLetterStream = .init(),
         read: () async throws -> [UInt8]?
     ) async throws -> DeadLetterImport {

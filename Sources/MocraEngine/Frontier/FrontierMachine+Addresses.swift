@@ -21,7 +21,7 @@ extension FrontierMachine {
         guard places != nil else { return .begins }
         // A dropped host needs no lookup to refuse its URLs.
         if hosts[host].isDropped, hosts[host].address.needsLookup { hosts[host].address.skipLookup() }
-        let answer = hosts[host].address.begin(for: AddressPlace.Host(lane: lane, host: host), at: latest)
+        let answer = hosts[host].address.begin(for: AddressSlots.Host(lane: lane, host: host), at: latest)
         if answer == .begins { return .begins }
         reschedule(host)
         guard answer == .lookup else {
@@ -42,7 +42,7 @@ extension FrontierMachine {
         give(next)
     }
 
-    mutating func give(_ next: AddressPlace.Host) {
+    mutating func give(_ next: AddressSlots.Host) {
         if next.lane == lane { served.append(next.host) } else { servedElsewhere.append(next) }
     }
 
@@ -50,7 +50,7 @@ extension FrontierMachine {
     mutating func served(_ host: Int) { served.append(host) }
 
     /// Returns and clears the hosts of other lanes that were granted a slot. Their lanes must be told.
-    mutating func takeServedElsewhere() -> [AddressPlace.Host] {
+    mutating func takeServedElsewhere() -> [AddressSlots.Host] {
         guard !servedElsewhere.isEmpty else { return [] }
         defer { servedElsewhere = [] }
         return servedElsewhere

@@ -41,11 +41,11 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Nil if hosts back off only on their own.
     var rateGroups: RateGroups?
     /// Nil without a per-address limit.
-    let places: AddressPlaces?
+    let places: AddressLimiters?
     let lane: Int
     /// Waiting hosts that were granted a slot at their address, in this lane and in other lanes.
     var served: [Int] = []
-    var servedElsewhere: [AddressPlace.Host] = []
+    var servedElsewhere: [AddressSlots.Host] = []
     /// The time of the last call to `next`.
     private(set) var latest = LoopInstant(nanoseconds: 0)
 
@@ -55,7 +55,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     ///   - idleBytesMax: Memory for hosts without requests, if `seenElsewhere`.
     init(
         _ limits: FrontierLimits, seenElsewhere: Bool = false, restartedAt: LoopInstant? = nil,
-        places: AddressPlaces? = nil, domains: DomainBudgets? = nil, weights: DomainWeights? = nil,
+        places: AddressLimiters? = nil, domains: DomainBudgets? = nil, weights: DomainWeights? = nil,
         lane: Int = 0, idleBytesMax: Int = .max
     ) {
         self.places = places

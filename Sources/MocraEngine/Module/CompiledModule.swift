@@ -98,7 +98,7 @@ package struct CompiledModule: Sendable {
     /// The module's rate limiter. Nil if it has no rate limit.
     private(set) var pace: ModulePace?
     /// The module's concurrency limiter. Nil if it has no `maxInflight`.
-    private(set) var places: ModulePlaces?
+    private(set) var places: ModuleLimiter?
     let headers: [HeaderField]
     /// Nil uses the configuration.
     let usesSession: Bool?
@@ -201,7 +201,7 @@ package struct CompiledModule: Sendable {
         if let count = options.maxInflight, count <= 0 {
             throw .maxInflight(module: module.name, found: count)
         }
-        places = options.maxInflight.map { ModulePlaces($0) }
+        places = options.maxInflight.map { ModuleLimiter($0) }
         headers = module.headers
         cookies = module.cookies
         login = module.login

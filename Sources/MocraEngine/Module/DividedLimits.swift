@@ -13,7 +13,7 @@ package final class DividedLimits: Sendable {
 
     private struct State {
         var paces: [Key: ModulePace] = [:]
-        var places: [Key: ModulePlaces] = [:]
+        var places: [Key: ModuleLimiter] = [:]
         var runs: Set<String> = []
     }
 
@@ -59,7 +59,7 @@ package final class DividedLimits: Sendable {
         }
     }
 
-    func shared(_ own: ModulePlaces, of module: String, in run: String) -> ModulePlaces {
+    func shared(_ own: ModuleLimiter, of module: String, in run: String) -> ModuleLimiter {
         state.withLock { state in
             let key = Key(run: run, module: module)
             state.runs.insert(run)

@@ -233,13 +233,13 @@ package final class StoredRun: Sendable {
     }
 
     /// Imports dead letters from a stream. `read` returns its next chunk, or nil at the end.
-    package func importLetters(
+    package func importDeadLetters(
         _ policy: DeadLetterImportPolicy, read: () async throws -> [UInt8]?
     ) async throws -> DeadLetterImport {
         guard let writer else {
             throw StoreError.readOnly(path: store.path, reason: "it was opened read-only")
         }
-        return try await letters.importLetters(policy, by: writer, read: read)
+        return try await letters.importDeadLetters(policy, by: writer, read: read)
     }
 
     /// By step of a module, the number of pages that were refetched for it. `resets` allows them again.

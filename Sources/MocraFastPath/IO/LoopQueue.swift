@@ -30,7 +30,7 @@ final class LoopQueue: @unchecked Sendable {
     private let hasMail = Atomic<Bool>(false)
     var local = WorkRing()
     /// Used only on the loop's thread.
-    private var lookout = MailLookout()
+    private var lookout = MailboxSpin()
     private var taken: [LoopWork] = []
     /// Runs jobs that arrive after the loop has ended, so that no task hangs.
     private let afterwards = DispatchQueue(label: "mocra.loop.afterwards")
@@ -103,7 +103,7 @@ final class LoopQueue: @unchecked Sendable {
 
     /// Spins briefly on the mailbox. Returns whether mail arrived.
     func lookOut() -> Bool {
-        let end = LoopInstant.now().nanoseconds + MailLookout.nanosecondsMax
+        let end = LoopInstant.now().nanoseconds + MailboxSpin.nanosecondsMax
         repeat {
             for _ in 0..<16 {
                 if hasMail.load(ordering: .relaxed) {

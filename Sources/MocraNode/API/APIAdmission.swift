@@ -60,7 +60,7 @@ final class APIAdmission: Sendable {
     /// Charges a request to its rate limit, then authenticates and authorizes it.
     ///
     /// Errors: 401, 403 and 429.
-    func admit(_ credentials: Credentials, to route: APIRoute) throws(APIFault) -> APICaller {
+    func admit(_ credentials: Credentials, to route: APIRoute) throws(APIError) -> APICaller {
         let access = route.access
         let (verdict, bucket) = identify(credentials, access)
         countGuess(credentials, bucket)
@@ -69,25 +69,25 @@ final class APIAdmission: Sendable {
         }
         switch verdict {
         case .noneKnown:
-            throw APIFault(
+            throw APIError(
                 403, "no_keys", "this route needs an API key, but the node has none configured",
                 hint: "set api.api_key_file, or MOCRA_API__API_KEY")
         case .wrong where credentials.key == nil:
-            throw APIFault(
+            throw APIError(
                 401, "key_missing", "an API key is required",
                 hint: "send Authorization: Bearer KEY, with a key from api.api_key_file")
-        case .wrong: throw APIFault(401, "key_wrong", "the API key is not valid for this node")
+        case .wrong: throw APIError(401, "key_wrong", "the API key is not valid for this node")
         case .caller(let caller):
             guard access != .everybody else { return caller }
             let isAllowed = access == .read || caller.role == .write
             let isInScope = route.scope != .node || !caller.accounts.isBound
             meter.authenticated(method: credentials.method, isAllowed && isInScope ? "accepted" : "forbidden")
             guard isInScope else {
-                throw APIFault(
+                throw APIError(
                     403, "key_scope", "the API key is bound to accounts, and this route is node-wide")
             }
             guard isAllowed else {
-                throw APIFault(403, "key_role", "the API key is read-only, and this route needs write access")
+                throw APIError(403, "key_role", "the API key is read-only, and this route needs write access")
             }
             return caller
         }
@@ -103,9 +103,9 @@ final class APIAdmission: Sendable {
     }
 
     /// The rate is at least one request per second, so a Retry-After of 1 is always enough.
-    var overRate: APIFault {
+    var overRate: APIError {
         let rate = state.withLock { $0.perSecond }
-        return APIFault(429, "rate", "more than \(rate) requests/s (api.rate_limit)", retryAfterS: 1)
+        return APIError(429, "rate", "more than \(rate) requests/s (api.rate_limit)", retryAfterS: 1)
     }
 
     private func identify(_ credentials: Credentials, _ access: APIRoute.Access) -> (APIKeys.Verdict, Bucket)

@@ -60,25 +60,25 @@ struct APIBody: Sendable {
     /// The deepest nesting that is accepted.
     private static let depthMax = 32
 
-    /// Errors: `APIFault` 400 unless it is a JSON object whose members are all in `known`.
-    init(_ bytes: [UInt8], known: [String]) throws(APIFault) {
+    /// Errors: `APIError` 400 unless it is a JSON object whose members are all in `known`.
+    init(_ bytes: [UInt8], known: [String]) throws(APIError) {
         guard Self.depth(of: bytes) <= Self.depthMax else {
-            throw APIFault(400, "json", "the body is nested more than \(Self.depthMax) levels deep")
+            throw APIError(400, "json", "the body is nested more than \(Self.depthMax) levels deep")
         }
         let value: APIValue
         do {
             value = bytes.isEmpty ? .object([:]) : try JSONDecoder().decode(APIValue.self, from: Data(bytes))
         } catch {
-            throw APIFault(
+            throw APIError(
                 400, "json", "the body is not valid JSON",
                 hint: "send an object such as {\"module\": \"books\"}")
         }
         guard case .object(let members) = value else {
-            throw APIFault(400, "json", "the body must be a JSON object, found \(value.found)")
+            throw APIError(400, "json", "the body must be a JSON object, found \(value.found)")
         }
         if let name = members.keys.filter({ !known.contains($0) }).min() {
             let nearest = EditDistance.nearest(to: name, among: known)
-            throw APIFault(
+            throw APIError(
                 400, "unknown_field", "unknown field \(name.debugDescription)",
                 hint: nearest.map { "did you mean \($0)?" } ?? "accepted: \(known.joined(separator: ", "))")
         }
@@ -112,14 +112,14 @@ struct APIBody: Sendable {
         return most
     }
 
-    private func fault(_ name: String, _ value: APIValue, _ accepted: String) -> APIFault {
-        APIFault(400, "field", "\(name): found \(value.found), accepted: \(accepted)")
+    private func fault(_ name: String, _ value: APIValue, _ accepted: String) -> APIError {
+        APIError(400, "field", "\(name): found \(value.found), accepted: \(accepted)")
     }
 
     /// The default limit on a string's length, in code points.
     static let textMax = 512
 
-    func text(_ name: String, max: Int = textMax) throws(APIFault) -> String? {
+    func text(_ name: String, max: Int = textMax) throws(APIError) -> String? {
         switch members[name] {
         case nil: return nil
         case .string(let text)? where text.unicodeScalars.count <= max: return text
@@ -127,7 +127,7 @@ struct APIBody: Sendable {
         }
     }
 
-    func number(_ name: String, _ range: ClosedRange<Int>) throws(APIFault) -> Int? {
+    func number(_ name: String, _ range: ClosedRange<Int>) throws(APIError) -> Int? {
         switch members[name] {
         case nil: return nil
         case .number(let number)?:
@@ -137,7 +137,7 @@ struct APIBody: Sendable {
         }
     }
 
-    func flag(_ name: String) throws(APIFault) -> Bool? {
+    func flag(_ name: String) throws(APIError) -> Bool? {
         switch members[name] {
         case nil: return nil
         case .boolean(let flag)?: return flag
@@ -146,10 +146,10 @@ struct APIBody: Sendable {
     }
 
     /// A member's JSON as it was sent, which keeps large integers exact.
-    func json(_ name: String) throws(APIFault) -> String? {
+    func json(_ name: String) throws(APIError) -> String? {
         guard members[name] != nil else { return nil }
         guard let member = (try? JSONDocument(String(decoding: bytes, as: UTF8.self)))?.root[name] else {
-            throw APIFault(400, "json", "the body is not valid JSON in UTF-8")
+            throw APIError(400, "json", "the body is not valid JSON in UTF-8")
         }
         var writer = JSONWriter()
         member.writeJSON(to: &writer)
@@ -157,7 +157,7 @@ struct APIBody: Sendable {
     }
 
     /// An array of strings. A single string counts as an array of one.
-    func texts(_ name: String) throws(APIFault) -> [String] {
+    func texts(_ name: String) throws(APIError) -> [String] {
         switch members[name] {
         case nil: return []
         case .string(let text)?: return [text]
@@ -173,7 +173,7 @@ struct APIBody: Sendable {
     }
 
     /// The members of an object; empty if it is missing.
-    func members(_ name: String) throws(APIFault) -> [String: APIValue] {
+    func members(_ name: String) throws(APIError) -> [String: APIValue] {
         switch members[name] {
         case nil: return [:]
         case .object(let members)?: return members
@@ -182,7 +182,7 @@ struct APIBody: Sendable {
     }
 
     /// An object of scalars, with each value as a string.
-    func map(_ name: String) throws(APIFault) -> [String: String] {
+    func map(_ name: String) throws(APIError) -> [String: String] {
         switch members[name] {
         case nil: return [:]
         case .object(let members)?:

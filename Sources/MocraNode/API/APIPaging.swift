@@ -2,20 +2,20 @@ import MocraFastPath
 
 extension APICall {
     /// The parameter `limit`: 1 to 1000, and 100 by default.
-    func limit() throws(APIFault) -> Int {
+    func limit() throws(APIError) -> Int {
         guard let text = query["limit"] else { return 100 }
         guard let limit = Int(text), 1...1_000 ~= limit else {
-            throw APIFault(
+            throw APIError(
                 400, "limit", "limit: found \(text.prefix(60).debugDescription), accepted: 1 to 1000")
         }
         return limit
     }
 
     /// Where a page of a list begins. Nil for the first page.
-    func cursor() throws(APIFault) -> UUIDv7? {
+    func cursor() throws(APIError) -> UUIDv7? {
         guard let text = query["cursor"] else { return nil }
         guard let cursor = UUIDv7(text) else {
-            throw APIFault(400, "cursor", "cursor: accepted: the `next` value of the previous page")
+            throw APIError(400, "cursor", "cursor: accepted: the `next` value of the previous page")
         }
         return cursor
     }

@@ -21,7 +21,7 @@ struct APICall: Sendable {
 }
 
 /// A handler's response.
-struct APIAnswer: Sendable {
+struct APIResponse: Sendable {
     enum Content: Sendable {
         case bytes([UInt8])
         /// Chunks, which are sent until the stream ends or the client disconnects.
@@ -34,19 +34,19 @@ struct APIAnswer: Sendable {
     var headers = HTTPFields()
     var content: Content
 
-    static let done = APIAnswer(content: .bytes(Array("{\"done\":true}".utf8)))
+    static let done = APIResponse(content: .bytes(Array("{\"done\":true}".utf8)))
 
-    static func json(_ value: some Encodable, status: Int = 200) throws -> APIAnswer {
-        APIAnswer(status: status, content: .bytes(Array(try NodeFiles.encoder.encode(value))))
+    static func json(_ value: some Encodable, status: Int = 200) throws -> APIResponse {
+        APIResponse(status: status, content: .bytes(Array(try NodeFiles.encoder.encode(value))))
     }
 
-    static func text(_ text: String, type: String) -> APIAnswer {
-        APIAnswer(type: type, content: .bytes(Array(text.utf8)))
+    static func text(_ text: String, type: String) -> APIResponse {
+        APIResponse(type: type, content: .bytes(Array(text.utf8)))
     }
 }
 
 /// An error response.
-struct APIFault: Error, Sendable {
+struct APIError: Error, Sendable {
     var status: Int
     /// A machine-readable code.
     var code: String
@@ -68,7 +68,7 @@ struct APIFault: Error, Sendable {
         self.retryAfterS = retryAfterS
     }
 
-    var answer: APIAnswer { APIAnswer(status: status, content: .bytes(json)) }
+    var answer: APIResponse { APIResponse(status: status, content: .bytes(json)) }
 
     /// `{"error": {"code", "message", "hint"}}`
     var json: [UInt8] {
@@ -144,7 +144,7 @@ struct APIRoute: Sendable {
     var isProbe = false
     /// The content type of a successful response.
     var type = "application/json"
-    var handle: @Sendable (APICall) async throws -> APIAnswer
+    var handle: @Sendable (APICall) async throws -> APIResponse
 
     /// Whether it follows Firecrawl's conventions for errors and unknown fields.
     var isScrapeAPI: Bool { pattern.hasPrefix(ScrapeRoutes.prefix) }

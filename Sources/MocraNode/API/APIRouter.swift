@@ -50,7 +50,7 @@ struct APIRouter: Sendable {
     /// Errors: 404 and 405.
     func route(
         _ text: Substring, _ method: HTTPRequest.Method
-    ) throws(APIFault) -> (APIRoute, [String: String]) {
+    ) throws(APIError) -> (APIRoute, [String: String]) {
         let method = method == .head ? .get : method
         if let route = literal[String(text)]?.first(where: { $0.method == method }) { return (route, [:]) }
         let path = text.split(separator: "/")
@@ -63,10 +63,10 @@ struct APIRouter: Sendable {
         if let route = matching.first(where: { $0.0.method == method }) { return route }
         let allowed = matching.map(\.0.method.rawValue)
         guard !allowed.isEmpty else {
-            throw APIFault(
+            throw APIError(
                 404, "no_route", "route not found", hint: "GET /openapi.json lists the routes")
         }
-        var fault = APIFault(405, "method", "method not allowed; use \(allowed.joined(separator: ", "))")
+        var fault = APIError(405, "method", "method not allowed; use \(allowed.joined(separator: ", "))")
         fault.allow = allowed
         throw fault
     }

@@ -29,7 +29,7 @@ indirect enum APISchema: Sendable {
     /// A single value, or a non-empty array of distinct ones.
     case several(APISchema)
 
-    /// The schema of `APIAnswer.done`.
+    /// The schema of `APIResponse.done`.
     static let done = APISchema.object([.init("done", .boolean)])
 
     /// A UUIDv7.

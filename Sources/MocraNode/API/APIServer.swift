@@ -105,8 +105,8 @@ final class APIServer: Sendable {
     ) async throws {
         let startedAt = LoopInstant.now()
         var exchange = Exchange(upload: APIUpload(request))
-        var answer: APIAnswer
-        var fault: APIFault?
+        var answer: APIResponse
+        var fault: APIError?
         do {
             answer = try await self.answer(request, writer, channel, &exchange)
         } catch {
@@ -137,9 +137,9 @@ final class APIServer: Sendable {
     @concurrent private func answer(
         _ request: HummingbirdCore.Request, _ writer: borrowing ResponseWriter, _ channel: any Channel,
         _ exchange: inout Exchange
-    ) async throws -> APIAnswer {
+    ) async throws -> APIResponse {
         if request.method == .options, corsOrigin(of: request) != nil {
-            return APIAnswer(status: 204, content: .bytes([]))
+            return APIResponse(status: 204, content: .bytes([]))
         }
         let target = Self.split(request.head.path ?? "/")
         let (route, place) = try router.route(target.path, request.method)
@@ -148,7 +148,7 @@ final class APIServer: Sendable {
         if route.isProbe { return try await route.handle(APICall(caller: APICaller(name: ""))) }
         let most = configuration.maxConcurrency
         guard meter.begin(max: most) else {
-            throw APIFault(
+            throw APIError(
                 429, "busy", "\(most) requests are already in flight (api.max_concurrency)",
                 retryAfterS: 1)
         }
@@ -164,13 +164,13 @@ final class APIServer: Sendable {
             !route.parameters.contains { $0.name == name }
         }) {
             let known = route.parameters.map(\.name)
-            throw APIFault(
+            throw APIError(
                 400, "unknown_parameter", "unknown parameter \(name.debugDescription)",
                 hint: known.isEmpty
                     ? "this route has no parameters" : "accepted: \(known.joined(separator: ", "))")
         }
         if let missing = route.parameters.first(where: { $0.isRequired && call.query[$0.name] == nil }) {
-            throw APIFault(400, "missing_parameter", "\(missing.name) is required", hint: missing.text)
+            throw APIError(400, "missing_parameter", "\(missing.name) is required", hint: missing.text)
         }
         if route.parsesBody {
             call.upload = try await exchange.upload.read(writer)
@@ -206,7 +206,7 @@ final class APIServer: Sendable {
         return (target[..<mark], target[target.utf8.index(after: mark)...])
     }
 
-    private static func query(_ text: Substring) throws(APIFault) -> [String: String] {
+    private static func query(_ text: Substring) throws(APIError) -> [String: String] {
         var query: [String: String] = [:]
         for pair in text.split(separator: "&") {
             let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
@@ -215,7 +215,7 @@ final class APIServer: Sendable {
             }
             let name = decoded(parts[0])
             guard query[name] == nil else {
-                throw APIFault(
+                throw APIError(
                     400, "repeated_parameter", "duplicate parameter \(name.prefix(60).debugDescription)")
             }
             query[name] = parts.count > 1 ? decoded(parts[1]) : ""
@@ -224,13 +224,13 @@ final class APIServer: Sendable {
     }
 
     /// Converts an error for the caller. Internal details go only to the log.
-    private func fault(for error: any Error, _ request: HummingbirdCore.Request) -> APIFault {
-        APIFault(error, log, request: "\(request.method) \(request.head.path ?? "")")
+    private func fault(for error: any Error, _ request: HummingbirdCore.Request) -> APIError {
+        APIError(error, log, request: "\(request.method) \(request.head.path ?? "")")
     }
 
     // MARK: Responses
 
-    private func headers(of answer: APIAnswer, _ fault: APIFault?) -> HTTPFields {
+    private func headers(of answer: APIResponse, _ fault: APIError?) -> HTTPFields {
         var headers = answer.headers
         if answer.status != 204 { headers[.contentType] = answer.type }
         headers[.cacheControl] = headers[.cacheControl] ?? "no-store"
@@ -269,7 +269,7 @@ final class APIServer: Sendable {
     }
 
     @concurrent private func write(
-        _ answer: APIAnswer, _ headers: HTTPFields, isHead: Bool, _ writer: consuming ResponseWriter,
+        _ answer: APIResponse, _ headers: HTTPFields, isHead: Bool, _ writer: consuming ResponseWriter,
         _ channel: any Channel
     ) async throws {
         let response = HTTPResponse(status: .init(code: answer.status), headerFields: headers)

@@ -32,16 +32,16 @@ struct APIUpload {
 
     /// The whole body.
     ///
-    /// Errors: `APIFault` 408, 413 and 415; what the connection throws.
+    /// Errors: `APIError` 408, 413 and 415; what the connection throws.
     @concurrent mutating func read(_ writer: borrowing ResponseWriter) async throws -> [UInt8] {
         guard rest == .all else { return [] }
-        let tooLarge = APIFault(413, "body_size", "the body is over \(Self.bytesMax) bytes")
+        let tooLarge = APIError(413, "body_size", "the body is over \(Self.bytesMax) bytes")
         if let length = request.headers[.contentLength].flatMap({ Int($0) }), length > Self.bytesMax {
             throw tooLarge
         }
         let type = request.headers[.contentType]?.lowercased() ?? ""
         guard type.split(separator: ";").first?.trimmingPrefix(" ") == "application/json" else {
-            throw APIFault(
+            throw APIError(
                 415, "content_type",
                 "unsupported Content-Type: \(type.isEmpty ? "none" : String(type.prefix(100)))",
                 hint: "send Content-Type: application/json")
@@ -57,7 +57,7 @@ struct APIUpload {
                     try await Self.collect(request.body)
                 })
         else {
-            throw APIFault(408, "body_late", "the body did not arrive within \(Self.arrivalS) s")
+            throw APIError(408, "body_late", "the body did not arrive within \(Self.arrivalS) s")
         }
         guard bytes.count <= Self.bytesMax else { throw tooLarge }
         rest = .none

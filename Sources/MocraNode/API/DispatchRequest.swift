@@ -16,10 +16,10 @@ extension RunOrder {
     static let schema = APISchema.object(members)
     static let fields = members.map(\.name)
 
-    init(_ body: APIBody) throws(APIFault) {
+    init(_ body: APIBody) throws(APIError) {
         self.init(modules: try body.texts("module"))
         guard !modules.isEmpty else {
-            throw APIFault(400, "field", "module is required", hint: "for example {\"module\": \"books\"}")
+            throw APIError(400, "field", "module is required", hint: "for example {\"module\": \"books\"}")
         }
         account = try body.text("account") ?? ""
         platform = try body.text("platform") ?? ""
@@ -31,7 +31,7 @@ extension RunOrder {
         let (seeds, step, input) = (try body.texts("seeds"), try body.text("step"), try body.json("input"))
         // An empty list must not start the module's whole crawl instead.
         if seeds.isEmpty, try body.json("seeds") != nil {
-            throw APIFault(400, "field", "seeds is empty", hint: "list at least one URL, or omit seeds")
+            throw APIError(400, "field", "seeds is empty", hint: "list at least one URL, or omit seeds")
         }
         if !seeds.isEmpty || step != nil || input != nil {
             task = TaskInput(seeds: seeds, step: step, input: input)

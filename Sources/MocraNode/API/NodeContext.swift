@@ -19,7 +19,7 @@ struct NodeContext: Sendable {
     let backups: NodeBackups?
     /// Units: seconds since 1970.
     let startedAt: Double
-    let answers = AnswerMemory()
+    let answers = APIResponseCache()
     let reload: @Sendable () async throws -> NodeReload
 
     var runIndex: RunIndex { gate.runIndex }
@@ -27,7 +27,7 @@ struct NodeContext: Sendable {
     /// The account that a request acts as.
     ///
     /// Errors: 400 and 403 as `AccountScope.resolve`, and 307 for an account of another region.
-    func account(_ requested: String?, for caller: APICaller, unbound: String = "") throws(APIFault) -> String
+    func account(_ requested: String?, for caller: APICaller, unbound: String = "") throws(APIError) -> String
     {
         guard let account = try caller.accounts.resolve(requested) else { return unbound }
         if let redirect = manager.setup.regions?.redirect(for: account) { throw redirect }

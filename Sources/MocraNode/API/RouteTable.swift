@@ -39,6 +39,6 @@ struct RouteTable: Sendable {
     private func descriptionRoute(_ description: [UInt8]) -> APIRoute {
         APIRoute(
             method: .get, pattern: "/openapi.json", access: .everybody, scope: .shared,
-            text: "Get this OpenAPI document.", handle: { _ in APIAnswer(content: .bytes(description)) })
+            text: "Get this OpenAPI document.", handle: { _ in APIResponse(content: .bytes(description)) })
     }
 }

@@ -41,7 +41,7 @@ struct AccountEraser: Sendable {
     private var manager: RunManager { node.manager }
     private var scope: AccountScope { AccountScope(names: [account]) }
 
-    func erase(_ call: APICall) async throws -> APIAnswer {
+    func erase(_ call: APICall) async throws -> APIResponse {
         if let control = node.cluster?.control {
             try control.requireAccountSupport()
             try await control.client.raft.readBarrier()
@@ -221,7 +221,7 @@ struct AccountEraser: Sendable {
         return busy
     }
 
-    private static func incomplete(_ reason: String, hint: String = "repeat the request") -> APIFault {
-        APIFault(503, "erase_incomplete", incompletePrefix + reason, hint: hint, retryAfterS: 10)
+    private static func incomplete(_ reason: String, hint: String = "repeat the request") -> APIError {
+        APIError(503, "erase_incomplete", incompletePrefix + reason, hint: hint, retryAfterS: 10)
     }
 }

@@ -36,7 +36,7 @@ final class AccountGate: Sendable {
         return await manager.acceptedRun(order.scopedKey, id: order.id?.description)
     }
 
-    /// Errors: `APIFault` 429 or 403 at a limit, and those of `RunDispatcher.dispatch`.
+    /// Errors: `APIError` 429 or 403 at a limit, and those of `RunDispatcher.dispatch`.
     func dispatch(_ requested: RunOrder) async throws -> RunRecord {
         let limits = manager.setup.configuration.limits
         let limit = limits.accounts.first { $0.matches(requested.account) }
@@ -61,10 +61,10 @@ final class AccountGate: Sendable {
     }
 
     /// Not a 429, since the runs may take weeks to expire. A broker task would hold up the queue that long.
-    private func checkRetainedBytes(of account: String, most: Int) async throws(APIFault) {
+    private func checkRetainedBytes(of account: String, most: Int) async throws(APIError) {
         let bytes = Usage(await runIndex.usage(in: AccountScope(names: [account])).values).bytes
         guard bytes >= most else { return }
-        throw APIFault(
+        throw APIError(
             403, "account_storage",
             "the account's runs have \(bytes) bytes, and its limit is \(most)"
                 + " (limits.accounts, retained_bytes_max)",
@@ -75,20 +75,20 @@ final class AccountGate: Sendable {
         while true {
             let releases = state.withLock { $0.releases }
             let runs = await runIndex.unfinishedRuns(in: .all)
-            let isReserved = try state.withLock { state throws(APIFault) -> Bool in
+            let isReserved = try state.withLock { state throws(APIError) -> Bool in
                 // A dispatch that ended meanwhile may be neither in `runs` nor reserved.
                 guard state.releases == releases else { return false }
                 var pending = state.reserved
                 for run in runs { pending[run.id] = run.state == .queued ? run.account : nil }
                 if let queuedMax, pending.values.count(where: { $0 == account }) >= queuedMax {
-                    throw APIFault(
+                    throw APIError(
                         429, "account_queue",
                         "the account has \(queuedMax) queued runs already (limits.accounts, max_queued)",
                         retryAfterS: Self.retryAfterS)
                 }
                 let active = Set(runs.map(\.account)).union(pending.values).subtracting([""])
                 if let accountsMax, !active.contains(account), active.count >= accountsMax {
-                    throw APIFault(
+                    throw APIError(
                         429, "accounts",
                         "\(accountsMax) accounts have unfinished runs already (limits.max_accounts)",
                         retryAfterS: Self.retryAfterS)

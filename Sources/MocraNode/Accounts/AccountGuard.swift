@@ -35,7 +35,7 @@ struct AccountGuard: Sendable {
 
 extension APICall {
     /// The run that a route with the scope `run` is about. A suspension's id starts with its run's.
-    func runID() throws(APIFault) -> String {
+    func runID() throws(APIError) -> String {
         if let id = place["id"] { return String(id.prefix { $0 != "." }) }
         return try body?.text("run") ?? ""
     }

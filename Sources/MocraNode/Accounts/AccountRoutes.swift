@@ -38,21 +38,21 @@ struct AccountRoutes: RouteGroup {
         ]
     }
 
-    private func list(_ call: APICall) async throws -> APIAnswer {
+    private func list(_ call: APICall) async throws -> APIResponse {
         let usage = await node.runIndex.usage(in: call.caller.accounts)
         let accounts = usage.map { Account(account: $0.key, usage: $0.value) }
         return try .json(["accounts": accounts.sorted { $0.account < $1.account }])
     }
 
     /// Unlike `/metrics`, it needs a key, because it names accounts.
-    private func metrics(_ call: APICall) async throws -> APIAnswer {
+    private func metrics(_ call: APICall) async throws -> APIResponse {
         try MetricsRoutes(node: node).requireMetrics()
         let scope = call.caller.accounts
         let runs = await node.runIndex.unfinishedRuns(in: scope)
         return .text(pulse.last.totals.accounts.text(for: scope, runs), type: MetricsRoutes.mediaType)
     }
 
-    private func one(_ call: APICall) async throws -> APIAnswer {
+    private func one(_ call: APICall) async throws -> APIResponse {
         let name = try call.caller.accounts.resolve(call.place["account"]) ?? ""
         let usage = await node.runIndex.usage(in: AccountScope(names: [name]))
         return try .json(Account(account: name, usage: Usage(usage.values)))

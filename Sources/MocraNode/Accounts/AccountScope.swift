@@ -15,19 +15,19 @@ struct AccountScope: Sendable, Equatable {
     /// names none.
     ///
     /// Errors: 400 if a key with several accounts names none, and 403 for an account that is not the key's.
-    func resolve(_ requested: String?) throws(APIFault) -> String? {
+    func resolve(_ requested: String?) throws(APIError) -> String? {
         guard requested?.unicodeScalars.count ?? 0 <= APIBody.textMax else {
-            throw APIFault(400, "account", "account: accepted: at most \(APIBody.textMax) characters")
+            throw APIError(400, "account", "account: accepted: at most \(APIBody.textMax) characters")
         }
         guard let names else { return requested }
         let hint = "the key's accounts: \(names.joined(separator: ", "))"
         guard let requested else {
             if names.count == 1 { return names[0] }
-            throw APIFault(400, "account", "account is required", hint: hint)
+            throw APIError(400, "account", "account is required", hint: hint)
         }
         // The key's own spelling, since strings with different bytes can compare as equal.
         guard let name = names.first(where: { $0 == requested }) else {
-            throw APIFault(403, "key_account", "the API key is not bound to this account", hint: hint)
+            throw APIError(403, "key_account", "the API key is not bound to this account", hint: hint)
         }
         return name
     }

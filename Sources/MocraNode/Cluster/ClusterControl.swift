@@ -48,9 +48,9 @@ struct ClusterControl: RunDispatcher {
 
     private var supportsAccounts: Bool { client.replica.read(\.commandVersion) >= CommandVersion.accounts }
 
-    func requireAccountSupport() throws(APIFault) {
+    func requireAccountSupport() throws(APIError) {
         guard !supportsAccounts else { return }
-        throw APIFault(
+        throw APIError(
             503, "command_version", "accounts need command version \(CommandVersion.accounts) in the cluster",
             hint: "finish upgrading its nodes; see mocra cluster status", retryAfterS: 2)
     }

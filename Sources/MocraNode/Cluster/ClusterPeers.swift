@@ -10,7 +10,7 @@ struct ClusterPeers: Sendable {
     /// A member's response; nil `answer` if it is unreachable.
     struct Reply: Sendable {
         let node: String
-        let answer: APIAnswer?
+        let answer: APIResponse?
     }
 
     private struct Request: Codable {
@@ -37,11 +37,11 @@ struct ClusterPeers: Sendable {
             if let call = payload.first.flatMap(ShardPeers.Call.init) {
                 return await shards?.respond(to: call, Array(payload.dropFirst())) ?? []
             }
-            var answer: APIAnswer
+            var answer: APIResponse
             do {
                 answer = try await Self.handle(payload, routes)
             } catch {
-                answer = APIFault(error, log, request: "request from another node").answer
+                answer = APIError(error, log, request: "request from another node").answer
             }
             return [UInt8(answer.status >> 8), UInt8(answer.status & 0xFF)] + answer.bytes
         }
@@ -70,7 +70,7 @@ struct ClusterPeers: Sendable {
                     let status = Int(bytes[0]) << 8 | Int(bytes[1])
                     return Reply(
                         node: member.name,
-                        answer: APIAnswer(
+                        answer: APIResponse(
                             status: min(max(status, 200), 599), content: .bytes(Array(bytes[2...]))))
                 }
             }
@@ -80,13 +80,13 @@ struct ClusterPeers: Sendable {
         }
     }
 
-    private static func handle(_ payload: [UInt8], _ routes: [APIRoute]) async throws -> APIAnswer {
+    private static func handle(_ payload: [UInt8], _ routes: [APIRoute]) async throws -> APIResponse {
         let request = try JSONDecoder().decode(Request.self, from: Data(payload))
         guard
             let route = routes.first(where: {
                 $0.method.rawValue == request.method && $0.pattern == request.pattern
             })
-        else { throw APIFault(404, "no_route", "route not found on another node", hint: "upgrade all nodes") }
+        else { throw APIError(404, "no_route", "route not found on another node", hint: "upgrade all nodes") }
         var call = APICall(place: request.place, query: request.query, caller: APICaller(name: "cluster"))
         call.caller.accounts = AccountScope(names: request.accounts)
         (call.isFromPeer, call.origin) = (true, request.origin)
@@ -97,7 +97,7 @@ struct ClusterPeers: Sendable {
     }
 }
 
-extension APIAnswer {
+extension APIResponse {
     /// Empty for a stream.
     var bytes: [UInt8] {
         if case .bytes(let bytes) = content { bytes } else { [] }

@@ -33,7 +33,7 @@ struct ClusterRunList: Sendable {
         self.node = node
     }
 
-    @Sendable func one(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func one(_ call: APICall) async throws -> APIResponse {
         let id = call.place["id"] ?? ""
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }), let record = RunRecord(run)
         else {
@@ -42,7 +42,7 @@ struct ClusterRunList: Sendable {
         return try .json(try await show([(run, record)], call)[0])
     }
 
-    @Sendable func list(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func list(_ call: APICall) async throws -> APIResponse {
         let (limit, state) = (try call.limit(), try RunRoutes.stateFilter(call))
         let (before, module) = (try call.cursor()?.description, call.query["module"])
         let visible = await node.runIndex.filter(for: try RunRoutes.accountFilter(call))

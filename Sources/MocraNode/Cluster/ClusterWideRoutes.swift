@@ -6,7 +6,7 @@ import MocraRaft
 
 /// Makes the routes about runs and their data respond for the whole cluster, from any node.
 struct ClusterWideRoutes: Sendable {
-    private typealias Handler = @Sendable (APICall) async throws -> APIAnswer
+    private typealias Handler = @Sendable (APICall) async throws -> APIResponse
 
     private let cluster: ClusterMember
     private let node: NodeContext
@@ -81,7 +81,7 @@ struct ClusterWideRoutes: Sendable {
         }
     }
 
-    private func askOwner(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+    private func askOwner(_ route: APIRoute, _ call: APICall) async throws -> APIResponse {
         let id = try call.runID()
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
             return try await route.handle(call)
@@ -118,9 +118,9 @@ struct ClusterWideRoutes: Sendable {
     }
 
     /// For a dead letter, which exists on one node at most.
-    private func askUntilFound(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+    private func askUntilFound(_ route: APIRoute, _ call: APICall) async throws -> APIResponse {
         let own = await ownAnswer(route, call)
-        func lacksIt(_ answer: APIAnswer) -> Bool { answer.status == 404 || answer.errorCode == "gone" }
+        func lacksIt(_ answer: APIResponse) -> Bool { answer.status == 404 || answer.errorCode == "gone" }
         guard lacksIt(own) else { return own }
         let replies = try await cluster.peers.ask(route.method, route.pattern, call)
         if let found = replies.compactMap(\.answer).filter({ !lacksIt($0) }).min(by: { $0.status < $1.status }
@@ -133,7 +133,7 @@ struct ClusterWideRoutes: Sendable {
     }
 
     /// Merges the responses of all nodes, and lists the nodes that are missing from the result.
-    private func askAll(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+    private func askAll(_ route: APIRoute, _ call: APICall) async throws -> APIResponse {
         let own = await ownAnswer(route, call)
         guard own.status != 400 else { return own }
         var replies = [ClusterPeers.Reply(node: node.manager.setup.nodeID, answer: own)]
@@ -176,19 +176,19 @@ struct ClusterWideRoutes: Sendable {
 
     /// Requeues on one node after another, so that `limit` holds for the cluster.
     private func askInTurn(
-        _ route: APIRoute, _ call: APICall, limit: Int, after own: APIAnswer
+        _ route: APIRoute, _ call: APICall, limit: Int, after own: APIResponse
     ) async throws -> [ClusterPeers.Reply] {
-        func used(_ answer: APIAnswer?) -> Int {
+        func used(_ answer: APIResponse?) -> Int {
             ["done", "gone", "scheduled"].reduce(0) { $0 + (answer?.json?[$1]?.integer ?? 0) }
         }
-        guard case .object(var fields)? = APIAnswer(content: .bytes(call.body?.bytes ?? [])).json else {
+        guard case .object(var fields)? = APIResponse(content: .bytes(call.body?.bytes ?? [])).json else {
             return []
         }
         var (left, replies) = (limit - used(own), [ClusterPeers.Reply]())
         for member in cluster.raft.status.members where left > 0 {
             fields["limit"] = .number(Double(left))
             var part = call
-            part.body = try APIBody(APIAnswer.json(fields).bytes, known: Array(fields.keys))
+            part.body = try APIBody(APIResponse.json(fields).bytes, known: Array(fields.keys))
             for reply in try await cluster.peers.ask(route.method, route.pattern, part, of: [member.id]) {
                 left -= used(reply.answer)
                 replies.append(reply)
@@ -197,7 +197,7 @@ struct ClusterWideRoutes: Sendable {
         return replies
     }
 
-    func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIAnswer {
+    func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIResponse {
         do {
             return try await route.handle(call)
         } catch {
@@ -205,12 +205,12 @@ struct ClusterWideRoutes: Sendable {
         }
     }
 
-    private func fault(_ error: any Error) -> APIFault {
-        APIFault(error, node.manager.log, request: "API request")
+    private func fault(_ error: any Error) -> APIError {
+        APIError(error, node.manager.log, request: "API request")
     }
 
-    static func unreachable(_ nodes: [String]) -> APIFault {
-        APIFault(
+    static func unreachable(_ nodes: [String]) -> APIError {
+        APIError(
             503, "node_unavailable",
             "the data may be on an unreachable node or shard: \(nodes.joined(separator: ", "))",
             hint: "see mocra cluster status", retryAfterS: 10)

@@ -13,7 +13,7 @@ struct ShardedFrontierRoutes: Sendable {
     let node: NodeContext
     let route: APIRoute
 
-    @Sendable func list(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func list(_ call: APICall) async throws -> APIResponse {
         let query = try FrontierRoutes.hostQuery(call)
         let (answers, missing) = try await askAll(call)
         let all = try answers.flatMap { try Self.decode(Hosts.self, $0).hosts }
@@ -25,7 +25,7 @@ struct ShardedFrontierRoutes: Sendable {
                 unavailable: missing.isEmpty ? nil : missing))
     }
 
-    @Sendable func host(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func host(_ call: APICall) async throws -> APIResponse {
         let (answers, missing) = try await askAll(call)
         let hosts = try answers.map { try Self.decode(FrontierRoutes.FrontierHost.self, $0) }
         if let active = hosts.first(where: { !$0.runs.isEmpty }) { return try .json(active) }
@@ -34,7 +34,7 @@ struct ShardedFrontierRoutes: Sendable {
     }
 
     /// Each node takes the URLs of its own shards.
-    func add(_ call: APICall) async throws -> APIAnswer {
+    func add(_ call: APICall) async throws -> APIResponse {
         var total = try Self.decode(FrontierRoutes.ShownAddition.self, await route.handle(call))
         for reply in try await cluster.peers.ask(route.method, route.pattern, call) {
             guard let answer = reply.answer, answer.status < 500 else { continue }
@@ -47,7 +47,7 @@ struct ShardedFrontierRoutes: Sendable {
         let missing =
             try (call.body?.texts("urls").count ?? 0) - total.queued - total.known - total.refused.count
         guard missing <= 0 else {
-            throw APIFault(
+            throw APIError(
                 503, "node_unavailable", "\(missing) of the URLs belong to shards that are unavailable",
                 hint: "repeat the request", retryAfterS: 10)
         }
@@ -55,7 +55,7 @@ struct ShardedFrontierRoutes: Sendable {
     }
 
     /// Returns the successful responses, and the nodes and shards that are missing from them.
-    private func askAll(_ call: APICall) async throws -> (answers: [APIAnswer], missing: [String]) {
+    private func askAll(_ call: APICall) async throws -> (answers: [APIResponse], missing: [String]) {
         let wide = ClusterWideRoutes(cluster, node)
         let own = ClusterPeers.Reply(
             node: node.manager.setup.nodeID, answer: await wide.ownAnswer(route, call))
@@ -66,7 +66,7 @@ struct ShardedFrontierRoutes: Sendable {
         )
     }
 
-    private static func decode<Value: Decodable>(_ type: Value.Type, _ answer: APIAnswer) throws -> Value {
+    private static func decode<Value: Decodable>(_ type: Value.Type, _ answer: APIResponse) throws -> Value {
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase
         return try decoder.decode(type, from: Data(answer.bytes))

@@ -16,7 +16,7 @@ enum DashboardPage {
             let path = unsafe String(cString: file.pointee.url_path)
             let mediaType = unsafe String(cString: file.pointee.media_type)
             let text = unsafe String(cString: file.pointee.text)
-            let response = APIAnswer.text(text, type: mediaType + "; charset=utf-8")
+            let response = APIResponse.text(text, type: mediaType + "; charset=utf-8")
             // A browser requests all assets at once and never retries, so they skip the API's limits.
             let isAsset = path != "/"
             routes.append(

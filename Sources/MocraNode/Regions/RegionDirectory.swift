@@ -71,9 +71,9 @@ struct RegionDirectory: Sendable, Equatable {
     }
 
     /// The response to a request for another region's account.
-    func redirect(for account: String) -> APIFault? {
+    func redirect(for account: String) -> APIError? {
         guard let region = foreignRegion(of: account), let reason = refusal(of: account) else { return nil }
-        var fault = APIFault(307, "wrong_region", reason, hint: "send the request to \(region.addresses[0])")
+        var fault = APIError(307, "wrong_region", reason, hint: "send the request to \(region.addresses[0])")
         fault.redirectBase = region.addresses[0]
         return fault
     }

@@ -57,7 +57,7 @@ struct RegionRoutes: RouteGroup {
 
     private func ownRegion() async throws -> RegionSummary {
         guard let region = manager.setup.configuration.node.region else {
-            throw APIFault(409, "not_configured", "this node has no region", hint: "set node.region")
+            throw APIError(409, "not_configured", "this node has no region", hint: "set node.region")
         }
         let members = cluster?.report.summary.nodes
         return RegionSummary(

@@ -155,7 +155,7 @@ final class EngineFactory: Sendable {
     }
 
     /// The dead letters of a run that has no engine.
-    @concurrent func letterCount(of id: String) async -> Int {
+    @concurrent func deadLetterCount(of id: String) async -> Int {
         do throws(StoreError) {
             let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
             defer { store.close() }

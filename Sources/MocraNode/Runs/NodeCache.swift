@@ -52,7 +52,7 @@ final class NodeCache: Sendable {
     }
 
     /// A page's cached response; nil if there is none, or the cache has not been opened.
-    func answer(of url: WebURL, account: String) async -> KeptAnswer? {
+    func answer(of url: WebURL, account: String) async -> CachedResponse? {
         let cache = state.withLock { $0.cache }
         return await cache?.scoped(to: account).answer(of: url)
     }

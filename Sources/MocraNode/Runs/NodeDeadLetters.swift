@@ -108,7 +108,7 @@ struct NodeDeadLetters: Sendable {
             return try await shards.change(letters: ids, of: run, requeues: false)
         }
         return try await change(run, goesOn: false) { engine throws(StoreError) in
-            try await engine.removeLetters(ids)
+            try await engine.removeDeadLetters(ids)
         } kept: { run throws(StoreError) in
             (try await run.remove(ids), hasMore: false)
         }
@@ -137,7 +137,7 @@ struct NodeDeadLetters: Sendable {
     /// The runs that may have dead letters, newest first.
     private func runs(_ only: String?) async throws -> [RunRecord] {
         let own = try await manager.allRuns(RunQuery(id: only, accounts: accounts, mayHaveDeadLetters: true))
-        return await (own + (shards?.runsWithLetters(only: only) ?? []))
+        return await (own + (shards?.runsWithDeadLetters(only: only) ?? []))
             .filter { accounts.includes($0.account) }.sorted { $0.id > $1.id }
     }
 

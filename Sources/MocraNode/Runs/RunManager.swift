@@ -379,7 +379,7 @@ actor RunManager: RunDispatcher {
         await tracings.removeValue(forKey: record.id)?.value
         // Counted first, so that a client that sees the run end also sees its dead letters.
         let hasNone = record.starts == 1 && record.deadLetters == 0 && progress?.hasFailures == false
-        let letters = hasNone ? 0 : await factory.letterCount(of: record.id)
+        let letters = hasNone ? 0 : await factory.deadLetterCount(of: record.id)
         unpublished[record.id] = nil
         await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
         retention.recordChanged(record.id)
@@ -527,7 +527,7 @@ actor RunManager: RunDispatcher {
             if goesOn { try await records.write(record) }
             let (value, more) = try await body(files.directory(of: id))
             (result, hasMore) = (.success(value), more)
-            table.note(id, deadLetters: await factory.letterCount(of: id))
+            table.note(id, deadLetters: await factory.deadLetterCount(of: id))
         } catch {
             result = .failure(error)
         }

@@ -20,7 +20,7 @@ final class DirectScrapes: Sendable {
 
     init(_ manager: RunManager) { self.manager = manager }
 
-    func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
+    func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIResponse {
         let slot = try acquireSlot(for: admitted)
         defer { manager.scrapes.release(slot) }
         let (module, sink) = (ScrapeModule(admitted.request, refusals: refusals), DocumentSink())
@@ -39,7 +39,7 @@ final class DirectScrapes: Sendable {
     }
 
     /// Reads the first page and the sitemaps. If those list nothing, it follows links until its time is up.
-    func map(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
+    func map(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIResponse {
         let slot = try acquireSlot(for: admitted)
         defer { manager.scrapes.release(slot) }
         var request = admitted.request
@@ -82,7 +82,7 @@ final class DirectScrapes: Sendable {
         }
     }
 
-    private func acquireSlot(for admitted: ScrapeRoutes.Admitted) throws(APIFault) -> Int {
+    private func acquireSlot(for admitted: ScrapeRoutes.Admitted) throws(APIError) -> Int {
         try manager.scrapes.acquire(
             isMap: admitted.request.kind == .map, account: admitted.order.account, manager.setup.configuration
         )
@@ -114,12 +114,12 @@ final class DirectScrapes: Sendable {
         do {
             summary = try await engine.run(run.options)
         } catch .fetcher(let error) {
-            throw APIFault(503, "unavailable", error.message, retryAfterS: 10)
+            throw APIError(503, "unavailable", error.message, retryAfterS: 10)
         }
         manager.pulse.count(summary.progress, module: ScrapeModule.name, account: run.record.account)
         if summary.outcome == .cancelled, manager.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
-        if call.disconnect?.hasHappened == true { throw APIFault(499, "disconnected", "the caller has gone") }
+        if call.disconnect?.hasHappened == true { throw APIError(499, "disconnected", "the caller has gone") }
         timer.cancel()
         return (summary, await timer.value)
     }
@@ -127,28 +127,28 @@ final class DirectScrapes: Sendable {
     /// Why a run gave nothing.
     ///
     /// - Parameter refusal: The status that has made it wait.
-    private static func cause(of summary: RunSummary, timeoutMs: Int, _ refusal: String?) -> APIFault {
+    private static func cause(of summary: RunSummary, timeoutMs: Int, _ refusal: String?) -> APIError {
         if let reserved = summary.warnings.first(where: { $0.code == CrawlWarning.usageReservedCode }) {
-            return APIFault(403, reserved.code, reserved.example)
+            return APIError(403, reserved.code, reserved.example)
         }
         let timeout = "the timeout of \(timeoutMs) ms has passed"
         if summary.outcome == .cancelled, let refusal {
-            return APIFault(408, "SCRAPE_TIMEOUT", "\(timeout): \(refusal)")
+            return APIError(408, "SCRAPE_TIMEOUT", "\(timeout): \(refusal)")
         }
         guard let notice = summary.notices.last(where: { !$0.url.isEmpty }) else {
-            guard summary.outcome != .cancelled else { return APIFault(408, "SCRAPE_TIMEOUT", timeout) }
+            guard summary.outcome != .cancelled else { return APIError(408, "SCRAPE_TIMEOUT", timeout) }
             let skipped = summary.skips.first { $0.value > 0 }?.key.explanation
             let reason = summary.warnings.first?.cause ?? skipped ?? "the run ended as \(summary.outcome)"
-            return APIFault(422, "no_page", "the URL gave no page: \(reason)")
+            return APIError(422, "no_page", "the URL gave no page: \(reason)")
         }
         let message = "\(notice.url): \(notice.kind): \(notice.message)"
         return switch ErrorKind(rawValue: notice.kind) {
-        case .robots, .blocked: APIFault(403, notice.kind, message)
+        case .robots, .blocked: APIError(403, notice.kind, message)
         case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow:
-            APIFault(408, "SCRAPE_TIMEOUT", message)
-        case .dns: APIFault(422, "SCRAPE_DNS_RESOLUTION_ERROR", message)
-        case .tls: APIFault(422, "SCRAPE_SSL_ERROR", message, hint: "skipTlsVerification is not supported")
-        default: APIFault(422, notice.kind, message)
+            APIError(408, "SCRAPE_TIMEOUT", message)
+        case .dns: APIError(422, "SCRAPE_DNS_RESOLUTION_ERROR", message)
+        case .tls: APIError(422, "SCRAPE_SSL_ERROR", message, hint: "skipTlsVerification is not supported")
+        default: APIError(422, notice.kind, message)
         }
     }
 }
@@ -169,7 +169,7 @@ extension RunManager {
     {
         let record = try earlier ?? makeRecord(for: order, knownModules: modulesByName.keys)
         if let scope = table.pause(of: record) {
-            throw APIFault(503, "paused", "\(scope) is paused", hint: "see mocra resume", retryAfterS: 10)
+            throw APIError(503, "paused", "\(scope) is paused", hint: "see mocra resume", retryAfterS: 10)
         }
         var options = options(for: record)
         // No other node could take it over, so it needs no lease.

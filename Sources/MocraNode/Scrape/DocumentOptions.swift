@@ -30,7 +30,7 @@ struct DocumentOptions: Sendable {
 
     init() {}
 
-    init(_ fields: RequestFields) throws(APIFault) {
+    init(_ fields: RequestFields) throws(APIError) {
         try fields.refuse(Self.unsupported)
         if let proxy = try fields.text("proxy"), proxy != "basic", proxy != "auto" {
             throw fields.unsupported("proxy \"\(proxy)\"")
@@ -56,7 +56,7 @@ struct DocumentOptions: Sendable {
     }
 
     /// A format is a name, or an object with a `type`.
-    private static func formats(_ fields: RequestFields) throws(APIFault) -> Set<Format> {
+    private static func formats(_ fields: RequestFields) throws(APIError) -> Set<Format> {
         var formats: Set<Format> = []
         for (index, element) in try fields.elements("formats", max: listMax).enumerated() {
             var name = element.text
@@ -74,7 +74,7 @@ struct DocumentOptions: Sendable {
     }
 
     /// A PDF always gives its plain text.
-    private static func checkParsers(_ fields: RequestFields) throws(APIFault) {
+    private static func checkParsers(_ fields: RequestFields) throws(APIError) {
         for element in try fields.elements("parsers", max: listMax) {
             let name = (element["type"] ?? element).text
             guard name == "pdf" else { throw fields.unsupported("parsers: \"\(name)\"") }
@@ -85,7 +85,7 @@ struct DocumentOptions: Sendable {
         }
     }
 
-    private static func headers(_ fields: RequestFields) throws(APIFault) -> [HeaderField] {
+    private static func headers(_ fields: RequestFields) throws(APIError) -> [HeaderField] {
         guard let object = fields["headers"] else { return [] }
         guard object.kind == .object, object.elements.allSatisfy({ $0.kind == .string }) else {
             throw fields.invalid("headers", accepted: "an object of strings")
@@ -110,7 +110,7 @@ struct DocumentOptions: Sendable {
         return headers
     }
 
-    private static func selector(_ member: String, _ fields: RequestFields) throws(APIFault) -> HTMLSelector?
+    private static func selector(_ member: String, _ fields: RequestFields) throws(APIError) -> HTMLSelector?
     {
         let texts = try fields.entries(member, max: listMax)
         guard !texts.isEmpty else { return nil }

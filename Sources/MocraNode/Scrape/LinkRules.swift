@@ -17,12 +17,12 @@ struct LinkRules: Sendable {
 
     init() {}
 
-    init(map fields: RequestFields) throws(APIFault) {
+    init(map fields: RequestFields) throws(APIError) {
         allowsSubdomains = try fields.flag("includeSubdomains") ?? true
         dropsQueries = try fields.flag("ignoreQueryParameters") ?? true
     }
 
-    init(crawl fields: RequestFields) throws(APIFault) {
+    init(crawl fields: RequestFields) throws(APIError) {
         staysBelowRoot = try fields.flag("crawlEntireDomain") != true
         allowsSubdomains = try fields.flag("allowSubdomains") ?? false
         allowsExternal = try fields.flag("allowExternalLinks") ?? false
@@ -32,9 +32,9 @@ struct LinkRules: Sendable {
         excluded = URLPatterns(try Self.patterns("excludePaths", fields))
     }
 
-    private static func patterns(_ member: String, _ fields: RequestFields) throws(APIFault) -> [TextPattern]
+    private static func patterns(_ member: String, _ fields: RequestFields) throws(APIError) -> [TextPattern]
     {
-        try fields.entries(member, max: patternsMax).map { text throws(APIFault) in
+        try fields.entries(member, max: patternsMax).map { text throws(APIError) in
             do {
                 return try TextPattern(text)
             } catch {

@@ -30,7 +30,7 @@ struct PageActions: Sendable {
 
     init() {}
 
-    init(_ fields: RequestFields) throws(APIFault) {
+    init(_ fields: RequestFields) throws(APIError) {
         if let ms = try fields.integer("waitFor", Self.waitsMs), ms > 0 { steps.append(Self.pause(ms: ms)) }
         for (index, element) in try fields.elements("actions", max: Self.countMax).enumerated() {
             guard !takesScreenshot else {
@@ -43,7 +43,7 @@ struct PageActions: Sendable {
         }
     }
 
-    private mutating func add(_ action: RequestFields) throws(APIFault) {
+    private mutating func add(_ action: RequestFields) throws(APIError) {
         let type = try action.requiredText("type")
         switch Kind(rawValue: type) {
         case nil: throw action.unsupported("type \"\(type)\"")
@@ -84,7 +84,7 @@ struct PageActions: Sendable {
     }
 
     /// Reads the options of a screenshot format or action. A PNG is lossless, so it satisfies any `quality`.
-    mutating func readScreenshot(_ fields: RequestFields) throws(APIFault) {
+    mutating func readScreenshot(_ fields: RequestFields) throws(APIError) {
         _ = try fields.integer("quality", 0...100)
         let size = try RequestFields(fields["viewport"], named: fields.name("viewport"))
         var window = viewport ?? RenderOptions.Viewport()

@@ -12,7 +12,7 @@ struct ScrapeDocument: JSONRepresentable {
     private let json: [UInt8]
     let gaps: [CrawlWarning]
     /// Why the document has only metadata.
-    let fault: APIFault?
+    let fault: APIError?
 
     init(_ response: borrowing Response, _ options: DocumentOptions) {
         var writer = JSONWriter(capacity: response.bodyBytes / 2)
@@ -43,9 +43,9 @@ struct ScrapeDocument: JSONRepresentable {
     /// Returns what the document lacks.
     private static func write(
         _ response: borrowing Response, _ options: DocumentOptions, to writer: inout JSONWriter
-    ) throws(APIFault) -> [String] {
+    ) throws(APIError) -> [String] {
         if response.isTruncated || response.isBodySkipped {
-            throw APIFault(
+            throw APIError(
                 422, "too_large",
                 "the page is too large (download_config.max_response_size), or its end did not arrive")
         }
@@ -83,7 +83,7 @@ struct ScrapeDocument: JSONRepresentable {
         DocumentMetadata.write(of: response, metadata, error: error, to: &writer)
         writer.endObject()
         guard writer.bytes.count <= bytesMax else {
-            throw APIFault(
+            throw APIError(
                 422, "too_large", "the document is too large: its formats exceed \(bytesMax >> 20) MiB")
         }
         return warnings
@@ -92,7 +92,7 @@ struct ScrapeDocument: JSONRepresentable {
     private static func text(
         of response: borrowing Response, as format: ContentFormat, _ options: DocumentOptions
     )
-        throws(APIFault) -> ScrapedContent
+        throws(APIError) -> ScrapedContent
     {
         var reading = ScrapedContent.Options(isWholePage: !options.isMainContentOnly, remedies)
         reading.tags = options.tags
@@ -101,9 +101,9 @@ struct ScrapeDocument: JSONRepresentable {
         do {
             text = try ScrapedContent(response, as: format, reading)
         } catch {
-            throw APIFault(422, error.code, error.description)
+            throw APIError(422, error.code, error.description)
         }
-        if let fault = response.takeExtractionFault() { throw APIFault(422, "selector", "\(fault)") }
+        if let fault = response.takeExtractionFault() { throw APIError(422, "selector", "\(fault)") }
         return text
     }
 }

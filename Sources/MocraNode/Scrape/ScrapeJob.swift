@@ -21,7 +21,7 @@ struct ScrapeJob: Codable, Sendable, Equatable {
         domains = ModuleTraits.domains(of: request.urls.map(\.href))
     }
 
-    func module(in directory: String) throws(APIFault) -> ScrapeModule {
+    func module(in directory: String) throws(APIError) -> ScrapeModule {
         var module = ScrapeModule(try ScrapeRequest(kind, json: json))
         module.results = JobResults(in: directory)
         return module
@@ -57,7 +57,7 @@ struct JobResults: Sendable {
 
     /// Returns the next documents, and moves the cursor past them.
     ///
-    /// Errors: `APIFault` 409 if the cursor is not at the start of a document; `StoreError`.
+    /// Errors: `APIError` 409 if the cursor is not at the start of a document; `StoreError`.
     func page(at cursor: inout Cursor, max: Int) async throws -> (documents: [[UInt8]], hasMore: Bool) {
         let offset = cursor.offset
         let page = try await BlockingPool.disk.run { try read(from: offset, max: max) }
@@ -70,7 +70,7 @@ struct JobResults: Sendable {
         do {
             let file = try FileDescriptor(path, flags: O_RDONLY | O_CLOEXEC)
             guard try offset == 0 || file.read(from: offset - 1, bytesMax: 1) == [Self.lineFeed] else {
-                throw APIFault(
+                throw APIError(
                     409, "cursor", "the cursor does not fit the job's results",
                     hint: "the job may have restarted: read from the first page")
             }

@@ -12,7 +12,7 @@ struct ScrapeJobs: Sendable {
         /// No node has started the job, or its node is down and the job will move.
         case nowhere(RunRecord)
         /// The response of the node that has the results.
-        case forwarded(APIAnswer)
+        case forwarded(APIResponse)
     }
 
     private struct Failures: Sendable {
@@ -26,7 +26,7 @@ struct ScrapeJobs: Sendable {
     let kind: ScrapeRequest.Kind
     let path: String
 
-    func start(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
+    func start(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIResponse {
         var order = admitted.order
         if let key = HTTPField.Name("x-idempotency-key").flatMap({ call.headers[$0] }), !key.isEmpty {
             order.idempotencyKey = "\(path) \(order.account) \(ContentHash(of: Array(key.utf8).span))"
@@ -39,7 +39,7 @@ struct ScrapeJobs: Sendable {
         }
     }
 
-    @Sendable func cancel(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func cancel(_ call: APICall) async throws -> APIResponse {
         let id = try await record(call).id
         if let cluster = node.cluster {
             try await cluster.control.cancel(id)
@@ -50,9 +50,9 @@ struct ScrapeJobs: Sendable {
         return .scrapeAPI { $0.field("status", "cancelled") }
     }
 
-    @Sendable func status(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func status(_ call: APICall) async throws -> APIResponse {
         guard var cursor = JobResults.Cursor(call.query["cursor"] ?? "0-0") else {
-            throw APIFault(
+            throw APIError(
                 400, "cursor", "cursor: accepted: the value in the `next` URL of the previous page")
         }
         let limit = call.query["limit"] == nil ? nil : try call.limit()
@@ -68,12 +68,12 @@ struct ScrapeJobs: Sendable {
             do {
                 page = try await JobResults(in: node.manager.files.directory(of: record.id))
                     .page(at: &cursor, max: min(left, limit ?? .max))
-            } catch let fault as APIFault where call.isFromPeer {
+            } catch let fault as APIError where call.isFromPeer {
                 return fault.scrapeAnswer
             }
         }
         if status.isCompleted, cursor.documents == 0 {
-            return APIFault(410, "results_lost", "the job's documents are no longer stored").scrapeAnswer
+            return APIError(410, "results_lost", "the job's documents are no longer stored").scrapeAnswer
         }
         status.note(documents: cursor.documents)
         let hasNext =
@@ -89,7 +89,7 @@ struct ScrapeJobs: Sendable {
         }
     }
 
-    @Sendable func errors(_ call: APICall) async throws -> APIAnswer {
+    @Sendable func errors(_ call: APICall) async throws -> APIResponse {
         var found = Failures()
         switch try await locate(call, path + "/{id}/errors") {
         case .forwarded(let answer): return answer
@@ -145,7 +145,7 @@ struct ScrapeJobs: Sendable {
         }
         guard let record, record.scrapeJob?.kind == kind, call.caller.accounts.includes(record.account) else {
             let early = node.cluster == nil ? "" : ", or earlier if the cluster holds too many finished runs"
-            throw APIFault(
+            throw APIError(
                 404, "no_job", "job not found",
                 hint: "finished jobs expire after store.retention.runs" + early)
         }

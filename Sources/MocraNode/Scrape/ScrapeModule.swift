@@ -8,7 +8,7 @@ struct ScrapeModule: Module {
     final class Tally: Sendable {
         let documents = Atomic(0)
         /// Why a scrape's document has no content.
-        let fault = Mutex<APIFault?>(nil)
+        let fault = Mutex<APIError?>(nil)
         /// The last host that has made the run wait.
         let refusingHost = Mutex<Substring?>(nil)
     }

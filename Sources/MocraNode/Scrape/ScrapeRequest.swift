@@ -40,7 +40,7 @@ struct ScrapeRequest: Sendable {
 
     init(kind: Kind) { self.kind = kind }
 
-    init(_ kind: Kind, json: String) throws(APIFault) {
+    init(_ kind: Kind, json: String) throws(APIError) {
         self.kind = kind
         let fields = try RequestFields(json: json)
         try fields.refuse(["webhook", "zeroDataRetention", "threatProtection", "alexandria"])
@@ -77,7 +77,7 @@ struct ScrapeRequest: Sendable {
         }
     }
 
-    private mutating func readMap(_ fields: RequestFields) throws(APIFault) {
+    private mutating func readMap(_ fields: RequestFields) throws(APIError) {
         try fields.refuse(["location"])
         sitemap = try fields.choice("sitemap") ?? .include
         limit = try fields.integer("limit", Self.mapLimits) ?? 5_000
@@ -85,7 +85,7 @@ struct ScrapeRequest: Sendable {
         searchWords = try fields.text("search")?.lowercased().split(separator: " ", maxSplits: 20) ?? []
     }
 
-    private mutating func readCrawl(_ fields: RequestFields) throws(APIFault) {
+    private mutating func readCrawl(_ fields: RequestFields) throws(APIError) {
         try fields.refuse(["prompt", "ignoreRobotsTxt", "robotsUserAgent"])
         // n8n still sends the name from version 1 of the API.
         let ignoresSitemap = try fields.flag("ignoreSitemap") == true
@@ -104,11 +104,11 @@ struct ScrapeRequest: Sendable {
         links = try LinkRules(crawl: fields)
     }
 
-    private mutating func readBatch(_ fields: RequestFields) throws(APIFault) {
+    private mutating func readBatch(_ fields: RequestFields) throws(APIError) {
         try fields.refuse(["appendToId"])
         concurrencyMax = try fields.integer("maxConcurrency", Self.concurrencies)
         let ignoresInvalid = try fields.flag("ignoreInvalidURLs") ?? true
-        guard fields["urls"] != nil else { throw APIFault(400, "field", "urls is required") }
+        guard fields["urls"] != nil else { throw APIError(400, "field", "urls is required") }
         for (index, text) in try fields.texts("urls", max: Self.urlsMax).enumerated() {
             do {
                 urls.append(try Self.url(text))
@@ -122,7 +122,7 @@ struct ScrapeRequest: Sendable {
     }
 
     /// A URL without a scheme, such as `example.org/docs`, gets `https`.
-    private static func url(_ text: String) throws(APIFault) -> WebURL {
+    private static func url(_ text: String) throws(APIError) -> WebURL {
         let head = text.utf8.prefix { $0 != UInt8(ascii: "/") }
         let afterColon = head.drop { $0 != UInt8(ascii: ":") }.dropFirst()
         let hasPort = !afterColon.isEmpty && afterColon.allSatisfy { (48...57).contains($0) }
@@ -131,10 +131,10 @@ struct ScrapeRequest: Sendable {
         do {
             url = try WebURL(isBare ? "https://" + text : text)
         } catch {
-            throw APIFault(422, "url", Redaction.describe(error, in: text))
+            throw APIError(422, "url", Redaction.describe(error, in: text))
         }
         guard !url.hasCredentials else {
-            throw APIFault(422, "url", "credentials in a URL are not sent: use an Authorization header")
+            throw APIError(422, "url", "credentials in a URL are not sent: use an Authorization header")
         }
         return url
     }

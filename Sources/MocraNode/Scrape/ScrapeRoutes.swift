@@ -19,7 +19,7 @@ struct ScrapeRoutes: RouteGroup {
     ]
 
     /// Clients stop when their credits are low, so they get the largest number that any of them can read.
-    private static var credits: APIAnswer {
+    private static var credits: APIResponse {
         .scrapeAPI { writer in
             writer.key("data")
             writer.beginObject()
@@ -105,19 +105,19 @@ struct ScrapeRoutes: RouteGroup {
         let requested = call.query["account"].flatMap { $0.isEmpty ? nil : $0 }
         let account = try node.account(requested, for: call.caller, unbound: call.caller.name)
         guard let json = String(validating: call.upload, as: UTF8.self) else {
-            throw APIFault(400, "json", "the body is not valid JSON in UTF-8")
+            throw APIError(400, "json", "the body is not valid JSON in UTF-8")
         }
         let request = try ScrapeRequest(kind, json: json)
         if request.document.render != nil {
             let renderer = node.manager.setup.downloaders[RenderJob.rendererName] as? any PageRenderer
             if let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
-                throw APIFault(
+                throw APIError(
                     422, "no_browser", "waitFor, actions and screenshots need a browser: \(reason)")
             }
         }
         if node.health.isStopping { throw NodeError.stopping }
         if let reason = await node.health.refusal(of: [ScrapeModule.name]) {
-            throw APIFault(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
+            throw APIError(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
         var order = RunOrder(modules: [ScrapeModule.name], account: account)
         order.scrapeJob = ScrapeJob(request, json: json)
@@ -126,9 +126,9 @@ struct ScrapeRoutes: RouteGroup {
     }
 }
 
-extension APIFault {
+extension APIError {
     /// `{"success": false, "error", "code", "details"}`
-    var scrapeAnswer: APIAnswer {
+    var scrapeAnswer: APIResponse {
         let isUnknown = code == "no_route"
         return .scrapeAPI(status: status, success: false) { writer in
             writer.field("error", isUnknown ? "this route is not supported, or api.scrape is false" : message)
@@ -138,16 +138,16 @@ extension APIFault {
     }
 }
 
-extension APIAnswer {
+extension APIResponse {
     /// An object with `success`, and the members that `write` adds.
     static func scrapeAPI(status: Int = 200, success: Bool = true, _ write: (inout JSONWriter) -> Void)
-        -> APIAnswer
+        -> APIResponse
     {
         var writer = JSONWriter()
         writer.beginObject()
         writer.field("success", success)
         write(&writer)
         writer.endObject()
-        return APIAnswer(status: status, content: .bytes(writer.bytes))
+        return APIResponse(status: status, content: .bytes(writer.bytes))
     }
 }

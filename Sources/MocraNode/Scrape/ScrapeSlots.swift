@@ -23,12 +23,12 @@ final class ScrapeSlots: Sendable {
 
     /// Returns a slot, which the caller must release. Half of the API's concurrency stays free for its other
     /// routes.
-    func acquire(isMap: Bool, account: String, _ configuration: EngineConfiguration) throws(APIFault) -> Int {
+    func acquire(isMap: Bool, account: String, _ configuration: EngineConfiguration) throws(APIError) -> Int {
         let allMax = max(1, configuration.api.maxConcurrency / 2)
         let mapsMax = configuration.crawler.taskConcurrency
         let limit = configuration.limits.accounts.first { $0.matches(account) }
-        func busy(_ reason: String) -> APIFault { APIFault(429, "busy", reason, retryAfterS: 1) }
-        return try state.withLock { state throws(APIFault) in
+        func busy(_ reason: String) -> APIError { APIError(429, "busy", reason, retryAfterS: 1) }
+        return try state.withLock { state throws(APIError) in
             if state.entries.count >= allMax {
                 throw busy("\(allMax) scrapes are in flight (half of api.max_concurrency)")
             }

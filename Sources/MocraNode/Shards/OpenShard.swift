@@ -18,7 +18,7 @@ actor OpenShard {
         var activity: RunPart.Activity?
         var totals: PartTotals?
         /// Counts its dead letters if no engine has. Nil once they have changed.
-        var letterCount: Task<Int?, Never>?
+        var deadLetterCount: Task<Int?, Never>?
         /// The latest request that set its page ceiling.
         var budget: ShardPoll.Budget?
         var end: PartEnd?
@@ -175,7 +175,7 @@ actor OpenShard {
         idleSince = .now()
         guard var part = parts[id] else { return }
         defer { parts[id] = part }
-        (part.session, part.activity, part.letterCount) = (nil, session.part.activity, nil)
+        (part.session, part.activity, part.deadLetterCount) = (nil, session.part.activity, nil)
         part.totals = result.totals ?? part.totals
         if session.isStream, let reason = result.end.failure(wasStopped: session.stop != nil) {
             let openMs = context.manager.setup.configuration.limits.breakerOpenMs
@@ -313,8 +313,8 @@ actor OpenShard {
         {
             await part.engine?.startRemainingSteps()
         }
-        let storedLetters = await letterCount(of: id)?.value
-        if storedLetters == nil { parts[id]?.letterCount = nil }
+        let storedLetters = await deadLetterCount(of: id)?.value
+        if storedLetters == nil { parts[id]?.deadLetterCount = nil }
         if parts[id]?.engine != nil { parts[id]?.problem = nil }
         if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
@@ -334,10 +334,11 @@ actor OpenShard {
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.
-    private func letterCount(of id: String) -> Task<Int?, Never>? {
+    private func deadLetterCount(of id: String) -> Task<Int?, Never>? {
         guard let part = parts[id], part.session == nil, part.totals == nil else { return nil }
-        parts[id]?.letterCount = part.letterCount ?? Task.detached { [store] in store.letterCount(of: id) }
-        return parts[id]?.letterCount
+        parts[id]?.deadLetterCount =
+            part.deadLetterCount ?? Task.detached { [store] in store.deadLetterCount(of: id) }
+        return parts[id]?.deadLetterCount
     }
 
     private func setCeiling(_ budget: ShardPoll.Budget, of id: String) {
@@ -363,8 +364,8 @@ actor OpenShard {
     // MARK: Operators' changes
 
     /// Corrects the totals of a paused run, which has no engine to count its dead letters.
-    func subtractLetters(_ count: Int, of id: String) {
-        parts[id]?.letterCount = nil
+    func subtractDeadLetters(_ count: Int, of id: String) {
+        parts[id]?.deadLetterCount = nil
         guard let before = parts[id]?.totals?.deadLetters else { return }
         parts[id]?.totals?.deadLetters = max(0, before - count)
     }

@@ -85,7 +85,7 @@ final class PartSession: Sendable {
             if reason == .cancelRun { engine.cancelPermanently() } else if reason != nil { engine.cancel() }
             manager.pulse.began(
                 record, engine, key: key, isNew: isNew,
-                deadLetters: isNew ? 0 : store.letterCount(of: record.id) ?? 0)
+                deadLetters: isNew ? 0 : store.deadLetterCount(of: record.id) ?? 0)
             context.courier.add(part)
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)
@@ -106,7 +106,7 @@ final class PartSession: Sendable {
         if let error = closing.error, case .outcome(let outcome) = end, outcome != .cancelled {
             end = .waits("\(error)")
         }
-        let letters = isNew && progress?.hasFailures == false ? 0 : store.letterCount(of: record.id) ?? 0
+        let letters = isNew && progress?.hasFailures == false ? 0 : store.deadLetterCount(of: record.id) ?? 0
         var result = Result(end: end, totals: progress.map { totals($0, deadLetters: letters) })
         result.totals?.add(closing.warnings)
         if let error = closing.error, stop ?? .pause >= .cancel {
@@ -126,7 +126,7 @@ final class PartSession: Sendable {
 
 extension ShardStore {
     /// Nil if the store cannot be read, which the dead-letter routes report.
-    func letterCount(of id: String) -> Int? {
+    func deadLetterCount(of id: String) -> Int? {
         guard let view = view(of: id) else { return 0 }
         return try? DeadLetterStore(view).counts().values.reduce(0, +)
     }

@@ -19,7 +19,7 @@ final class ShardContext: Sendable {
     let outputs: ShardOutputs
     /// The identity of the node's data directory.
     let disk: String
-    let courier: LinkCourier
+    let courier: LinkForwarder
     let poller: ShardPoller
     let shares: LimitShares
     let addressShares: AddressShares
@@ -59,7 +59,7 @@ final class ShardContext: Sendable {
         (count, self.client, self.manager, self.lease) = (configuration.raft.shards, client, manager, lease)
         probe = BrokerProbe(broker, shards: count, leaseMs: configuration.raft.leaseMs)
         outputs = ShardOutputs(manager, client)
-        courier = LinkCourier(client)
+        courier = LinkForwarder(client)
         poller = ShardPoller(client)
         shares = LimitShares(client)
         addressShares = AddressShares(client, manager.runtime.addresses)

@@ -17,7 +17,7 @@ extension ShardHost {
     }
 
     /// The runs with dead letters in these shards. A record's count may omit a shard that was unavailable.
-    @concurrent nonisolated func runsWithLetters(only: String?) async -> [RunRecord] {
+    @concurrent nonisolated func runsWithDeadLetters(only: String?) async -> [RunRecord] {
         var first = DeadLetter.Filter()
         first.limit = 1
         var ids: Set<String> = []
@@ -117,11 +117,11 @@ extension ShardHost {
             guard let own, !own.isEmpty else { continue }
             if requeues {
                 done += try await shard.addWork(to: id) { try await $0.requeue(own) }.done
-            } else if let change = try await shard.engines[id]?.removeLetters(own) {
+            } else if let change = try await shard.engines[id]?.removeDeadLetters(own) {
                 done += change.done
             } else {
                 let removed = try await shard.reading(id) { try await $0.remove(own).done } ?? []
-                await shard.subtractLetters(removed.count, of: id)
+                await shard.subtractDeadLetters(removed.count, of: id)
                 done += removed
                 unreported += removed.count
             }

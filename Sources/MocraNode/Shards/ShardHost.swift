@@ -201,7 +201,7 @@ actor ShardHost {
     func setOverride(_ order: HostOrder, for host: String) async throws {
         let command = ShardCommand.override(host: host, order: order.isEmpty(at: .now()) ? nil : order)
         guard ControlCommand.shards(command).version <= context.client.replica.read(\.commandVersion) else {
-            throw APIFault(
+            throw APIError(
                 503, "command_version",
                 "an override for a domain needs command version \(CommandVersion.domains)",
                 hint: "finish upgrading the cluster's nodes; see mocra cluster status", retryAfterS: 2)

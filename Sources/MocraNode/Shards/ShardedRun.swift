@@ -20,7 +20,7 @@ struct ShardedRun {
     private var sweep: ShardSweep
     /// The latest of each shard.
     private var totals: [PartTotals?]
-    private var letterCounts: [Int?]
+    private var deadLetterCounts: [Int?]
     private var pages: PageBudgetMachine?
     private let bytesMax: Int?
     /// By shard. An unavailable shard keeps its last value.
@@ -48,7 +48,7 @@ struct ShardedRun {
         let modules = context.manager.setup.modules.filter { [record] in record.modules.contains($0.name) }
         sweep = ShardSweep(tracksChanges: modules.contains(where: \.traits.tracksChanges))
         totals = Array(repeating: nil, count: context.count)
-        letterCounts = Array(repeating: nil, count: context.count)
+        deadLetterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
         earlierMs = record.figures.durationMs
         let configuration = context.manager.factory.configuration(of: record)
@@ -216,7 +216,7 @@ struct ShardedRun {
             guard let part = report.part else { continue }
             totals[report.shard] = part.totals ?? totals[report.shard]
             if let count = part.totals?.deadLetters ?? part.storedLetters {
-                letterCounts[report.shard] = count
+                deadLetterCounts[report.shard] = count
             }
         }
         let sum = totals.compactMap(\.self).reduce(into: PartTotals()) { $0.add($1) }
@@ -224,8 +224,8 @@ struct ShardedRun {
         let growing: [KeyPath<RunFigures, Int>] = [\.requests, \.pages, \.items, \.ledger.discovered]
         let isHigher = growing.allSatisfy { sum.figures[keyPath: $0] >= record.figures[keyPath: $0] }
         if isHigher || !totals.contains(nil) { record.figures = sum.figures }
-        let letters = letterCounts.compactMap(\.self).reduce(0, +)
-        record.deadLetters = letterCounts.contains(nil) ? max(letters, record.deadLetters) : letters
+        let letters = deadLetterCounts.compactMap(\.self).reduce(0, +)
+        record.deadLetters = deadLetterCounts.contains(nil) ? max(letters, record.deadLetters) : letters
     }
 
     private mutating func update(from reports: [ShardReport]) {

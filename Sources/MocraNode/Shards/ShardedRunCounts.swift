@@ -31,12 +31,14 @@ final class ShardedRunCounts: Sendable {
     }
 
     private let client: ControlClient
-    private let courier: LinkCourier
+    private let courier: LinkForwarder
     /// By run, so that only changed records are decoded.
     private let entries: Mutex<[String: Entry]> = Mutex([:])
     private let failures: Atomic<Int> = Atomic(0)
 
-    init(_ client: ControlClient, _ courier: LinkCourier) { (self.client, self.courier) = (client, courier) }
+    init(_ client: ControlClient, _ courier: LinkForwarder) {
+        (self.client, self.courier) = (client, courier)
+    }
 
     func runFailed() { failures.add(1, ordering: .relaxed) }
 

@@ -23,7 +23,7 @@ struct NodeStreams: Sendable {
         /// Nil for a task that its shard has not taken.
         let verdicts: [TaskVerdict?]
         /// Why a shard has not taken its tasks. They can succeed later.
-        var fault: APIFault?
+        var fault: APIError?
     }
 
     private enum Target: Sendable {
@@ -71,7 +71,7 @@ struct NodeStreams: Sendable {
 
     /// Stores a batch in its standing run, which is started or resumed for that.
     ///
-    /// Errors: those of `options` and of a dispatch; `APIFault` 429 and 503 if the batch can succeed later.
+    /// Errors: those of `options` and of a dispatch; `APIError` 429 and 503 if the batch can succeed later.
     func add(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> Receipt {
         _ = try options(of: name.module)
         do {
@@ -86,7 +86,7 @@ struct NodeStreams: Sendable {
         } catch {
             if !(error is CancellationError) {
                 manager.intakeRefusals.note(
-                    (error as? APIFault)?.message ?? "\(error)", for: name, manager.log)
+                    (error as? APIError)?.message ?? "\(error)", for: name, manager.log)
             }
             throw error
         }
@@ -186,9 +186,9 @@ struct NodeStreams: Sendable {
         return .blocked(reason: "the node starts no runs for a moment, after a failure: see its log")
     }
 
-    static func full(_ reason: String) -> APIFault { APIFault(429, "backlog", reason, retryAfterS: 1) }
+    static func full(_ reason: String) -> APIError { APIError(429, "backlog", reason, retryAfterS: 1) }
 
-    static func unavailable(_ reason: String) -> APIFault {
-        APIFault(503, "stream_unavailable", "the stream takes no tasks now: \(reason)", retryAfterS: 2)
+    static func unavailable(_ reason: String) -> APIError {
+        APIError(503, "stream_unavailable", "the stream takes no tasks now: \(reason)", retryAfterS: 2)
     }
 }

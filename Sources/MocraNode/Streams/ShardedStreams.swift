@@ -34,7 +34,7 @@ struct ShardedStreams: Sendable {
         var left = tasks.indices.map {
             (index: $0, shard: TaskKey(id: tasks[$0].id).shard(of: context.count))
         }
-        var (pauseMs, fault) = (5, APIFault?.none)
+        var (pauseMs, fault) = (5, APIError?.none)
         while true {
             let run = try await activeRun(name, until: deadline)
             var bytes = 0

@@ -51,7 +51,7 @@ struct StreamRoutes: RouteGroup {
         ]
     }
 
-    private func add(_ call: APICall) async throws -> APIAnswer {
+    private func add(_ call: APICall) async throws -> APIResponse {
         let (name, elements) = try read(call)
         let read = elements.map { element in
             Result { () throws(StreamTaskReader.Invalid) in
@@ -61,7 +61,7 @@ struct StreamRoutes: RouteGroup {
         }
         _ = try streams.options(of: name.module)
         if let reason = await health.refusal(of: [name.module]) {
-            throw APIFault(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
+            throw APIError(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
         // The others get their verdicts below.
         let receipt = try await streams.add(
@@ -82,25 +82,25 @@ struct StreamRoutes: RouteGroup {
         }
         writer.endArray()
         writer.endObject()
-        return APIAnswer(status: 202, content: .bytes(writer.bytes))
+        return APIResponse(status: 202, content: .bytes(writer.bytes))
     }
 
-    private func read(_ call: APICall) throws(APIFault) -> (NodeStreams.Name, [JSONNode]) {
+    private func read(_ call: APICall) throws(APIError) -> (NodeStreams.Name, [JSONNode]) {
         let (root, module, account): (JSONNode, String?, String?)
         do throws(StreamTaskReader.Invalid) {
             root = try StreamTaskReader.object(call.upload, known: ["module", "account", "tasks"])
             module = try StreamTaskReader.text("module", in: root)
             account = try StreamTaskReader.text("account", in: root)
         } catch {
-            throw APIFault(400, "json", "the body: \(error.reason)")
+            throw APIError(400, "json", "the body: \(error.reason)")
         }
         guard let module, let tasks = root["tasks"], tasks.kind == .array else {
-            throw APIFault(
+            throw APIError(
                 400, "field", "module and an array of tasks are required",
                 hint: "for example {\"module\": \"pages\", \"tasks\": [{\"url\": \"https://example.org/\"}]}")
         }
         guard tasks.count <= Self.tasksMax else {
-            throw APIFault(413, "body_size", "found \(tasks.count) tasks, accepted: at most \(Self.tasksMax)")
+            throw APIError(413, "body_size", "found \(tasks.count) tasks, accepted: at most \(Self.tasksMax)")
         }
         return (
             NodeStreams.Name(module: module, account: try node.account(account, for: call.caller)),
@@ -121,13 +121,13 @@ struct StreamRoutes: RouteGroup {
         writer.endObject()
     }
 
-    private func result(_ call: APICall) async throws -> APIAnswer {
+    private func result(_ call: APICall) async throws -> APIResponse {
         let name = NodeStreams.Name(
             module: call.query["module"] ?? "",
             account: try node.account(call.query["account"], for: call.caller))
         guard let json = try await streams.result(of: call.place["id"] ?? "", in: name) else {
-            throw APIFault(404, "no_task", "the task is unknown, or its result has expired")
+            throw APIError(404, "no_task", "the task is unknown, or its result has expired")
         }
-        return APIAnswer(content: .bytes(json))
+        return APIResponse(content: .bytes(json))
     }
 }

@@ -41,7 +41,7 @@ struct TaskDecoder: Sendable {
                 (task.envelope?.trace
                 ?? message.record.headers["traceparent"].flatMap { TraceContext(parent: $0) })?.parent
             task.order = order
-        } catch let fault as APIFault {
+        } catch let fault as APIError {
             task.error = fault.hint.isEmpty ? fault.message : "\(fault.message): \(fault.hint)"
         } catch {
             task.error = (error as? Invalid)?.reason ?? "\(error)"
@@ -138,7 +138,7 @@ struct TaskDecoder: Sendable {
         return try Self.order(json: writer.bytes)
     }
 
-    private static func order(json: [UInt8]) throws(APIFault) -> RunOrder {
+    private static func order(json: [UInt8]) throws(APIError) -> RunOrder {
         try RunOrder(APIBody(json, known: RunOrder.fields))
     }
 

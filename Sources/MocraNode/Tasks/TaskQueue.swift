@@ -268,7 +268,7 @@ final class TaskQueue: Sendable {
     func figures() async -> TaskQueueFigures {
         let (consumer, error, lag) = state.withLock { ($0.consumer, $0.error, $0.lag) }
         var figures = await consumer?.figures ?? TaskQueueFigures()
-        (figures.topic, figures.letterTopic) = (topic, letters.topic)
+        (figures.topic, figures.deadLetterTopic) = (topic, letters.topic)
         (figures.broker, figures.error, figures.lag) = (
             configuration.channel.broker?.rawValue ?? "", error, lag
         )

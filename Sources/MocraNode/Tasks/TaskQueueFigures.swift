@@ -32,7 +32,7 @@ struct TaskQueueFigures: Sendable {
     /// As `BrokerIntakeMachine.deferredCount`.
     var deferredTasks: Int = 0
     var topic = ""
-    var letterTopic = ""
+    var deadLetterTopic = ""
     /// Nil while the broker is reachable.
     var error: String?
     /// The partitions that this node reads.

@@ -59,8 +59,8 @@ struct TaskRuns: Sendable {
 
     private static func result(of error: any Error) -> Result {
         // An account's limit must not hold up the tasks of other accounts.
-        if let seconds = (error as? APIFault)?.retryAfterS { return .postponed(ms: seconds * 1_000) }
-        if let fault = error as? APIFault, fault.status == 403 { return .failed(.config, fault.message) }
+        if let seconds = (error as? APIError)?.retryAfterS { return .postponed(ms: seconds * 1_000) }
+        if let fault = error as? APIError, fault.status == 403 { return .failed(.config, fault.message) }
         return switch error as? NodeError {
         case .noModule?, .state?, .configuration?: .failed(.config, "\(error)")
         case .tooOften(_, let seconds)?: .postponed(ms: seconds * 1_000)

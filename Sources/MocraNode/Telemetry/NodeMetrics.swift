@@ -192,9 +192,9 @@ struct NodeMetrics {
         writer.samples(sinksUp) { ["sink": $0] }
         writer.family("mocra_dlq_messages", .gauge, "Dead letters in all retained runs, by module.")
         writer.samples(deadLetters) { ["queue": $0] }
-        if let tasks { writer.sample(tasks.deadLetters, ["queue": tasks.letterTopic]) }
+        if let tasks { writer.sample(tasks.deadLetters, ["queue": tasks.deadLetterTopic]) }
         writer.family("mocra_dlq_total", .counter, "URLs, step inputs and tasks that were dead-lettered.")
-        if let tasks { writer.samples(tasks.deadLettered) { ["queue": tasks.letterTopic, "kind": $0] } }
+        if let tasks { writer.samples(tasks.deadLettered) { ["queue": tasks.deadLetterTopic, "kind": $0] } }
         writer.samples(totals.tallies) { tally in
             guard case .deadLetter(let module, let kind) = tally else { return nil }
             return ["queue": module, "kind": kind.rawValue]

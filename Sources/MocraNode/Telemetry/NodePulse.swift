@@ -222,7 +222,7 @@ final class NodePulse: Sendable {
     private static let runsPerLook = 1_000
 
     /// Nil if the store cannot be read, which the run itself reports.
-    private static func letterCount(_ engine: Engine) async -> Int? {
+    private static func deadLetterCount(_ engine: Engine) async -> Int? {
         let counts = try? await engine.deadLetters { letters throws(StoreError) in try letters.counts() }
         return counts?.values.reduce(0, +)
     }
@@ -251,7 +251,7 @@ final class NodePulse: Sendable {
 
     func look() async {
         await sampleLoops()
-        let (engines, countsLetters) = state.withLock { state in
+        let (engines, countsDeadLetters) = state.withLock { state in
             state.looks += 1
             // With more runs than that, they take turns.
             let oldest = state.runs.map { ($0.value.lookedAt, $0.key, $0.value.engine) }.sorted {
@@ -262,17 +262,17 @@ final class NodePulse: Sendable {
         // Concurrently, because each engine waits for its store thread.
         await withDiscardingTaskGroup { group in
             for (id, engine) in engines {
-                group.addTask { await self.look(at: engine, id, countsLetters: countsLetters) }
+                group.addTask { await self.look(at: engine, id, countsDeadLetters: countsDeadLetters) }
             }
         }
     }
 
-    private func look(at engine: Engine, _ id: String, countsLetters: Bool) async {
+    private func look(at engine: Engine, _ id: String, countsDeadLetters: Bool) async {
         let progress = await engine.progress()
         // The run is still opening its store.
         if progress.elapsedMs == 0 { return }
         let pause = engine.pause
-        let letters = countsLetters ? await Self.letterCount(engine) : nil
+        let letters = countsDeadLetters ? await Self.deadLetterCount(engine) : nil
 
         state.withLock { state in
             guard var watched = state.runs[id], watched.engine === engine else { return }

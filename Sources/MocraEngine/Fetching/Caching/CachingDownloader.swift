@@ -96,7 +96,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
     }
 
     private func keep(
-        _ download: consuming Download, _ kept: KeptAnswer?, _ request: FetchRequest,
+        _ download: consuming Download, _ kept: CachedResponse?, _ request: FetchRequest,
         _ requestedAt: WallClockInstant, ttl: Duration?
     ) -> Download {
         var headers: [HeaderField] = []
@@ -120,9 +120,10 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
             ? CacheRules.freshUntil(
                 status: download.status, headers, requestedAt: requestedAt, receivedAt: now) : now
         cache.keep(
-            KeptAnswer(
+            CachedResponse(
                 freshUntil: freshUntil, storedAt: now, status: download.status,
-                varied: KeptAnswer.varied(headers, request), headers: CacheRules.kept(headers, for: request),
+                varied: CachedResponse.varied(headers, request),
+                headers: CacheRules.kept(headers, for: request),
                 body: download.withBody { unsafe $0.withUnsafeBytes { unsafe Array($0) } }), to: request)
         return download
     }
@@ -136,7 +137,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
 extension Download {
     /// A download from the cache. `answer` is the 304 that revalidated it, or nil if no request was sent.
     fileprivate init(
-        _ kept: KeptAnswer, _ headers: [HeaderField], confirmedBy answer: consuming Download? = nil
+        _ kept: CachedResponse, _ headers: [HeaderField], confirmedBy answer: consuming Download? = nil
     ) {
         var owned = OwnedAnswer(status: kept.status, headers: headers, body: kept.body)
         owned.wireBytes = 0

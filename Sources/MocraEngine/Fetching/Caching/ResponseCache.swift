@@ -24,7 +24,7 @@ public final class ResponseCache: Sendable {
 
     /// A change that is not written yet, and that a read of the store would miss.
     private struct Unwritten {
-        var answer: KeptAnswer?
+        var answer: CachedResponse?
         var number: Int
     }
 
@@ -110,17 +110,19 @@ public final class ResponseCache: Sendable {
     }
 
     /// The cached response for a request. An unreadable entry counts as a miss.
-    func answer(to request: FetchRequest) async -> KeptAnswer? {
-        await kept(KeptAnswer.key(request)).flatMap { $0.fits(request) ? $0 : nil }
+    func answer(to request: FetchRequest) async -> CachedResponse? {
+        await kept(CachedResponse.key(request)).flatMap { $0.fits(request) ? $0 : nil }
     }
 
     /// The response that was cached for a URL without credentials, ignoring Vary.
-    package func answer(of url: WebURL) async -> KeptAnswer? { await kept(KeptAnswer.key(FetchRequest(url))) }
+    package func answer(of url: WebURL) async -> CachedResponse? {
+        await kept(CachedResponse.key(FetchRequest(url)))
+    }
 
-    private func kept(_ key: [UInt8]) async -> KeptAnswer? {
+    private func kept(_ key: [UInt8]) async -> CachedResponse? {
         if let scope { return await scope.base.kept(scope.prefix + key) }
-        return await withCheckedContinuation { (continuation: CheckedContinuation<KeptAnswer?, Never>) in
-            let known = state.withLock { state -> KeptAnswer?? in
+        return await withCheckedContinuation { (continuation: CheckedContinuation<CachedResponse?, Never>) in
+            let known = state.withLock { state -> CachedResponse?? in
                 if state.isClosed { return .some(nil) }
                 if let change = state.unwritten[key] { return change.answer }
                 // Posted under the lock, so that `close` cannot have stopped the thread.
@@ -131,18 +133,20 @@ public final class ResponseCache: Sendable {
         }
     }
 
-    private func read(_ key: [UInt8]) -> KeptAnswer? {
+    private func read(_ key: [UInt8]) -> CachedResponse? {
         guard let bytes = try? store.value(.responses, key) else { return nil }
-        return unsafe try? KeptAnswer(bytes.span.bytes)
+        return unsafe try? CachedResponse(bytes.span.bytes)
     }
 
     /// Caches a response. Write errors are ignored.
-    func keep(_ answer: KeptAnswer, to request: FetchRequest) { change(KeptAnswer.key(request), answer) }
+    func keep(_ answer: CachedResponse, to request: FetchRequest) {
+        change(CachedResponse.key(request), answer)
+    }
 
     /// Invalidates the entry that an unsafe request may have changed (RFC 9111 §4.4).
-    func forget(_ request: FetchRequest) { change(KeptAnswer.key(request), nil) }
+    func forget(_ request: FetchRequest) { change(CachedResponse.key(request), nil) }
 
-    private func change(_ key: [UInt8], _ answer: KeptAnswer?) {
+    private func change(_ key: [UInt8], _ answer: CachedResponse?) {
         if let scope { return scope.base.change(scope.prefix + key, answer) }
         let bytes = answer?.body.count ?? 0
         let number = state.withLock { state -> Int? in

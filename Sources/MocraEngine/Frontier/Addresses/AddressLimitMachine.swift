@@ -26,7 +26,7 @@ struct AddressLimitMachine: Sendable {
 
     private var inFlight = 0
     private var lastStart: (at: LoopInstant, delayMs: Int) = (LoopInstant(nanoseconds: 0), 0)
-    /// A run's own `AddressPlaces` lets only a few of its requests get this far.
+    /// A run's own `AddressLimiters` lets only a few of its requests get this far.
     private var waiting: [(ticket: Int, limits: Limits)] = []
 
     /// Starts a request if it need not wait.

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// A host's IP address, and its state in that address's concurrency limiter (`AddressPlace`).
+/// A host's IP address, and its state in that address's concurrency limiter (`AddressSlots`).
 struct HostAddress: Sendable {
     /// Whether a fetch may begin.
     enum Answer: Sendable, Equatable {
@@ -17,7 +17,7 @@ struct HostAddress: Sendable {
         case lookupRuns
         /// No address was found, so no limit applies.
         case none
-        case known(AddressPlace)
+        case known(AddressSlots)
     }
 
     private var knowledge = Knowledge.unknown
@@ -36,7 +36,7 @@ struct HostAddress: Sendable {
     /// Nil if it is not known, or the host is reached through a proxy.
     var value: InternetAddress? { place?.address }
 
-    var place: AddressPlace? { if case .known(let place) = knowledge { place } else { nil } }
+    var place: AddressSlots? { if case .known(let place) = knowledge { place } else { nil } }
 
     var needsLookup: Bool { if case .unknown = knowledge { true } else { false } }
 
@@ -52,7 +52,7 @@ struct HostAddress: Sendable {
     var isInUse: Bool { isHeld || hasPlace || running > 0 }
 
     /// Tries to begin a fetch of `host`.
-    mutating func begin(for host: AddressPlace.Host, at now: LoopInstant) -> Answer {
+    mutating func begin(for host: AddressSlots.Host, at now: LoopInstant) -> Answer {
         switch knowledge {
         case .unknown:
             knowledge = .lookupRuns
@@ -85,7 +85,7 @@ struct HostAddress: Sendable {
     }
 
     /// Ends a fetch. Returns the waiting host that now holds its slot, if any.
-    mutating func end() -> AddressPlace.Host? {
+    mutating func end() -> AddressSlots.Host? {
         precondition(running > 0, "more fetches of a host ended than began")
         running -= 1
         guard case .known(let place) = knowledge else { return nil }
@@ -100,7 +100,7 @@ struct HostAddress: Sendable {
     }
 
     /// Releases an unused slot. Returns the waiting host that now holds it, if any.
-    mutating func passPlaceOn() -> AddressPlace.Host? {
+    mutating func passPlaceOn() -> AddressSlots.Host? {
         guard hasPlace, case .known(let place) = knowledge else { return nil }
         hasPlace = false
         turnAt = nil
@@ -112,7 +112,7 @@ struct HostAddress: Sendable {
 
     /// Records the address from a lookup or a response; nil if there is none. A new address is ignored while
     /// the host uses or awaits a slot, because a slot must be released where it was taken.
-    mutating func found(at address: InternetAddress?, in places: AddressPlaces, now: LoopInstant) {
+    mutating func found(at address: InternetAddress?, in places: AddressLimiters, now: LoopInstant) {
         if case .known(let place) = knowledge, place.address == address || address == nil { return }
         guard running == 0, !isWaiting, !hasPlace else { return }
         knowledge = address.map { .known(places.place(at: $0, now: now)) } ?? .none

@@ -89,9 +89,9 @@ struct HostTable: Sendable {
     }
 
     /// A host's state as operators see it.
-    func look(at index: Int, _ now: LoopInstant) -> HostLook {
+    func look(at index: Int, _ now: LoopInstant) -> HostSnapshot {
         let politeness = machines[index].politeness
-        var look = HostLook(host: machines[index].name)
+        var look = HostSnapshot(host: machines[index].name)
         look.queued = machines[index].waitingCount
         look.active = politeness.active
         look.delayMs = politeness.distanceMs

@@ -225,7 +225,7 @@ public final class SharedHosts: Sendable {
 }
 
 /// A run's handle on `SharedHosts`.
-struct SharedHostsSeat: Sendable {
+struct SharedHostsHandle: Sendable {
     let hosts: SharedHosts
     let run: Int
 

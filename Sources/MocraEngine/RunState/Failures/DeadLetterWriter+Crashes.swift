@@ -31,7 +31,7 @@ extension DeadLetterWriter {
         var record = FetchRecord(at: moment)
         record.error = .poison
         record.message = "the process died \(deaths) times while module code handled this page"
-        try addLetter(candidate, .poison, record, tries: row.tries, &batch)
+        try addDeadLetter(candidate, .poison, record, tries: row.tries, &batch)
         TaskRows.putLost(row, at: key, .poison, record.message, &batch)
         var entry = LogRow(end: .dead, at: moment, node: row.node, url: row.request.url.href)
         entry.error = .poison

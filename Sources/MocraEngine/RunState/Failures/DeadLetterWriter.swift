@@ -14,7 +14,7 @@ struct DeadLetterWriter {
     private static let untried = "host"
 
     /// Adds a URL's dead letter. The caller must settle the URL in the same batch.
-    func addLetter(
+    func addDeadLetter(
         _ candidate: Candidate, _ kind: ErrorKind, _ record: FetchRecord?, tries: RequestTries,
         _ batch: inout StoreBatch
     ) throws(StoreError) {
@@ -33,12 +33,12 @@ struct DeadLetterWriter {
         let reason =
             kind == .poison
             ? "poison" : tries.starts == 0 ? Self.untried : tries.retries > 0 ? "attempts" : "policy"
-        try addLetter(
+        try addDeadLetter(
             work, kind, reason, record, lastLog: pending.place.map(frontier.crawlLog.lastRow) ?? 0, &batch)
     }
 
     /// - Parameter last: The log row of its last attempt; 0 if it had none.
-    private func addLetter(
+    private func addDeadLetter(
         _ work: FailedWork, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord?, lastLog last: UInt64,
         _ batch: inout StoreBatch
     ) throws(StoreError) {
@@ -73,7 +73,7 @@ struct DeadLetterWriter {
             seen.fate = .dead(kind)
             try frontier.putSeen(identity, of: candidate.payload.request, seen, &batch)
         }
-        try addLetter(candidate, kind, record, tries: tries, &batch)
+        try addDeadLetter(candidate, kind, record, tries: tries, &batch)
         frontier.counts.ledger.done -= 1
         frontier.counts.ledger.dead += 1
         frontier.counts.counters.errors[kind, default: 0] += 1
@@ -90,7 +90,7 @@ struct DeadLetterWriter {
         work.redirectChain = row.redirectChain
         work.trace = frontier.trace
         let failure = FetchFailure(kind: .config, message: Self.lostText(names), isRetryable: false)
-        try addLetter(
+        try addDeadLetter(
             work, .config, Self.untried, FetchRecord(failure, fetchMs: 0, at: .now()), lastLog: row.lastLog,
             &batch)
         frontier.counts.counters.errors[.config, default: 0] += 1

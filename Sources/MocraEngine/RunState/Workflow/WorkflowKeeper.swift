@@ -27,7 +27,7 @@ extension WorkflowTable {
 
     /// The inputs to start when the run has no other work: for each module, those of the first step that has
     /// open joins or has never started. Later steps must wait, since this one may send them parts.
-    mutating func takeRest(_ joins: [OpenJoin.Place], _ rest: WorkflowRest) throws(StoreError)
+    mutating func takeRest(_ joins: [OpenJoin.Place], _ rest: IdleSteps) throws(StoreError)
         -> [StoredStepInput]
     {
         // The parts of a step that is no longer registered stay in the table.
@@ -53,7 +53,7 @@ extension WorkflowTable {
 }
 
 /// The steps that may start when a run has no other work: joins, and steps without input.
-struct WorkflowRest: Sendable {
+struct IdleSteps: Sendable {
     struct Node: Sendable {
         /// The step's number in the table's rows.
         var number: Int
@@ -82,7 +82,7 @@ struct WorkflowRest: Sendable {
     var hasJoins: Bool { modules.contains { $0.contains { $0.join != nil } } }
 
     /// A copy without the steps of these modules.
-    func without(_ held: Set<Int>) -> WorkflowRest {
+    func without(_ held: Set<Int>) -> IdleSteps {
         var rest = self
         for module in held { rest.modules[module] = [] }
         return rest
@@ -105,7 +105,7 @@ final class WorkflowKeeper: Sendable {
     }
 
     /// Complexity: O(rows).
-    func takeRest(_ rest: WorkflowRest) -> [StoredStepInput] {
+    func takeRest(_ rest: IdleSteps) -> [StoredStepInput] {
         change { rows throws(StoreError) in try rows.takeRest(rows.openJoins, rest) }
     }
 

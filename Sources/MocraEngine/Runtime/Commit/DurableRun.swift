@@ -296,7 +296,7 @@ final class DurableRun: Sendable {
     /// Starts the open joins and unstarted steps when the run has no other work. `begin` gets their inputs
     /// after the commit. Approvals are resolved first, because they may lead to more parts.
     func takeRest(
-        _ rest: WorkflowRest,
+        _ rest: IdleSteps,
         _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
     ) {
         // The pages of an absent shard may still send parts.

@@ -92,7 +92,7 @@ final class PageCommit: @unchecked Sendable {
         case .filtered: end = .filtered
         case .dead(let kind):
             end = .dead
-            try DeadLetterWriter(frontier).addLetter(
+            try DeadLetterWriter(frontier).addDeadLetter(
                 candidate, kind, record, tries: tries, &batch)
         }
         if isRetryable {

@@ -21,11 +21,11 @@ extension CrawlLane {
     }
 
     /// The hosts that match a query. Complexity: O(hosts), or O(1) for a name.
-    func hosts(_ query: HostQuery) -> [HostLook] {
+    func hosts(_ query: HostQuery) -> [HostSnapshot] {
         if let name = query.name {
             return frontier.hosts.indicesByName[name[...]].map { [look(at: $0)] } ?? []
         }
-        var looks: [HostLook] = []
+        var looks: [HostSnapshot] = []
         for index in frontier.hosts.indicesByName.values {
             looks.append(look(at: index))
             // Trimming as it goes bounds the memory, however many hosts there are.
@@ -34,7 +34,7 @@ extension CrawlLane {
         return query.rank.first(query.limit, of: looks)
     }
 
-    private func look(at index: Int) -> HostLook {
+    private func look(at index: Int) -> HostSnapshot {
         let now = LoopInstant.now()
         var look = frontier.hosts.look(at: index, now)
         look.hasMore = commitPath.hasStoredURLs(host: look.host)

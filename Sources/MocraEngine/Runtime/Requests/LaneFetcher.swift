@@ -37,7 +37,7 @@ final class LaneFetcher {
     ///   - module: Nil for a robots.txt.
     ///   - seat: Nil for the run's own.
     func fetch(
-        _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsSeat? = nil,
+        _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsHandle? = nil,
         saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
     ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
@@ -57,7 +57,7 @@ final class LaneFetcher {
 
     @inline(never)
     private func waitAndFetch(
-        _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsSeat?,
+        _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsHandle?,
         saver: BodySaver?, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
     ) async throws(FetchError) -> Download {
         var request = request

@@ -188,7 +188,7 @@ struct RobotsFetcher: Sendable {
 
     /// It takes turns at the host as another run would, which keeps the host's delay.
     func fetchForOtherShard(_ url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) -> Download {
-        let seat = context.politeness.sharedHosts.map { SharedHostsSeat($0.hosts) }
+        let seat = context.politeness.sharedHosts.map { SharedHostsHandle($0.hosts) }
         let download = try await lane.fetcher.fetch(
             lane.pipeline.sending(fetchRequest(url, on: lane)), of: nil, seat: seat, requested: nil, on: lane)
         if let waitMs = RetryAfter.waitMs(status: download.status, download.header("retry-after")) {

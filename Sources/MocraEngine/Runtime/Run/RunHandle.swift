@@ -29,9 +29,9 @@ struct RunHandle: Sendable {
         } ?? []
     }
 
-    func hosts(_ query: HostQuery) async -> [HostLook] {
+    func hosts(_ query: HostQuery) async -> [HostSnapshot] {
         await context.laneWatch.unlessStuck {
-            var all: [HostLook] = []
+            var all: [HostSnapshot] = []
             for lane in lanes { all += await lane.hosts(query) }
             return query.rank.first(query.limit, of: all)
         } ?? []
@@ -73,7 +73,7 @@ struct RunHandle: Sendable {
         return try await durable.retryFailed() + (try await requeue(letters)?.done.count ?? 0)
     }
 
-    func removeLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
+    func removeDeadLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
         guard let durable = context.durable else { return nil }
         return try await durable.frontier.letters.remove(ids, by: durable.writer)
     }

@@ -7,7 +7,7 @@ final class RunPoliteness: Sendable {
     /// How each module treats a page's own robots directives.
     let pageRobots: [PageRobotsPolicy]
     /// Limits the fetches per IP address.
-    let addressPlaces: AddressPlaces
+    let addressPlaces: AddressLimiters
     /// What the run's fetches ask of `addressLimiter`.
     let addressLimits: AddressLimitMachine.Limits
     /// Limits them across the runs of the process. Nil without a shared runtime.
@@ -21,7 +21,7 @@ final class RunPoliteness: Sendable {
     /// Nil if delays do not adapt.
     let rateGroups: RateGroups?
     /// Nil if no other run of the process may crawl the same hosts.
-    let sharedHosts: SharedHostsSeat?
+    let sharedHosts: SharedHostsHandle?
     /// `RunOptions.sharedDelayMs`.
     let sharedDelayMs: Int?
     /// Since when no host has had a request, if an earlier process had the run.
@@ -45,7 +45,7 @@ final class RunPoliteness: Sendable {
         addressLimits = AddressLimitMachine.Limits(
             concurrency: max(politeness.perAddressConcurrency, politeness.perHostConcurrency),
             delayMs: politeness.perAddressDelayMs, hostConcurrency: politeness.perHostConcurrency)
-        addressPlaces = AddressPlaces(
+        addressPlaces = AddressLimiters(
             fetchesMax: addressLimits.concurrency, delayMs: addressLimits.delayMs, restartedAt: restartedAt)
         addressLimiter = options.runtime?.addresses
         self.robotsCache = robotsCache
@@ -60,7 +60,7 @@ final class RunPoliteness: Sendable {
                 pagesMax: frontier.maxPagesPerDomain, weights: weights, isStored: state != nil,
                 isResumed: restartedAt != nil) : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
-        sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
+        sharedHosts = options.sharedHosts.map(SharedHostsHandle.init)
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt
         hasModuleRates = modules.contains { $0.pace != nil }

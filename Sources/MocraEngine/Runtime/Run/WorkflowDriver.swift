@@ -8,7 +8,7 @@ struct WorkflowDriver: Sendable {
     let context: RunContext
 
     /// The joins and steps that start when nothing else is left.
-    var rest: WorkflowRest { WorkflowRest(context.modules) { context.steps.number(module: $0, node: $1) } }
+    var rest: IdleSteps { IdleSteps(context.modules) { context.steps.number(module: $0, node: $1) } }
 
     /// Counts inputs as outstanding, and sends them to their lanes.
     func begin(_ tasks: [(StoredStepInput, StoredStepInput.Place?)]) {

@@ -35,7 +35,7 @@ struct CacheRoutes: RouteGroup {
                 answers: (200, .object([.init("value", .string)])),
                 handle: cacheHandler { cache, key, _ in
                     guard let value = try await cache.string(key) else {
-                        throw APIFault(404, "no_key", "the cache has no such key")
+                        throw APIError(404, "no_key", "the cache has no such key")
                     }
                     return try .json(["value": value])
                 }),
@@ -93,8 +93,8 @@ struct CacheRoutes: RouteGroup {
 
     /// Passes the key to `handle`, and turns the cache's errors into responses.
     private func cacheHandler(
-        _ handle: @escaping @Sendable (SharedCache, String, APIBody?) async throws -> APIAnswer
-    ) -> @Sendable (APICall) async throws -> APIAnswer {
+        _ handle: @escaping @Sendable (SharedCache, String, APIBody?) async throws -> APIResponse
+    ) -> @Sendable (APICall) async throws -> APIResponse {
         { call in
             let cache = manager.sharedCache.scoped(
                 to: try node.account(call.query["account"], for: call.caller),
@@ -111,19 +111,19 @@ struct CacheRoutes: RouteGroup {
                     case .notAnInteger, .overflow, .coding: (409, "cache_value")
                     case .unavailable: (503, "unavailable")
                     }
-                throw APIFault(status, code, error.description, retryAfterS: status == 503 ? 1 : nil)
+                throw APIError(status, code, error.description, retryAfterS: status == 503 ? 1 : nil)
             }
         }
     }
 
-    private static func cacheValue(_ body: APIBody?) throws(APIFault) -> String {
+    private static func cacheValue(_ body: APIBody?) throws(APIError) -> String {
         guard let value = try body?.text("value", max: SharedCache.valueBytesMax) else {
-            throw APIFault(400, "field", "value: missing, accepted: a string")
+            throw APIError(400, "field", "value: missing, accepted: a string")
         }
         return value
     }
 
-    private static func lifetime(_ body: APIBody?) throws(APIFault) -> SharedCache.Lifetime {
+    private static func lifetime(_ body: APIBody?) throws(APIError) -> SharedCache.Lifetime {
         guard let seconds = try body?.number("ttl_secs", ttlRange) else { return .standard }
         return seconds == 0 ? .never : .after(.seconds(seconds))
     }

@@ -105,28 +105,29 @@ struct ClusterRoutes: RouteGroup {
         ]
     }
 
-    private static func address(_ call: APICall) throws(APIFault) -> String {
+    private static func address(_ call: APICall) throws(APIError) -> String {
         guard let address = try call.body?.text("address") else {
-            throw APIFault(
+            throw APIError(
                 400, "field", "address is required", hint: "the node's raft.advertise, as HOST:PORT")
         }
         return address
     }
 
-    private static func member(_ text: String, of cluster: ClusterMember) throws(APIFault) -> MemberID {
+    private static func member(_ text: String, of cluster: ClusterMember) throws(APIError) -> MemberID {
         let members = cluster.raft.status.members
         guard
             let member = members.first(where: { $0.name == text })
                 ?? members.first(where: { "\($0.id)" == text })
         else {
-            throw APIFault(
+            throw APIError(
                 404, "no_member", "unknown member \(text.prefix(100).debugDescription)",
                 hint: "members: \(members.map(\.name).sorted().joined(separator: ", "))")
         }
         return member.id
     }
 
-    @Sendable private static func ping(_ cluster: ClusterMember, _ call: APICall) async throws -> APIAnswer {
+    @Sendable private static func ping(_ cluster: ClusterMember, _ call: APICall) async throws -> APIResponse
+    {
         var pings: [Ping] = []
         for member in cluster.raft.status.members.sorted(by: { $0.name < $1.name }) {
             let start = LoopInstant.now()
@@ -147,7 +148,7 @@ extension RouteGroup {
     func clusterRoute(
         _ method: HTTPRequest.Method, _ pattern: String, _ text: String, body: APISchema? = nil,
         answers: APISchema = .done,
-        handle: @escaping @Sendable (ClusterMember, APICall) async throws -> APIAnswer
+        handle: @escaping @Sendable (ClusterMember, APICall) async throws -> APIResponse
     ) -> APIRoute {
         APIRoute(
             method: method, pattern: pattern, access: method == .get ? .read : .write, scope: .node,
@@ -159,14 +160,14 @@ extension RouteGroup {
             ], answers: (200, answers),
             handle: { call in
                 guard let cluster else {
-                    throw APIFault(
+                    throw APIError(
                         409, "not_configured", "this node is not part of a cluster",
                         hint: "add [raft] to its configuration")
                 }
                 do {
                     return try await handle(cluster, call)
                 } catch ClusterError.configuration(let reason) {
-                    throw APIFault(409, "refused", reason)
+                    throw APIError(409, "refused", reason)
                 }
             })
     }

@@ -48,7 +48,7 @@ struct ControlRoutes: RouteGroup {
                 answers: (200, Self.gates),
                 handle: { call in
                     guard let run = try call.body?.text("run") else {
-                        throw APIFault(400, "field", "run is required", hint: "DELETE resets all runs")
+                        throw APIError(400, "field", "run is required", hint: "DELETE resets all runs")
                     }
                     return try await fallbackGates(call, resets: true, run: run)
                 }),
@@ -84,17 +84,17 @@ struct ControlRoutes: RouteGroup {
                 ])))
     ])
 
-    private func overrule(_ call: APICall) async throws -> APIAnswer {
+    private func overrule(_ call: APICall) async throws -> APIResponse {
         let name = call.place["component"] ?? ""
         let known = ["disk"] + manager.setup.modules.map { "module:" + $0.name }
         guard known.contains(name) else {
-            throw APIFault(
+            throw APIError(
                 404, "no_component", "unknown check \(name.prefix(200).debugDescription)",
                 hint: "accepted: \(known.joined(separator: ", "))")
         }
         let state = try call.body?.text("state") ?? ""
         guard ["ready", "not_ready", "auto"].contains(state) else {
-            throw APIFault(400, "state", "state: accepted: ready, not_ready, auto")
+            throw APIError(400, "state", "state: accepted: ready, not_ready, auto")
         }
         let seconds = try call.body?.number("ttl_secs", 1...31_536_000)
         let reason = try call.body?.text("reason") ?? ""
@@ -115,7 +115,7 @@ struct ControlRoutes: RouteGroup {
     private static let gates: APISchema = .object([.init("runs", .map(.map(.integer(nil))))])
 
     private func fallbackGates(_ call: APICall, resets: Bool, run only: String? = nil) async throws
-        -> APIAnswer
+        -> APIResponse
     {
         let module = call.place["module"] ?? ""
         guard manager.setup.modules.contains(where: { $0.name == module }) else {
@@ -157,21 +157,21 @@ struct ControlRoutes: RouteGroup {
         return try .json(["runs": runs])
     }
 
-    private func reload(_ call: APICall) async throws -> APIAnswer {
+    private func reload(_ call: APICall) async throws -> APIResponse {
         do {
             let result = try await node.reload()
             return try .json(["applied": result.applied, "needs_restart": result.needsRestart])
         } catch let error as FileFaults {
-            throw APIFault(409, "configuration", error.description)
+            throw APIError(409, "configuration", error.description)
         } catch let error as NodeError {
-            throw APIFault(409, "configuration", error.description)
+            throw APIError(409, "configuration", error.description)
         }
     }
 
-    private func setPaused(_ call: APICall, _ isPaused: Bool) async throws -> APIAnswer {
+    private func setPaused(_ call: APICall, _ isPaused: Bool) async throws -> APIResponse {
         let text = try call.body?.text("scope") ?? ""
         guard let scope = PauseScope(text) else {
-            throw APIFault(
+            throw APIError(
                 400, "scope", "scope: accepted: node, namespace, or module:NAME",
                 hint: "{\"scope\": \"node\"}")
         }

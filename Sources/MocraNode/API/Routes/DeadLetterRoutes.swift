@@ -149,35 +149,35 @@ struct DeadLetterRoutes: RouteGroup {
 
     private static let noBroker = (503, "A task's dead letter is affected, and the broker is unavailable.")
 
-    private static let noLetter = APIFault(
+    private static let noLetter = APIError(
         404, "no_letter", "dead letter not found", hint: "list dead letters with GET /dlq/messages")
 
     private func letters(_ call: APICall) -> NodeDeadLetters {
         NodeDeadLetters(manager: manager, shards: shards, accounts: call.caller.accounts)
     }
 
-    private func kind(_ text: String?) throws(APIFault) -> String? {
+    private func kind(_ text: String?) throws(APIError) -> String? {
         guard let text else { return nil }
         guard ErrorKind(rawValue: text) != nil else {
             let known = ErrorKind.allCases.map(\.rawValue)
             let nearest = EditDistance.nearest(to: text, among: known)
-            throw APIFault(
+            throw APIError(
                 400, "kind", "kind: found \(text.prefix(60).debugDescription)",
                 hint: nearest.map { "did you mean \($0)?" } ?? "accepted: \(known.joined(separator: ", "))")
         }
         return text
     }
 
-    private func messages(_ call: APICall) async throws -> APIAnswer {
+    private func messages(_ call: APICall) async throws -> APIResponse {
         let limit = try call.limit()
         var filter = DeadLetter.Filter()
         filter.kind = try kind(call.query["kind"])
         filter.module = call.query["module"]
         filter.host = call.query["host"]?.lowercased()
-        func time(_ name: String) throws(APIFault) -> UInt64? {
+        func time(_ name: String) throws(APIError) -> UInt64? {
             guard let text = call.query[name] else { return nil }
             guard let ms = UInt64(text), ms <= Self.timeMax else {
-                throw APIFault(400, name, "\(name): accepted: milliseconds since 1970")
+                throw APIError(400, name, "\(name): accepted: milliseconds since 1970")
             }
             return ms
         }
@@ -212,11 +212,11 @@ struct DeadLetterRoutes: RouteGroup {
         do {
             return try await body()
         } catch let error as BrokerError {
-            throw APIFault(503, "broker", "\(error)", hint: "see GET /health", retryAfterS: 10)
+            throw APIError(503, "broker", "\(error)", hint: "see GET /health", retryAfterS: 10)
         }
     }
 
-    private func message(_ call: APICall) async throws -> APIAnswer {
+    private func message(_ call: APICall) async throws -> APIResponse {
         guard let id = UUIDv7(call.place["id"] ?? "") else { throw Self.noLetter }
         var letter = try await letters(call).find(id)?.letter
         if letter == nil, let shared = await taskLetters(call), await shared.has(id, of: call.caller.accounts)
@@ -224,10 +224,10 @@ struct DeadLetterRoutes: RouteGroup {
             letter = try await withBroker { try await shared.letter(id) }
         }
         guard let letter else { throw Self.noLetter }
-        return APIAnswer(content: .bytes(letter.record(.json)))
+        return APIResponse(content: .bytes(letter.record(.json)))
     }
 
-    private func counts(_ call: APICall) async throws -> APIAnswer {
+    private func counts(_ call: APICall) async throws -> APIResponse {
         var counts = try await letters(call).counts()
         for letter in await taskLetters(call)?.list(.init(), run: nil, of: call.caller.accounts) ?? [] {
             counts[letter.kind, default: 0] += 1
@@ -235,8 +235,8 @@ struct DeadLetterRoutes: RouteGroup {
         return try .json(["kinds": counts])
     }
 
-    private func one(_ call: APICall, requeues: Bool) async throws -> APIAnswer {
-        let gone = APIFault(
+    private func one(_ call: APICall, requeues: Bool) async throws -> APIResponse {
+        let gone = APIError(
             409, "gone", "the dead letter is unknown, or was already requeued or deleted",
             hint: "list dead letters with GET /dlq/messages")
         guard let id = UUIDv7(call.place["id"] ?? "") else { throw gone }
@@ -291,7 +291,7 @@ struct DeadLetterRoutes: RouteGroup {
         }
     }
 
-    private func requeueAll(_ call: APICall) async throws -> APIAnswer {
+    private func requeueAll(_ call: APICall) async throws -> APIResponse {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         var filter = DeadLetter.Filter()
         filter.kind = try kind(try body.text("kind"))

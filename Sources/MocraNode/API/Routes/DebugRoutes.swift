@@ -22,7 +22,7 @@ struct DebugRoutes: RouteGroup {
         var storedAt: String
         var freshUntil: String
 
-        init(_ answer: KeptAnswer) {
+        init(_ answer: CachedResponse) {
             status = answer.status
             headers = answer.headers.map { [$0.name, $0.value] }
             bytes = answer.body.count
@@ -31,13 +31,13 @@ struct DebugRoutes: RouteGroup {
         }
     }
 
-    private func keptPage(_ call: APICall) async throws -> APIAnswer {
+    private func keptPage(_ call: APICall) async throws -> APIResponse {
         guard let url = try? WebURL(call.place["key"] ?? "") else {
-            throw APIFault(404, "no_url", "the last path segment must be a URL, with / encoded as %2F")
+            throw APIError(404, "no_url", "the last path segment must be a URL, with / encoded as %2F")
         }
         let account = try call.caller.accounts.resolve(call.query["account"]) ?? ""
         guard let answer = await manager.cache.answer(of: url, account: account) else {
-            throw APIFault(
+            throw APIError(
                 404, "no_answer", "no cached response for \(url)",
                 hint: "only modules with response_cache cache their responses")
         }

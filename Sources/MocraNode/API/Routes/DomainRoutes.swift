@@ -57,11 +57,11 @@ struct DomainRoutes: RouteGroup {
         ]
     }
 
-    private func domains(_ call: APICall) async throws -> APIAnswer {
+    private func domains(_ call: APICall) async throws -> APIResponse {
         let limit = try call.limit()
         guard let order = DomainOrder(rawValue: call.query["sort"] ?? "pages") else {
             let known = DomainOrder.allCases.map(\.rawValue).joined(separator: ", ")
-            throw APIFault(400, "sort", "sort: accepted: \(known)")
+            throw APIError(400, "sort", "sort: accepted: \(known)")
         }
         let found = try await read(call) { try $0.domains.top(limit, by: order) }
         // Every node of a sharded run has the same overrides, which may name other accounts' hosts.
@@ -73,18 +73,18 @@ struct DomainRoutes: RouteGroup {
                     ? nil : manager.orders.all.mapValues(FrontierRoutes.ShownOrder.init)))
     }
 
-    private func queue(_ call: APICall) async throws -> APIAnswer {
+    private func queue(_ call: APICall) async throws -> APIResponse {
         var query = QueueQuery()
         guard let isDeferred = Bool(call.query["deferred"] ?? "false") else {
-            throw APIFault(400, "deferred", "deferred: accepted: true or false")
+            throw APIError(400, "deferred", "deferred: accepted: true or false")
         }
         (query.limit, query.isDeferred) = (try call.limit(), isDeferred)
         if let text = call.query["domain"] {
             query.domain = HostOrder.name("*." + text).map { String($0.dropFirst(2)) }
-            guard query.domain != nil else { throw APIFault(404, "no_host", "domain: not a valid host name") }
+            guard query.domain != nil else { throw APIError(404, "no_host", "domain: not a valid host name") }
         }
         if let cursor = call.query["cursor"], !query.resume(after: cursor) {
-            throw APIFault(404, "cursor", "cursor: accepted: the `next` value of the previous page")
+            throw APIError(404, "cursor", "cursor: accepted: the `next` value of the previous page")
         }
         let found = try await read(call) { [query] in try $0.queue.urls(query) }
         let page = Array(found.sorted { $0.position < $1.position }.prefix(query.limit))
@@ -107,7 +107,7 @@ struct DomainRoutes: RouteGroup {
     }
 
     /// Sorts and trims the concatenated responses of a cluster's nodes.
-    static func trim(_ merged: inout [String: APIValue], for call: APICall) throws(APIFault) {
+    static func trim(_ merged: inout [String: APIValue], for call: APICall) throws(APIError) {
         if case .array(let urls)? = merged["urls"] {
             let limit = try call.limit()
             let page = urls.sorted { $0["position"]?.string ?? "" < $1["position"]?.string ?? "" }.prefix(

@@ -30,7 +30,7 @@ struct FrontierRoutes: RouteGroup {
             self.order = order.map(ShownOrder.init)
         }
 
-        mutating func add(_ look: HostLook, run: String) {
+        mutating func add(_ look: HostSnapshot, run: String) {
             runs.append(run)
             queued += look.queued
             hasMore = hasMore || look.hasMore
@@ -138,10 +138,10 @@ struct FrontierRoutes: RouteGroup {
     }
 
     /// The host in the path, normalized as in a URL: lowercase and IDNA-encoded.
-    private func hostName(_ call: APICall) throws(APIFault) -> String {
+    private func hostName(_ call: APICall) throws(APIError) -> String {
         let text = call.place["host"] ?? ""
         guard let name = HostOrder.name(text) else {
-            throw APIFault(404, "no_host", "\(text.prefix(200).debugDescription) is not a valid host name")
+            throw APIError(404, "no_host", "\(text.prefix(200).debugDescription) is not a valid host name")
         }
         return name
     }
@@ -177,20 +177,20 @@ struct FrontierRoutes: RouteGroup {
         return Array(hosts.sorted { (rank($0), $1.host) > (rank($1), $0.host) }.prefix(query.limit))
     }
 
-    static func hostQuery(_ call: APICall) throws(APIFault) -> HostQuery {
+    static func hostQuery(_ call: APICall) throws(APIError) -> HostQuery {
         var query = HostQuery()
         query.limit = try call.limit()
         if let text = call.query["sort"] {
             guard let rank = HostRank(rawValue: text) else {
                 let known = HostRank.allCases.map(\.rawValue).joined(separator: ", ")
-                throw APIFault(400, "sort", "sort: accepted: \(known)")
+                throw APIError(400, "sort", "sort: accepted: \(known)")
             }
             query.rank = rank
         }
         return query
     }
 
-    private func hosts(_ call: APICall) async throws -> APIAnswer {
+    private func hosts(_ call: APICall) async throws -> APIResponse {
         let query = try Self.hostQuery(call)
         let accounts = call.caller.accounts
         return try await node.answers.answer("frontier \(query.rank) \(query.limit) \(accounts.names ?? [])")
@@ -203,27 +203,27 @@ struct FrontierRoutes: RouteGroup {
         var query = HostQuery()
         query.name = try hostName(call)
         guard let host = await shown(query, to: call.caller.accounts).first else {
-            throw APIFault(
+            throw APIError(
                 404, "no_host", "no active run has discovered \(query.name ?? "")",
                 hint: "list hosts with GET /frontier")
         }
         return host
     }
 
-    private func change(_ call: APICall) async throws -> APIAnswer {
+    private func change(_ call: APICall) async throws -> APIResponse {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         let name = try hostName(call)
         var order = try body.flag("reset") == true ? HostOrder() : manager.orders.all[name] ?? HostOrder()
         for text in try body.texts("unset") {
             guard let field = HostOrder.Field(rawValue: text) else {
                 let known = HostOrder.Field.allCases.map(\.rawValue).joined(separator: ", ")
-                throw APIFault(400, "unset", "unset: accepted: \(known)")
+                throw APIError(400, "unset", "unset: accepted: \(known)")
             }
             order.unset(field)
         }
         if let pages = try body.number("max_pages", 0...Self.pagesMax) {
             if case let domain = HostOrder.budgetName(for: name), domain != name {
-                throw APIFault(409, "state", "only a registrable domain has a budget", hint: "use \(domain)")
+                throw APIError(409, "state", "only a registrable domain has a budget", hint: "use \(domain)")
             }
             order.maxPages = pages
         }
@@ -235,18 +235,18 @@ struct FrontierRoutes: RouteGroup {
         return try await take(order, for: name)
     }
 
-    private func drop(_ call: APICall) async throws -> APIAnswer {
+    private func drop(_ call: APICall) async throws -> APIResponse {
         let name = try hostName(call)
         let reason = call.query["reason"] ?? ""
         guard reason.unicodeScalars.count <= APIBody.textMax else {
-            throw APIFault(400, "reason", "reason: accepted: at most \(APIBody.textMax) characters")
+            throw APIError(400, "reason", "reason: accepted: at most \(APIBody.textMax) characters")
         }
         var order = manager.orders.all[name] ?? HostOrder()
         order.droppedFor = reason.isEmpty ? "no reason was given" : reason
         return try await take(order, for: name)
     }
 
-    private func take(_ order: HostOrder, for name: String) async throws -> APIAnswer {
+    private func take(_ order: HostOrder, for name: String) async throws -> APIResponse {
         if let shards {
             try await shards.setOverride(order, for: name)
         } else {
@@ -268,14 +268,14 @@ struct FrontierRoutes: RouteGroup {
         var refused: [Refusal]
     }
 
-    private func add(_ call: APICall) async throws -> APIAnswer {
+    private func add(_ call: APICall) async throws -> APIResponse {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         guard let run = try body.text("run") else {
-            throw APIFault(
+            throw APIError(
                 400, "field", "run is required", hint: "list active runs with GET /runs?state=running")
         }
         let texts = try body.texts("urls")
-        guard !texts.isEmpty else { throw APIFault(400, "urls", "urls: at least one URL is required") }
+        guard !texts.isEmpty else { throw APIError(400, "urls", "urls: at least one URL is required") }
         let urls = texts.compactMap { try? WebURL($0) }.filter { $0.scheme == "http" || $0.scheme == "https" }
         let others = texts.filter { text in
             (try? WebURL(text)).map { $0.scheme != "http" && $0.scheme != "https" } ?? true
@@ -292,7 +292,7 @@ struct FrontierRoutes: RouteGroup {
             result = try await manager.engine(of: run)?.add(request)
         }
         guard let added = result else {
-            throw APIFault(
+            throw APIError(
                 409, "state", "run \(run) is not active, or has no such module or step",
                 hint: "list active runs with GET /runs?state=running")
         }

@@ -28,7 +28,7 @@ struct HealthRoutes: RouteGroup {
             APIRoute(
                 method: .get, pattern: "/live", access: .everybody, scope: .shared, text: "Liveness probe.",
                 answers: (200, .object([.init("status", .choice(["alive"]))])), isProbe: true,
-                handle: { _ in APIAnswer(content: .bytes(Array("{\"status\":\"alive\"}".utf8))) }),
+                handle: { _ in APIResponse(content: .bytes(Array("{\"status\":\"alive\"}".utf8))) }),
             APIRoute(
                 method: .get, pattern: "/health", access: .everybody, scope: .shared,
                 text: "Get component health.",

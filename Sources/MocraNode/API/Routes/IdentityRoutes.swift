@@ -17,20 +17,21 @@ struct IdentityRoutes: RouteGroup {
     }
 
     /// It is signed for the identity's own authority, so no caller can get a proof for another.
-    private func directory() throws(APIFault) -> APIAnswer {
+    private func directory() throws(APIError) -> APIResponse {
         let signer: RequestSigner?
         do throws(IdentityError) {
             signer = try RequestSigner.open(manager.setup.configuration.identity)
         } catch {
             // The caller needs no key, and must not learn the path.
-            throw APIFault(
+            throw APIError(
                 503, "unavailable", "the identity file is unusable", hint: "run mocra config check")
         }
         guard let identity = signer?.identity else {
-            throw APIFault(404, "no_identity", "the node has no identity", hint: "set identity.file")
+            throw APIError(404, "no_identity", "the node has no identity", hint: "set identity.file")
         }
         let now = WallClockInstant.now().milliseconds / 1_000
-        var answer = APIAnswer(type: BotIdentity.directoryType, content: .bytes(identity.directory(at: now)))
+        var answer = APIResponse(
+            type: BotIdentity.directoryType, content: .bytes(identity.directory(at: now)))
         answer.headers[.cacheControl] = "max-age=3600"
         for field in identity.directoryHeaders(at: now) {
             if let name = HTTPField.Name(field.name) { answer.headers[name] = field.value }

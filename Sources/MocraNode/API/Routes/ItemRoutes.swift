@@ -20,7 +20,7 @@ struct ItemRoutes: RouteGroup {
         ]
     }
 
-    private func latest(_ call: APICall) async throws -> APIAnswer {
+    private func latest(_ call: APICall) async throws -> APIResponse {
         let (id, limit) = (try call.runID(), try call.limit())
         guard await node.runIndex.account(of: id) != nil else { throw NodeError.noRun(id) }
         let path = manager.files.directory(of: id) + "/items.jsonl"

@@ -52,12 +52,12 @@ struct MetricsRoutes: RouteGroup {
             handle: recentHistory)
     }
 
-    private func recentHistory(_ call: APICall) async throws -> APIAnswer {
+    private func recentHistory(_ call: APICall) async throws -> APIResponse {
         try requireMetrics()
         let name = call.query["range"] ?? MetricsHistory.Range.fiveMinutes.rawValue
         guard let range = MetricsHistory.Range(rawValue: name) else {
             let accepted = Self.rangeNames.joined(separator: ", ")
-            throw APIFault(
+            throw APIError(
                 400, "range", "range: found \(name.prefix(60).debugDescription), accepted: \(accepted)")
         }
         return try await node.answers.answer("history \(name)") {
@@ -65,9 +65,9 @@ struct MetricsRoutes: RouteGroup {
         }
     }
 
-    func requireMetrics() throws(APIFault) {
+    func requireMetrics() throws(APIError) {
         guard manager.setup.configuration.telemetry.metricsEnabled else {
-            throw APIFault(404, "metrics", "telemetry.metrics_enabled is false")
+            throw APIError(404, "metrics", "telemetry.metrics_enabled is false")
         }
     }
 

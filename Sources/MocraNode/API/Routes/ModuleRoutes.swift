@@ -67,7 +67,7 @@ struct ModuleRoutes: RouteGroup {
         }
     }
 
-    private func modules(_ call: APICall) async throws -> APIAnswer {
+    private func modules(_ call: APICall) async throws -> APIResponse {
         let (table, schedules) = (await manager.table, shownSchedules)
         let accounts = call.caller.accounts
         let own = accounts.isBound ? await node.runIndex.unfinishedRuns(in: accounts) : nil
@@ -89,13 +89,13 @@ struct ModuleRoutes: RouteGroup {
         return try .json(["modules": modules])
     }
 
-    private func fire(_ call: APICall) async throws -> APIAnswer {
+    private func fire(_ call: APICall) async throws -> APIResponse {
         let id = call.place["id"] ?? ""
         guard shownSchedules.contains(where: { $0.id == id }) else {
-            throw APIFault(404, "no_schedule", "unknown schedule \(id.debugDescription)")
+            throw APIError(404, "no_schedule", "unknown schedule \(id.debugDescription)")
         }
         guard try await cluster?.schedules.fireNow(id) ?? node.schedules?.fire(id) ?? false else {
-            throw APIFault(409, "running", "the previous run is still active")
+            throw APIError(409, "running", "the previous run is still active")
         }
         return .done
     }

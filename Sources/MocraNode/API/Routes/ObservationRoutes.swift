@@ -198,7 +198,7 @@ struct ObservationRoutes: RouteGroup {
     }
 
     /// A bound key gets only the lines about its accounts' runs.
-    private func logLines(_ call: APICall) async throws -> APIAnswer {
+    private func logLines(_ call: APICall) async throws -> APIResponse {
         let limit = try call.limit()
         guard call.caller.accounts.isBound else { return try .json(["lines": node.log.last(limit)]) }
         let all = node.log.last(.max)
@@ -296,10 +296,10 @@ struct ObservationRoutes: RouteGroup {
     }
 
     /// Streams server-sent events until the client disconnects or the node stops.
-    private func events(of accounts: AccountScope) throws(APIFault) -> APIAnswer {
+    private func events(of accounts: AccountScope) throws(APIError) -> APIResponse {
         let bus = manager.setup.configuration.eventBus
         guard health.meter.beginStream(max: bus.concurrency) else {
-            throw APIFault(
+            throw APIError(
                 429, "busy", "\(bus.concurrency) event streams are already open (event_bus.concurrency)",
                 retryAfterS: 10)
         }
@@ -328,7 +328,7 @@ struct ObservationRoutes: RouteGroup {
             health.meter.endStream()
         }
         continuation.onTermination = { _ in task.cancel() }
-        return APIAnswer(type: "text/event-stream", content: .stream(stream))
+        return APIResponse(type: "text/event-stream", content: .stream(stream))
     }
 
     /// Source: the HTML standard, §9.2.6.

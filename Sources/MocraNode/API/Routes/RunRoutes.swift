@@ -155,7 +155,7 @@ struct RunRoutes: RouteGroup {
 
     // MARK: Handlers
 
-    private func dispatch(_ call: APICall) async throws -> APIAnswer {
+    private func dispatch(_ call: APICall) async throws -> APIResponse {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         var order = try RunOrder(body)
         order.account = try node.account(try body.text("account"), for: call.caller)
@@ -166,38 +166,38 @@ struct RunRoutes: RouteGroup {
         // A repeated request returns its existing run, even if the node is not ready.
         if let known = await node.gate.knownRun(order) { return try .json(["run_id": known.id], status: 202) }
         if let reason = await health.refusal(of: order.modules) {
-            throw APIFault(
+            throw APIError(
                 503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
         let record = try await node.gate.dispatch(order)
         return try .json(["run_id": record.id], status: 202)
     }
 
-    static func isForced(_ call: APICall) throws(APIFault) -> Bool {
+    static func isForced(_ call: APICall) throws(APIError) -> Bool {
         guard let isForced = Bool(call.query["force"] ?? "false") else {
-            throw APIFault(400, "force", "force: accepted: true or false")
+            throw APIError(400, "force", "force: accepted: true or false")
         }
         return isForced
     }
 
-    static func stateFilter(_ call: APICall) throws(APIFault) -> RunRecord.State? {
-        try call.query["state"].map { text throws(APIFault) in
+    static func stateFilter(_ call: APICall) throws(APIError) -> RunRecord.State? {
+        try call.query["state"].map { text throws(APIError) in
             guard let state = RunRecord.State(rawValue: text) else {
                 let known = RunRecord.State.allCases.map(\.rawValue).joined(separator: ", ")
-                throw APIFault(400, "state", "state: accepted: \(known)")
+                throw APIError(400, "state", "state: accepted: \(known)")
             }
             return state
         }
     }
 
     /// Errors: 403 for an account that is not the key's.
-    static func accountFilter(_ call: APICall) throws(APIFault) -> AccountScope {
+    static func accountFilter(_ call: APICall) throws(APIError) -> AccountScope {
         guard let requested = call.query["account"], let name = try call.caller.accounts.resolve(requested)
         else { return call.caller.accounts }
         return AccountScope(names: [name])
     }
 
-    func runs(_ call: APICall) async throws -> APIAnswer {
+    func runs(_ call: APICall) async throws -> APIResponse {
         let limit = try call.limit()
         let state = try Self.stateFilter(call)
         let before = try call.cursor()?.description
@@ -209,12 +209,12 @@ struct RunRoutes: RouteGroup {
         return try .json(RunPage(runs: page, next: found.count > limit ? page.last?.record.id : nil))
     }
 
-    private func fetches(_ call: APICall) async throws -> APIAnswer {
+    private func fetches(_ call: APICall) async throws -> APIResponse {
         let limit = try call.limit()
         let id = call.place["id"] ?? ""
         let failed = call.query["failed"] ?? "false"
         guard failed == "true" || failed == "false" else {
-            throw APIFault(400, "failed", "failed: accepted: true or false")
+            throw APIError(400, "failed", "failed: accepted: true or false")
         }
         let host = call.query["host"]?.lowercased()
         @Sendable func latest(in run: StoredRun) throws -> [LogRow] {
@@ -236,16 +236,16 @@ struct RunRoutes: RouteGroup {
         writer.beginObject()
         writer.field("fetches", rows)
         writer.endObject()
-        return APIAnswer(content: .bytes(writer.bytes))
+        return APIResponse(content: .bytes(writer.bytes))
     }
 
     /// Each searched run opens a store. Older runs must be named in the query.
     private static let runsSearchedMax = 20
 
-    private func why(_ call: APICall) async throws -> APIAnswer {
+    private func why(_ call: APICall) async throws -> APIResponse {
         let text = call.query["url"] ?? ""
         guard let url = try? WebURL(text) else {
-            throw APIFault(
+            throw APIError(
                 404, "unknown_url", "\(text.prefix(200).debugDescription) is not a valid URL")
         }
         let shard = await shards?.shard(of: url)
@@ -272,7 +272,7 @@ struct RunRoutes: RouteGroup {
             }
             if histories?.isEmpty == false { runs[id] = histories }
         }
-        guard !runs.isEmpty else { throw APIFault(404, "unknown_url", "no run has found \(url.href)") }
+        guard !runs.isEmpty else { throw APIError(404, "unknown_url", "no run has found \(url.href)") }
         if let shards { runs = await ShardPeers(client: shards.context.client).followReferrers(runs) }
         var writer = JSONWriter()
         writer.beginObject()
@@ -287,7 +287,7 @@ struct RunRoutes: RouteGroup {
         }
         writer.endArray()
         writer.endObject()
-        return APIAnswer(content: .bytes(writer.bytes))
+        return APIResponse(content: .bytes(writer.bytes))
     }
 
 }

@@ -105,11 +105,11 @@ struct SettingsRoutes: RouteGroup {
         ]
     }
 
-    private static func noEntry(_ kind: NodeSettings.Kind) -> APIFault {
-        APIFault(404, "no_entry", "entry not found", hint: "list entries with GET /config/\(kind.rawValue)")
+    private static func noEntry(_ kind: NodeSettings.Kind) -> APIError {
+        APIError(404, "no_entry", "entry not found", hint: "list entries with GET /config/\(kind.rawValue)")
     }
 
-    private static func versioned(_ answer: APIAnswer, _ version: Int) -> APIAnswer {
+    private static func versioned(_ answer: APIResponse, _ version: Int) -> APIResponse {
         var answer = answer
         answer.headers[.eTag] = "\"\(version)\""
         return answer
@@ -126,12 +126,12 @@ struct SettingsRoutes: RouteGroup {
         return all.sorted { $0.key < $1.key }.map { ShownEntry(name: $0.key, entry: $0.value) }
     }
 
-    private func put(_ call: APICall, _ kind: NodeSettings.Kind) async throws -> APIAnswer {
+    private func put(_ call: APICall, _ kind: NodeSettings.Kind) async throws -> APIResponse {
         guard let body = call.body, let name = call.place["name"] else {
             preconditionFailure("a route without its body")
         }
         guard name.utf8.count <= 255 else {
-            throw APIFault(404, "name", "the name is longer than 255 bytes")
+            throw APIError(404, "name", "the name is longer than 255 bytes")
         }
         if kind == .middlewares, manager.middleware[name] == nil { throw Self.noEntry(kind) }
         var entry = NodeSettings.Entry()
@@ -148,19 +148,19 @@ struct SettingsRoutes: RouteGroup {
     }
 
     /// Validates settings as the configuration file would, but requires each value's exact JSON type.
-    private static func checked(_ settings: [String: APIValue]) throws(APIFault) -> [String: String] {
+    private static func checked(_ settings: [String: APIValue]) throws(APIError) -> [String: String] {
         var configuration = EngineConfiguration()
         var texts: [String: String] = [:]
         for (name, value) in settings.sorted(by: { $0.key < $1.key }) {
             guard let key = EngineConfiguration.keys.first(where: { $0.name == name }) else {
                 let known = keys.map(\.name)
                 let nearest = EditDistance.nearest(to: name, among: known)
-                throw APIFault(
+                throw APIError(
                     400, "settings", "settings: unknown key \(name.prefix(60).debugDescription)",
                     hint: nearest.map { "did you mean \($0)?" } ?? "GET /openapi.json lists the keys")
             }
             guard NodeSettings.isOfRuns(name) else {
-                throw APIFault(
+                throw APIError(
                     400, "settings", "settings: \(name) is node-wide: set it in the configuration file",
                     hint: "most politeness, frontier, crawler and download_config keys can be overridden"
                 )
@@ -169,10 +169,10 @@ struct SettingsRoutes: RouteGroup {
             do throws(ConfigurationError) {
                 if let text { try configuration.set(name, text) }
             } catch {
-                throw APIFault(400, "settings", "settings: \(error)")
+                throw APIError(400, "settings", "settings: \(error)")
             }
             guard let text else {
-                throw APIFault(
+                throw APIError(
                     400, "settings", "settings: \(name): found \(value.found), accepted: \(key.accepted)")
             }
             texts[name] = text
@@ -199,7 +199,7 @@ struct SettingsRoutes: RouteGroup {
     ) async throws -> Int {
         let text = call.headers[.ifMatch]?.filter { $0 != "\"" }
         if let text, Int(text) == nil {
-            throw APIFault(400, "if_match", "If-Match: accepted: the version from the entry's ETag")
+            throw APIError(400, "if_match", "If-Match: accepted: the version from the entry's ETag")
         }
         do {
             let known = text.flatMap { Int($0) } ?? 0
@@ -211,11 +211,11 @@ struct SettingsRoutes: RouteGroup {
             return version
         } catch let error as NodeSettings.Conflict {
             guard text != nil else {
-                throw APIFault(
+                throw APIError(
                     428, "if_match", "the entry already exists with version \(error.version)",
                     hint: "send If-Match: \"\(error.version)\" to change it")
             }
-            throw APIFault(412, "version", "the entry is now at version \(error.version): read it and retry")
+            throw APIError(412, "version", "the entry is now at version \(error.version): read it and retry")
         }
     }
 

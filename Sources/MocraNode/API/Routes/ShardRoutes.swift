@@ -41,7 +41,7 @@ struct ShardRoutes: RouteGroup {
             let client = cluster.control.client
             let count = client.replica.read { $0.shards?.shards.count } ?? 0
             guard let shard = call.place["shard"].flatMap({ Int($0) }), 0..<count ~= shard else {
-                throw APIFault(
+                throw APIError(
                     404, "no_shard", "unknown shard",
                     hint: count == 0 ? "the cluster has no shards" : "shards: 0 to \(count - 1)")
             }

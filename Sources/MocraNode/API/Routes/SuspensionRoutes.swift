@@ -79,17 +79,17 @@ struct SuspensionRoutes: RouteGroup {
         return all
     }
 
-    private static let notSuspended: APIFault = APIFault(409, "gone", "the input is no longer suspended")
+    private static let notSuspended: APIError = APIError(409, "gone", "the input is no longer suspended")
 
-    private func decide(_ call: APICall) async throws -> APIAnswer {
+    private func decide(_ call: APICall) async throws -> APIResponse {
         let parts = (call.place["id"] ?? "").split(separator: ".")
         guard parts.count == 2, let number = Int(parts[1]) else {
-            throw APIFault(
+            throw APIError(
                 404, "no_suspension", "suspension not found", hint: "list suspensions with GET /suspensions")
         }
         let run = String(parts[0])
         guard let text = try call.body?.text("decision"), let decision = Decision(rawValue: text) else {
-            throw APIFault(400, "decision", "decision: accepted: approve, reject, escalate")
+            throw APIError(400, "decision", "decision: accepted: approve, reject, escalate")
         }
         if let shards, shards.has(run: run) {
             guard try await shards.decide(number, decision, in: run) else { throw Self.notSuspended }

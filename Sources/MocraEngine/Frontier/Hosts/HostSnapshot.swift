@@ -1,5 +1,5 @@
 /// A snapshot of one host's queue and latency, for operators.
-package struct HostLook: Sendable, Equatable {
+package struct HostSnapshot: Sendable, Equatable {
     package var host: String
     /// Queued URLs. A lower bound if `hasMore` is set.
     package var queued = 0
@@ -41,7 +41,7 @@ package enum HostRank: String, Sendable, CaseIterable {
     /// Longest remaining block first.
     case blocked
 
-    func isBefore(_ left: HostLook, _ right: HostLook) -> Bool {
+    func isBefore(_ left: HostSnapshot, _ right: HostSnapshot) -> Bool {
         switch self {
         case .size: (left.queued, right.host) > (right.queued, left.host)
         case .age: (left.ageMs, right.host) > (right.ageMs, left.host)
@@ -52,7 +52,7 @@ package enum HostRank: String, Sendable, CaseIterable {
     }
 
     /// The first `count` of them, in order.
-    package func first(_ count: Int, of hosts: [HostLook]) -> [HostLook] {
+    package func first(_ count: Int, of hosts: [HostSnapshot]) -> [HostSnapshot] {
         Array(hosts.sorted(by: isBefore).prefix(count))
     }
 }

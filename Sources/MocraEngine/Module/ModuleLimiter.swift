@@ -3,7 +3,7 @@ import Synchronization
 /// Limits the concurrent fetches of a module. Those that must wait are served in order.
 ///
 /// Isolation: any thread.
-final class ModulePlaces: Sendable {
+final class ModuleLimiter: Sendable {
     private struct State {
         var limit: Int
         var taken: Int = 0

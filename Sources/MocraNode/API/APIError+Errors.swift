@@ -2,11 +2,11 @@ import Logging
 import MocraCluster
 import MocraEngine
 
-extension APIFault {
+extension APIError {
     /// What the caller is told about an error. Details that it must not see go to the log.
     init(_ error: any Error, _ log: Logger, request: @autoclosure () -> String) {
         switch error {
-        case let fault as APIFault: self = fault
+        case let fault as APIError: self = fault
         case let error as NodeError: self.init(error)
         case let error as ClusterError: self.init(NodeError(error))
         case StoreError.foreign:

@@ -8,7 +8,7 @@ package import MocraFastPath
 ///        header fields: name, value each | body
 /// ```
 /// Times are milliseconds since 1970.
-package struct KeptAnswer: Sendable, Equatable {
+package struct CachedResponse: Sendable, Equatable {
     package var freshUntil: WallClockInstant
     package var storedAt: WallClockInstant
     package var status: Int

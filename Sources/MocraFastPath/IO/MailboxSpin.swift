@@ -3,7 +3,7 @@
 /// When loops pass work to each other, spinning saves the sender a wake-up system call and the receiver its
 /// wake-up latency. Each costs more than a batch. A miss costs more than a hit saves, so misses cause
 /// exponential backoff, and a loop that waits only for sockets pays almost nothing.
-package struct MailLookout {
+package struct MailboxSpin {
     /// The longest spin, roughly the cost of a wake-up to both threads.
     package static let nanosecondsMax: UInt64 = 20_000
     /// The maximum exponent of the backoff.

@@ -4,7 +4,7 @@ import Synchronization
 /// A run's concurrency limiters, one per IP address, shared by all its lanes.
 ///
 /// Isolation: any thread.
-final class AddressPlaces: Sendable {
+final class AddressLimiters: Sendable {
     /// The maximum number of concurrent fetches per address.
     private let fetchesMax: Int
     private let delayMs: Int
@@ -12,7 +12,7 @@ final class AddressPlaces: Sendable {
     private let state = Mutex(State())
 
     private struct State {
-        var addresses: [InternetAddress: AddressPlace] = [:]
+        var addresses: [InternetAddress: AddressSlots] = [:]
         var sweepAt = 1_024
 
         /// Drops the addresses that no host refers to and whose delay has passed.
@@ -43,11 +43,11 @@ final class AddressPlaces: Sendable {
     }
 
     /// The same object for the same address, for as long as any host refers to it.
-    func place(at address: InternetAddress, now: LoopInstant) -> AddressPlace {
+    func place(at address: InternetAddress, now: LoopInstant) -> AddressSlots {
         state.withLock { state in
             if let known = state.addresses[address] { return known }
             if state.addresses.count >= state.sweepAt { state.sweep(at: now) }
-            let place = AddressPlace(
+            let place = AddressSlots(
                 address, fetchesMax: fetchesMax,
                 turns: AddressTurnMachine(delayMs: delayMs, restartedAt: restartedAt))
             state.addresses[address] = place
@@ -61,7 +61,7 @@ final class AddressPlaces: Sendable {
 /// hosts, all would fetch robots.txt before any page, and their connections would close meanwhile.
 ///
 /// Isolation: any thread.
-final class AddressPlace: Sendable {
+final class AddressSlots: Sendable {
     /// Identifies a host by its lane and its index in that lane.
     struct Host: Sendable, Equatable {
         var lane: Int

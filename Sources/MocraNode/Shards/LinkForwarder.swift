@@ -5,7 +5,7 @@ import Synchronization
 
 /// Carries the outboxes of this node's shards to the owners of their receivers. One request per node is in
 /// flight, with the rows of all shards and runs, so a slow node holds up only its own links, on disk.
-final class LinkCourier: Sendable {
+final class LinkForwarder: Sendable {
     private typealias Route = (outbox: ShardOutbox, receiver: Int)
 
     private struct State {

@@ -2,16 +2,16 @@
 import MocraFastPath
 import Testing
 
-@Suite struct MailLookoutTests {
+@Suite struct MailboxSpinTests {
     @Test func aLoopThatWaitsForItsSocketsNeverLooks() {
-        var lookout = MailLookout()
+        var lookout = MailboxSpin()
         #expect(!lookout.isDue)
         for _ in 0..<10 { lookout.woke(byMail: false) }
         #expect(!lookout.isDue)
     }
 
     @Test func mailThatWokeTheLoopIsLookedForUntilSomethingElseWakesIt() {
-        var lookout = MailLookout()
+        var lookout = MailboxSpin()
         lookout.woke(byMail: true)
         for _ in 0..<100 {
             #expect(lookout.isDue)
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func looksInVainBecomeRare() {
-        var lookout = MailLookout()
+        var lookout = MailboxSpin()
         var looks: [Int] = []
         for wait in 0..<2_000 {
             lookout.woke(byMail: true)
@@ -37,13 +37,13 @@ import Testing
         #expect(pauses == [2, 4, 8, 16, 32, 64, 128, 256, 256, 256, 256, 256, 256])
         // Many that find mail begin anew.
         while !lookout.isDue { lookout.woke(byMail: true) }
-        for _ in 0..<MailLookout.creditMax { lookout.ended(found: true) }
+        for _ in 0..<MailboxSpin.creditMax { lookout.ended(found: true) }
         var more = 0
         while lookout.isDue {
             more += 1
             lookout.ended(found: false)
         }
-        #expect(more == MailLookout.creditMax / MailLookout.worth + 1)
+        #expect(more == MailboxSpin.creditMax / MailboxSpin.worth + 1)
         lookout.woke(byMail: true)
         lookout.woke(byMail: true)
         #expect(!lookout.isDue)
@@ -54,7 +54,7 @@ import Testing
     /// Half of the looks in vain is more than they are worth: a task that fetches one page after the other
     /// gives its response back and asks for the next one right then, and next there is nothing for long.
     @Test func looksThatPayOnlyNowAndThenBecomeRareAsWell() {
-        var lookout = MailLookout()
+        var lookout = MailboxSpin()
         var inVain = 0
         for _ in 0..<10_000 {
             lookout.woke(byMail: true)
