@@ -88,6 +88,7 @@ private struct BroadCrawl {
         for queuedAt in backlog.prefix(count) { lag.written(queuedAt: queuedAt, at: now) }
         backlog = backlog.dropFirst(count)
         let waiting = waitsForEachPage ? backlog.count : lag.isFull ? gate.waitingCount : 0
+        let now = now
         while gate.waitingCount > waiting { gate.endWait(&frontier.workingSet, at: now) }
     }
 
