@@ -175,10 +175,10 @@ def test_command_version_waits_for_every_member(lab: Lab) -> None:
     last.kill()
     wait_until("its lease to expire", lambda: not cluster.leader().status()["nodes"][2]["live"])
     first.wait_for_run(first.dispatch("pages"))
-    assert versions() == (1, [4, 4, 1])
+    assert versions() == (1, [5, 5, 1])
     last.start()
     upgrade(last)
-    wait_until("version 4", lambda: versions() == (4, [4, 4, 4]))
+    wait_until("version 5", lambda: versions() == (5, [5, 5, 5]))
 
 
 def test_runs_leave_a_node_that_cannot_start_them(lab: Lab) -> None:
