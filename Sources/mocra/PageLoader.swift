@@ -57,6 +57,10 @@ struct PageLoader {
             }
             throw Ending(error.exitCode, error.description)
         }
+        // These are about the machine, so a page's own warnings leave them out.
+        for warning in summary.warnings where warning.code == "browser_protection" {
+            Terminal.printError("mocra: warning: \(warning)")
+        }
         let outcome = module.outcome
         guard let value = outcome.value else {
             throw Ending(Ending.failed, Self.reason(outcome.failure, summary, of: request.url))
