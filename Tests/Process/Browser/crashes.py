@@ -134,6 +134,6 @@ def test_routes_wait_for_the_command_version(lab: Lab) -> None:
 
     assert (found := views(3)) == (["#/home"], {"render_hash_routes"}), found
     node.stop()
-    node.configure({"raft": {"max_command_version": None}})
+    node.configure({"raft": {"max_command_version": 4}})
     node.start()
     assert (found := views(4)) == (["#/home", "#/next"], set()), found
