@@ -103,6 +103,12 @@ void mocra_select_keep_region(select_choice *choice) {
     keep_data_beside(choice, bounds);
 }
 
+// The box that a heading applies to. An `hgroup` holds only the heading and its subtitles.
+static const select_box *scope_of(const select_outline *outline, const select_box *heading) {
+    const select_box *outer = &outline->boxes[heading->outer];
+    return outer->element == MOCRA_HTML_HGROUP ? &outline->boxes[outer->outer] : outer;
+}
+
 void mocra_select_keep_sections(select_choice *choice) {
     const select_outline *outline = choice->outline;
     // The box that the latest kept heading or term applies to.
@@ -114,7 +120,7 @@ void mocra_select_keep_sections(select_choice *choice) {
         if (section != NULL && !select_box_has(section, index)) section = NULL;
         if (scope != NULL && !select_box_has(scope, index)) scope = section;
         if (select_is_heading(container->element)) {
-            scope = choice->chosen[index] ? &outline->boxes[container->outer] : NULL;
+            scope = choice->chosen[index] ? scope_of(outline, container) : NULL;
             bool is_own_box =
                 scope != NULL && scope->first_block == index && index != choice->layout->headline;
             if (section == NULL && is_own_box) section = scope;

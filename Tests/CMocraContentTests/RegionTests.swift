@@ -220,6 +220,13 @@ struct RegionTests {
         #expect(page.has("tab 1") && page.has("tab 3"), "\(page.markdown)")
     }
 
+    @Test func theTextUnderAHeadingGroupIsKept() {
+        let page = SelectedPage(
+            "<title>Ferry</title><div><hgroup><h1>Ferry</h1><a href=/api.json>api.json</a></hgroup>"
+                + "<div><p>Books seats on board.</div></div><main><h2>Seats</h2><p>List all seats</main>")
+        #expect(page.has("Books seats") && page.has("List all seats"), "\(page.markdown)")
+    }
+
     @Test func leavingOutCodeOrMuchTextIsDoubtful() {
         func page(_ rest: String) -> SelectedPage {
             SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
