@@ -24,9 +24,9 @@ package enum Backup {
         package var files = 0
         /// The total size of the files before compression.
         package var bytes = 0
-        /// What was sent to an object store.
+        /// The number of bytes sent to an object store. Nil for a local destination.
         package var uploadedBytes: Int?
-        /// The backups of other directories in the destination, to which the retention does not apply.
+        /// How many backups of other directories remain in the destination, since `keep` does not count them.
         package var otherBackups = 0
 
         package var description: String {

@@ -18,7 +18,8 @@ final class BackupBucket {
             var mode: UInt32
             var bytes: Int
             var sha256: String
-            /// Identifies the version of a file that was not changing.
+            /// The source file's inode, size and ctime. The next backup reuses this entry if they are
+            /// unchanged. Nil if the file may still have been changing.
             var stamp: String?
             var objects: [String]
         }
@@ -38,7 +39,7 @@ final class BackupBucket {
 
     let place: String
     private let bucket: any ObjectBucket
-    /// Receives downloads, which have the backup's own encryption.
+    /// A temporary file for downloads and for an archive to upload. It adds no encryption to the backup's.
     private let scratch: FileDescriptor
 
     /// Nil unless the text is an object store's URL.
@@ -60,7 +61,7 @@ final class BackupBucket {
             .filter { RestorePoint.time(ofName: $0) != nil }.sorted()
     }
 
-    /// Nil if it is damaged, or has a newer format.
+    /// Downloads a backup's manifest. Nil if it is damaged, or has a newer format.
     func manifest(_ name: String) throws(StoreError) -> Manifest? {
         let bytes = try get("backups/\(name).json", bytesMax: Self.manifestBytesMax)
         let manifest = try? JSONDecoder().decode(Manifest.self, from: Data(bytes))
@@ -100,7 +101,7 @@ final class BackupBucket {
         var unused = stored.subtracting(upload.manifest.files.flatMap(\.objects))
             .filter { Self.uploader(of: $0).map { $0 < name } == true }
         if policy.keep == nil, !policy.deletesOthers {
-            // All backups stay, and what one has uploaded is in its own manifest.
+            // No backup expires, so only the objects that failed attempts uploaded can be unused.
             let uploaders = Set(before)
             unused = unused.filter { !uploaders.contains(Self.uploader(of: $0) ?? "") }
             if unused.isEmpty { return (name, summary) }
@@ -255,7 +256,7 @@ final class BackupBucket {
     /// A path for the scratch file, which leaves nothing behind if the process is killed.
     private var scratchPath: String { "/proc/self/fd/\(scratch.number)" }
 
-    /// Stores a snapshot as the URL's own object. Returns the archive's size too.
+    /// Uploads a snapshot as one archive, to the object that the URL names. `uploadedBytes` is its size.
     func writeArchive(_ snapshot: DirectorySnapshot, onProgress: (Backup.Summary) -> Void) throws(StoreError)
         -> Backup.Summary
     {

@@ -76,7 +76,7 @@ package struct BackupDestination {
     /// Restores a backup to a new directory, and returns its name if it has one.
     ///
     /// - Parameters:
-    ///   - name: Nil for the newest, or for the one that the path itself is.
+    ///   - name: Nil selects the newest backup, or the destination itself if it is a single backup.
     ///   - region: Refuses a backup of another region.
     package func restore(_ name: String?, to target: String, region: String?) throws(StoreError)
         -> (name: String?, summary: Backup.Summary)

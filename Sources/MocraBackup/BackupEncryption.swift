@@ -9,7 +9,8 @@ struct BackupEncryption {
     let keyring: Keyring
     let key: DataKey
 
-    /// It names the key, so that an incremental backup never shares a file that has another one.
+    /// The folder's name contains the key id, so an incremental backup never reuses a file that was encrypted
+    /// with another key.
     var folder: String { "sealed-" + key.id.hexadecimal }
 
     /// Unlocks a directory, or the one that a run's directory belongs to. Nil if it is not encrypted.
@@ -23,7 +24,8 @@ struct BackupEncryption {
         return try DataDirectory.unlock(root).map { BackupEncryption(keyring: $0.keyring, key: $0.key) }
     }
 
-    /// Nil for a plain store, and for one that cannot be read, which copying it reports.
+    /// The id of the key that encrypts a store. Nil if the store is not encrypted or cannot be read. A read
+    /// error is reported later, when the store is copied.
     static func keyID(ofStore path: String) -> [UInt8]? {
         let head = try? FileDescriptor.raw(path + "/CURRENT").read(bytesMax: SealedFormat.headerBytes)
         return head.flatMap(StoreCipher.keyID)

@@ -37,7 +37,7 @@ struct BackupRetention {
     private let origin: BackupOrigin
     private let isRestored: Bool
     private var own = 1
-    /// The backups of other directories that have stayed although there is a limit.
+    /// How many backups of other directories were retained. They are counted only if `keep` is set.
     private(set) var others = 0
 
     /// - Parameter origin: The origin of the new backup.
@@ -45,7 +45,7 @@ struct BackupRetention {
         (self.policy, self.origin, self.isRestored) = (policy, origin, isRestored)
     }
 
-    /// Call it for each earlier backup, newest first. Nil stands for one that cannot be restored.
+    /// Whether to keep an earlier backup. Call it for each one, newest first, with nil for a damaged one.
     mutating func retains(_ earlier: BackupOrigin?) -> Bool {
         if let earlier, !origin.includes(earlier, isRestored: isRestored) {
             if policy.keep != nil, !policy.deletesOthers { others += 1 }

@@ -24,21 +24,21 @@ package struct DirectorySnapshot {
     let path: String
     private let raft: Raft?
     private(set) var encryption: BackupEncryption?
-    /// What the backup records about itself.
+    /// The region and the Raft log position that the backup is labelled with.
     package var region: String?
     package var position: UInt64?
     /// Polled while files are copied. Returning true aborts the backup with an error.
     package var isCancelled: () -> Bool = { false }
 
-    /// Set by `identified`.
+    /// The content of the backup's identity file. Nil until `identified()` sets it.
     private(set) var identity: [UInt8]?
 
     package var isEncrypted: Bool { encryption != nil }
 
     var isRestored: Bool { FileManager.default.fileExists(atPath: path + "/" + Incarnation.fileName) }
 
-    /// The snapshot for a destination that other directories may use too. A read-only directory may have no
-    /// identity, and is then recognized by its stores.
+    /// Returns a copy with the directory's identity, which tells its backups from those of other directories
+    /// in a destination. A read-only directory may have no identity, and is then recognized by its stores.
     func identified() -> DirectorySnapshot {
         var snapshot = self
         let run = RunDirectory(path).isShared ? FilePaths.resolved(path)?.split(separator: "/").last : nil
@@ -89,7 +89,7 @@ package struct DirectorySnapshot {
     }
 
     private func visitAll(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
-        // It is never encrypted, so that all backups of the directory have the same checksum for it.
+        // The identity file is never encrypted, so that it has the same checksum in all backups.
         if let identity { try body(SnapshotFile(name: Incarnation.identityFileName, content: identity)) }
         if let raft {
             // The log comes first, so that it never calls a run finished whose items are missing.

@@ -25,10 +25,10 @@ package struct RestorePoint: Sendable {
     /// The Raft log position of a cluster member's backup.
     package var position: UInt64?
     package var region: String?
-    /// The same for all backups of one directory. Nil if the backup does not record that.
+    /// A short id of the directory that was backed up. Nil if the backup does not record it.
     package var origin: String?
     package var isEncrypted = false
-    /// Whether its list of files cannot be read.
+    /// Whether its list of files cannot be read, or a file of a local backup is missing.
     package var isDamaged = false
     package var summary = Backup.Summary()
 

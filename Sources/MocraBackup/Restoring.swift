@@ -52,7 +52,7 @@ struct Restoring: ~Copyable {
         }
         try file.finish()
         guard name != Backup.sumsName else { return }
-        // It comes first, so a missing key is reported before the rest is downloaded.
+        // The keyring is a backup's first file, so a missing key is reported before the rest is downloaded.
         if name == Keyring.fileName, let keyring = try Keyring.read(in: partial) {
             let key = try keyring.key(DataDirectory.settings, for: "the backup")
             encryption = BackupEncryption(keyring: keyring, key: key)
@@ -124,7 +124,8 @@ struct Restoring: ~Copyable {
         do throws(StoreError) {
             shared = try SharedStore(reading: SharedStore.path(in: partial))
         } catch {
-            // A process was killed while it created the store. A run without a record would have been in it.
+            // The store is empty if a process was killed while creating it. That is harmless only if every
+            // run has its own record file, since a missing record would have been in the store.
             guard case .foreign(_, reason: "it is empty") = error else { throw error }
             let runs = try StoreDirectory(partial + "/runs")
             try runs.make()

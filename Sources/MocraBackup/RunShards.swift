@@ -184,7 +184,7 @@ package struct RunShards {
         }
     }
 
-    /// The rows whose keys begin with a host key.
+    /// The shard's key ranges, as (table, lower bound, upper bound), for the rows that are keyed by host key.
     private static func ranges(of shard: UInt8) -> [(StoreTable, [UInt8], [UInt8])] {
         let names = DeferredURLs.Reason.allCases.map(\.rawValue) + [FailedURLs.prefix]
         let meta: [(StoreTable, [UInt8])] = names.map { "\($0)/" }.sorted().map { (.meta, Array($0.utf8)) }

@@ -12,7 +12,7 @@ struct SnapshotFile {
     var name: String
     /// Encrypts the content on its way into the backup.
     var sealing: SealedFormat?
-    /// Differs between any two versions of a settled file.
+    /// The file's inode, size and ctime. If `isSettled`, any later write changes it.
     let stamp: String
     private let sourceBytes: Int
     let mode: mode_t

@@ -11,7 +11,7 @@ struct BrokerRetries {
     private let limitMs: Int
     private let awaitsTopic: Bool
 
-    /// Attempts begin in the first two thirds of `timeoutMs`, so one that timed out is the last.
+    /// Retries start only in the first two thirds of `timeoutMs`, so an attempt that timed out is the last.
     ///
     /// - Parameter awaitsTopic: Whether a missing topic may be one that this broker has yet to hear of.
     init(timeoutMs: Int, awaitsTopic: Bool = false) {

@@ -9,9 +9,9 @@ import Synchronization
 package final class BrokerSink: ServerSink {
     /// What the sink tells its owner.
     package struct Reports: Sendable {
-        /// Why items are not accepted, or nil once they are again.
+        /// Called with the reason when the broker stops accepting items, and with nil when it recovers.
         var onTrouble: @Sendable (String?) -> Void
-        /// What is wrong with the topic.
+        /// Called with each new warning about the topic's setup.
         var onWarning: @Sendable (String) -> Void
 
         package init(
@@ -28,9 +28,9 @@ package final class BrokerSink: ServerSink {
     package let name: String
     package let sender: ItemSender
 
-    /// Does not wait for the network.
+    /// Creates the sink without waiting for the network.
     ///
-    /// - Parameter clients: Where to borrow the client. Without them, the sink opens and closes its own.
+    /// - Parameter clients: The shared clients. If nil, the sink opens and closes its own.
     package init(
         _ declaration: BrokerSinkDeclaration, clients: BrokerClients? = nil, refusedFile: String?,
         reports: Reports

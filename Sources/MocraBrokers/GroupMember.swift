@@ -32,7 +32,8 @@ final class GroupMember: GroupConsumer {
         var isPaused = false
         var isClosed = false
         var handsOver: Bool = false
-        /// Transient and other failures are timed apart, so that a noisy outage cannot hide a refusal.
+        /// When a failure was last reported, keyed by `isTransient`. The two kinds are rate-limited
+        /// separately, so that a noisy outage cannot hide a refusal.
         var lastFailureAt: [Bool: LoopInstant] = [:]
 
         /// Gives the waiting task its next event, if there is one.

@@ -12,7 +12,8 @@ import Synchronization
 
     /// The error codes of the records that failed, by index.
     let outcome = Outcome<[Int: rd_kafka_resp_err_t]>()
-    /// Each record's opaque pointer is its slot: the content names the batch, and the address the index.
+    /// One slot per record, whose address is the record's opaque pointer in librdkafka. Every slot points to
+    /// this batch, and its position in the buffer is the record's index.
     private let slots: UnsafeMutablePointer<Unmanaged<KafkaAppend>>
     private let state: Mutex<State>
     private let onDelivery: (@Sendable (rd_kafka_resp_err_t, Int64) -> Void)?

@@ -16,7 +16,7 @@ import Glibc
 
     let handle: OpaquePointer
     let errors: KafkaErrors
-    /// Only a member's watch sees requests.
+    /// Detects group rejoins. It is installed only for the `member` role.
     let rejoins: KafkaRejoinWatch
     private let role: Role
 

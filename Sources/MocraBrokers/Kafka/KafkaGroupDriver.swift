@@ -32,9 +32,10 @@ import MocraFastPath
     }
 
     private static let commitIntervalMs = 250
-    /// How long a commit yields to a rejoin that may be about to start.
+    /// How long a commit is delayed when a rejoin may be about to start.
     private static let commitDelayMs: Int = 1_000
-    /// Deleting and recreating a topic interrupts its messages for longer than this.
+    /// A partition that was idle for longer than this is checked for a recreated topic. Deleting and
+    /// recreating a topic always takes longer.
     private static let idleMs = 500
     /// How long a revocation or a close waits for the broker.
     private static let leaveTimeoutMs: Int32 = 3_000
@@ -50,7 +51,8 @@ import MocraFastPath
     private var events: [GroupEvent] = []
     private var nextCommitAt = LoopInstant.now()
     private var isCommitting = false
-    /// Lowered if the broker limits a commit's metadata.
+    /// The most pending offsets that a commit lists. It is lowered when the broker finds the metadata too
+    /// large.
     private var pendingMax: Int = OffsetCheckpoint.pendingMax
     private var revocation: (numbers: [Int32], deadline: LoopInstant)?
     private var isLeaving: Bool = false
@@ -262,7 +264,7 @@ import MocraFastPath
 
     private func assign(_ numbers: [Int32]) {
         wasAssigned = true
-        // The rejoin has held commits back, and the next one may follow at once.
+        // Commit now: commits were suspended during the rejoin, and another rejoin may follow at once.
         commitAndWait()
         // Without the checkpoints, librdkafka finds the offsets itself, and more messages are redelivered.
         let checkpoints = numbers.isEmpty ? [:] : (try? topics.checkpoints(of: topic, numbers)) ?? [:]

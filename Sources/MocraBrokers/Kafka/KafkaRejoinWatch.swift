@@ -16,7 +16,8 @@ final class KafkaRejoinWatch: Sendable {
     /// API keys of the Kafka protocol.
     private static let joinGroup: Int16 = 11
     private static let heartbeat: Int16 = 12
-    /// The usual time from a heartbeat to the JoinGroup request that its response causes is far shorter.
+    /// How long after a heartbeat `mayJoinSoon` is true. A JoinGroup request that the heartbeat's response
+    /// causes usually follows much sooner.
     private static let heartbeatMs: Int = 100
 
     private let state: Mutex<State> = Mutex(State())

@@ -49,7 +49,8 @@ struct KafkaSettings: Sendable {
             ], required: [("delivery.report.only.error", "false")])
     }
 
-    /// A journal fences by offsets, and a record that the client has retried can report a wrong one.
+    /// The producer settings without retries. A journal fences by offsets, and a record that the client has
+    /// retried can report a wrong one.
     var journalProducer: Properties {
         producer + [
             ("acks", "all"), ("enable.idempotence", "false"), ("retries", "0"),

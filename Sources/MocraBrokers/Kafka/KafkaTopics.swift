@@ -103,7 +103,8 @@ struct KafkaTopics {
         }
     }
 
-    /// Reads the start of `offsets`, which must exist. The client must be a reader.
+    /// Reads up to `limit` messages from the start of `offsets`, which must exist. The client must be a
+    /// reader.
     func read(
         _ topic: String, partition: Int32, offsets: Range<Int64>, limit: Int
     ) throws(BrokerError) -> [BrokerMessage] {

@@ -5,7 +5,8 @@
 struct OffsetCheckpoint: Equatable {
     /// The broker accepts 4,096 bytes of metadata by default. The driver lowers this if a commit has more.
     static let pendingMax = 1_600
-    /// Up to this many are written in full, as earlier versions read them. An offset has at most 19 digits.
+    /// Up to this many offsets are written in decimal, the format that earlier versions read. They always
+    /// fit, since an offset has at most 19 digits.
     private static let plainMax: Int = 200
     private static let tag = "mocra1"
     private static let compactTag: String = "mocra1d"
@@ -19,7 +20,7 @@ struct OffsetCheckpoint: Equatable {
     /// Beyond `limit` pending offsets, the checkpoint forgets which later messages are acknowledged.
     init(next: Int64, pending: [Int64], limit: Int = pendingMax) {
         var (limit, bytes) = (min(limit, pending.count), 0)
-        // The limit holds for `metadata` too.
+        // Lower the limit further if the encoded `metadata` would exceed `bytesMax`.
         for index in pending.indices.prefix(limit).dropFirst() where limit > Self.plainMax {
             bytes += 1 + (64 - (pending[index] - pending[index - 1]).leadingZeroBitCount + 4) / 5
             if bytes > Self.bytesMax { limit = min(limit, index) }
@@ -96,7 +97,7 @@ struct OffsetWindowMachine {
         expected.map { OffsetCheckpoint(next: max($0, inheritedNext), pending: held.sorted() + inherited) }
     }
 
-    /// Offsets must ascend.
+    /// Records a fetched message, and decides whether to deliver it. Offsets must ascend.
     mutating func receive(_ offset: Int64) -> Verdict {
         expected = offset + 1
         inherited = inherited.drop { $0 < offset }

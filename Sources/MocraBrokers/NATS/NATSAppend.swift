@@ -48,7 +48,7 @@ struct NATSAppend {
         return failures
     }
 
-    /// Nobody listens on the subject of a missing stream, or of one that is electing a leader.
+    /// The error for a publish that had no responders: the stream is either missing or electing a leader.
     private func silence() -> BrokerError {
         do throws(BrokerError) {
             let name = try NATSStreams(connection: connection).stream(of: topic).name

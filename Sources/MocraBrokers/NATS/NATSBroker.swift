@@ -74,7 +74,7 @@ final class NATSBroker: Broker {
         await closed.wait(limitMs: 5_000)
     }
 
-    /// libnats writes a subject into the protocol unchecked.
+    /// Throws if the topic is not a valid subject. libnats would write it into the protocol unchecked.
     private func check(_ topic: String) throws(BrokerError) {
         let tokens = topic.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard tokens.allSatisfy({ !$0.isEmpty && $0.allSatisfy { $0 > 32 && !"*>\"\\".utf8.contains($0) } })
@@ -107,7 +107,7 @@ final class NATSConnector: Sendable {
         var isClosed = false
     }
 
-    /// Callers that waited for a failed attempt share its error, instead of each making their own.
+    /// How long a connection error is cached, so that callers who waited for the attempt do not repeat it.
     private static let failureMs = 100
 
     let place: String

@@ -104,7 +104,7 @@ final class NATSGroupDriver: GroupDriver {
     private func check() {
         do throws(BrokerError) {
             let connection = try connector.connection()
-            // Pulls and acknowledgements have no response that could fail.
+            // A denied pull or acknowledgement gets no error response, so check the connection's last error.
             if let denial = connection.denial, denial.contains("$JS.ACK.") || denial.contains(".MSG.NEXT.") {
                 throw connection.error(NATS_TIMEOUT, topic: topic)
             }
@@ -112,7 +112,8 @@ final class NATSGroupDriver: GroupDriver {
             if let consumer, !found.continues(consumer) { forgetMessages() }
             if consumer == nil { events.append(.assigned([0])) }
             if inbox?.connection !== connection || consumer?.leader != found.leader {
-                // The server has already redelivered the message of an older one.
+                // A new connection or leader may have lost acknowledgements, so resend the recent ones. After
+                // `ack_wait`, the server has already redelivered the message.
                 let recent = sent.filter { $0.at.milliseconds(to: .now()) < found.ackWaitMs }
                 (unsent, sent) = (recent.map { $0.replySubject } + unsent, [])
             }

@@ -15,7 +15,7 @@ struct NATSJournalRead {
         var message: Message
     }
 
-    /// A replay can be cancelled only between reads.
+    /// The most records per read. It is small because a replay can be cancelled only between reads.
     private static let recordsMax: Int = 256
     /// Limits a window to 8 MiB when the largest records follow small ones.
     private static let windowMax: Int = 16

@@ -78,7 +78,7 @@ private struct NATSJournalLog: JournalLog {
                 .run(first..<stored.offsets.upperBound)
         }
         guard records.isEmpty else { return records }
-        // A record that the owner has just trimmed is no sign of damage.
+        // Check the range again: if the owner has just trimmed the record, the journal is not damaged.
         _ = try withStreams(stream)
         throw .damaged("the journal lacks the record at offset \(offset)")
     }

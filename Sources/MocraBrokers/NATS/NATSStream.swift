@@ -71,7 +71,7 @@ struct NATSStream: Decodable {
                 "its replication factor is \(config.numReplicas) instead of \(replicas); add replicas")
         }
         if topic.purpose == .journal, config.numReplicas < 3 {
-            // Only the system account and the monitoring port reveal that setting.
+            // `sync_interval` cannot be checked: only the system account and the monitoring port reveal it.
             warnings.append(
                 "it has fewer than 3 replicas, so losing a server can lose crawls, and so can a power cut"
                     + " unless the server has sync_interval: always")

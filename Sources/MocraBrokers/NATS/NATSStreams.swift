@@ -37,7 +37,7 @@ struct NATSStreams {
     /// Finds the stream by its subject, because an operator may have chosen any name.
     func stream(of topic: String) throws(BrokerError) -> NATSStream {
         let listing: Listing? = try connection.call("STREAM.LIST", "{\"subject\":\"\(topic)\"}", topic: topic)
-        // Such a stream is left out of the list, or listed as if it were empty.
+        // A stream without a leader is left out of `streams`, or listed there as if it were empty.
         if let name = listing?.missing?.first {
             throw .unavailable("\(connection.place), subject \(topic): the stream \(name) has no leader")
         }
