@@ -40,7 +40,7 @@ struct BrowserCommand: Sendable {
         wait $!
         """
 
-    /// mocra's own environment may hold secrets.
+    /// The browser's whole environment. It inherits nothing, because mocra's own may hold secrets.
     static let environment: [String] = [
         "PATH=/usr/bin:/bin", "HOME=/nonexistent", "LANG=C.UTF-8", "DBUS_SYSTEM_BUS_ADDRESS=disabled:",
         "DBUS_SESSION_BUS_ADDRESS=disabled:",

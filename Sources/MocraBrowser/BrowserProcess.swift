@@ -148,7 +148,7 @@ final class BrowserProcess: Sendable {
         let log = String(decoding: read(errors: errors), as: UTF8.self)
         let lines = log.split(separator: "\n")
         let line = lines.first { $0.contains("FATAL") || $0.contains("sandbox") } ?? lines.last
-        // Later output may be a page's own text.
+        // Quote standard error only before the first page, since later output may be a page's own text.
         let detail = pages == 0 ? line.map { ": " + HumanText.printable(String($0)) } : nil
         end(RenderFailure(.browserLost, "the browser exited" + (detail ?? "")))
         ChildProcess.end(process, signal: command.stopSignal)
@@ -197,7 +197,7 @@ final class BrowserProcess: Sendable {
         }
     }
 
-    /// The reader notices a closed pipe.
+    /// Writes a message. Errors are ignored, because the reader thread notices a closed pipe.
     private static func write(_ bytes: [UInt8], to socket: FileDescriptor) {
         var written = 0
         while written < bytes.count {

@@ -11,7 +11,7 @@ struct BrowserSettings: Sendable {
     let pagesMax: Int
     /// How long the network and the DOM must be idle.
     let quietMs: Int
-    /// The longest timer of a page that is awaited.
+    /// Rendering waits for a page's JavaScript timers whose delay is at most this long.
     let timerMs: Int
     /// The longest wait for the page to settle, for a selector, and for a script.
     let waitMs: Int

@@ -3,9 +3,9 @@ import MocraConfiguration
 
 /// Starts and inspects process groups. All calls block.
 enum ChildProcess {
-    /// Starts a process group, which keeps Ctrl-C from it, so that a crawl can finish its pages.
+    /// Starts a process in its own group. Ctrl-C then does not reach it, so a crawl can finish its pages.
     ///
-    /// - Parameter descriptors: Ours, by the number that they get in the child. It inherits no others.
+    /// - Parameter descriptors: Maps each of the child's descriptor numbers to ours. It inherits no others.
     static func start(_ arguments: [String], descriptors: [Int32: Int32]) throws(FileDescriptor.Failure)
         -> pid_t
     {

@@ -21,7 +21,7 @@ struct ContextCookies: Sendable {
             guard let before = initial[cookie.identity], before.value == cookie.value,
                 before.sameSite == cookie.sameSite
             else { return true }
-            // The document's own Set-Cookie is applied a second time in the browser, a moment later.
+            // Ignore small changes of the expiry: the browser applies the document's Set-Cookie again, later.
             return abs((before.expiresAt?.milliseconds ?? 0) - (cookie.expiresAt?.milliseconds ?? 0)) > 60_000
         }
         for var cookie in initial.values where current[cookie.identity] == nil {

@@ -7,7 +7,7 @@ struct FrameReader {
     let session: String
     let watchdog: Watchdog
 
-    /// Gives a frame's content to the page's next snapshot. That reports a frame that could not be read.
+    /// Stores a frame's content for the page's next snapshot, which reports the frame if it was unreadable.
     func attach(_ frame: String, to page: ScriptWorld, length: Int) async throws(RenderFailure) {
         guard let context = page.context else { return }
         let owner = try await process.send("DOM.getFrameOwner", session: session) {

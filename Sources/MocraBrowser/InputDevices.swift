@@ -34,7 +34,8 @@ struct InputDevices {
     func type(_ text: String) async throws(RenderFailure) {
         for scalar in text.unicodeScalars {
             let key = String(scalar)
-            // Other characters have no key of their own on every layout.
+            // Only letters, digits and space get a key code. The keys of other characters depend on the
+            // layout.
             let (code, number): (String, Int) =
                 switch scalar {
                 case "a"..."z": ("Key" + key.uppercased(), Int(scalar.value) - 32)

@@ -125,7 +125,8 @@ struct PageDriver {
         }
         if action.kind != .scroll, action.kind != .more { try await settle() }
         guard let url = await interruptions.takeNewTab() else { return }
-        // Leaving a list would lose its rows, and a tab that opens by itself is not what an action asked for.
+        // Follow a new tab only after these actions. After `scroll` or `more`, leaving would lose the list's
+        // rows, and during `wait` the page has opened the tab by itself.
         guard [.click, .press, .evaluate, .fill].contains(action.kind) else { return note(.newTab) }
         _ = try await world.run(PageScripts.navigate, texts: [url.href])
         try await settle()

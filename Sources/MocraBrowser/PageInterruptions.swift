@@ -10,15 +10,16 @@ actor PageInterruptions {
 
     func beginActions() { isActing = true }
 
-    /// Whether to choose OK. An action has asked for whatever its page wants to have confirmed.
+    /// Whether to choose OK in a dialog. A `confirm` is accepted once actions run, since one has caused it.
     func accepts(dialog type: String) -> Bool {
         if type == "beforeunload" || type == "confirm" && isActing { return true }
-        // An alert while the page loads decides nothing. After an action, it may say that this has failed.
+        // An alert during loading needs no warning. After an action, it may say that the action has failed.
         if type != "alert" || isActing { note(.dialog(type: type)) }
         return false
     }
 
-    /// The browser opens no tabs. Those that a page asks for while it loads are advertisements.
+    /// Records a page's request for a new tab, which the browser blocks. Requests before the first action are
+    /// taken for advertisements, and ignored.
     ///
     /// - Parameter isFromPage: False if a frame of another origin may have asked. It must not get to send a
     ///   request in the page's name.

@@ -25,7 +25,8 @@ actor PageNetwork {
     private var lastAt = LoopInstant.now()
     private var (requestCount, byteCount) = (0, 0)
     private var (hasDocument, isClosed) = (false, false)
-    /// A later navigation back may not commit, so `document` no longer proves whose scripts run.
+    /// Set once the main frame has navigated to another origin. It is never reset, because a navigation back
+    /// may not commit, so `document` no longer proves whose scripts run.
     private var hasLeftOrigin = false
     private var captured: [(number: Int, response: RenderResult.Captured)] = []
     private var warnings: [CrawlWarning] = []
@@ -61,7 +62,8 @@ actor PageNetwork {
             hasRedirected: redirects.target != nil)
     }
 
-    /// Returns where the page has redirected. Its later navigations stay in the browser.
+    /// Ends the loading phase, and returns the page's redirect target, if any. Later navigations are not
+    /// treated as redirects.
     func finishLoading(at location: WebURL?) -> WebURL? {
         isLoading = false
         redirects.finish(at: location)
@@ -86,10 +88,10 @@ actor PageNetwork {
         }
     }
 
-    /// Leaves the main frame at its document. Commands for the page wait while it navigates.
+    /// Cancels the main frame's pending navigation, which would block commands for the page.
     func cancelNavigation() { if let navigation { fetches[navigation]?.cancel() } }
 
-    /// Returns when no fetch is left.
+    /// Cancels all fetches, and waits for them to end.
     func close() async {
         isClosed = true
         for fetch in fetches.values { fetch.cancel() }
@@ -109,7 +111,7 @@ actor PageNetwork {
             remedy: "if content is missing, request the site's API directly")
     }
 
-    /// Nil refuses the request.
+    /// The response to give the browser, or nil to fail the request.
     private func answer(_ paused: PausedRequest, number: Int, isNavigation: Bool) async -> OwnedAnswer? {
         if isNavigation, !hasDocument {
             hasDocument = true
@@ -189,7 +191,7 @@ actor PageNetwork {
     }
 
     private func noteFrame(_ frame: String, at url: WebURL) {
-        // A frame that returns to the page's origin may not get there.
+        // A known frame stays listed even if it navigates back to the page's origin, since that may fail.
         let isKnown = foreignFrames[frame] != nil
         guard isKnown || url.origin != document.url.origin && foreignFrames.count < Self.framesMax else {
             return
@@ -209,7 +211,7 @@ actor PageNetwork {
         CookieJar.site(of: url) == CookieJar.site(of: document.url)
     }
 
-    /// mocra reads undeclared UTF-8 as such, and Chromium as windows-1252.
+    /// Declares the charset of undeclared UTF-8 HTML, which Chromium would read as windows-1252.
     private static func withCharset(_ answer: OwnedAnswer) -> OwnedAnswer {
         let isType = { (field: HeaderField) in field.name.lowercased() == "content-type" }
         let type = answer.headers.first(where: isType).flatMap { ContentType.parse($0.value) }
@@ -240,7 +242,8 @@ actor PageNetwork {
         _ request: PausedRequest, _ url: WebURL, _ reason: String, isTransient: Bool = false,
         isByPolicy: Bool = false
     ) -> OwnedAnswer? {
-        // Other sites' trackers are refused on every visit.
+        // A blocked request to another site does not count as missing data, since trackers always are
+        // blocked.
         let mayHaveContent = request.isForData || request.type == "Script" || request.type == "Document"
         let isNeeded = mayHaveContent && (isOwnSite(url) || !isByPolicy)
         if isNeeded { lacksData = true }
@@ -251,7 +254,7 @@ actor PageNetwork {
         return nil
     }
 
-    /// The example has no query, which may hold a token.
+    /// Adds a warning, unless it is a duplicate. Its example URL omits the query, which may hold a token.
     ///
     /// - Parameter isPerPath: If false, a host gets one warning of the code. A recrawl tells a new failure
     ///   from a usual one by its path.

@@ -7,7 +7,7 @@ struct PausedRequest: Sendable {
     private static let clientHeaders: Set<String> = [
         "host", "connection", "content-length", "transfer-encoding", "accept-encoding", "user-agent",
     ]
-    /// These describe the document's own request.
+    /// Headers that apply only to the document's request, and are not copied to the page's requests.
     private static let documentHeaders: Set<String> = [
         "accept", "cookie", "origin", "referer", "range", "idempotency-key", "content-type", "content-length",
         "content-encoding", "if-none-match", "if-modified-since",
@@ -65,7 +65,8 @@ struct PausedRequest: Sendable {
         return (try? WebURL(source))?.origin == pageOrigin
     }
 
-    /// The request for mocra's client. The document's headers go only from its origin to its origin.
+    /// The request for mocra's client. Except for `User-Agent` and `Accept-Language`, the document's headers
+    /// are added only to same-origin requests to the document's origin.
     func fetchRequest(to url: WebURL, for job: RenderJob, isSameOrigin: Bool) -> FetchRequest {
         let isTrusted = isSameOrigin && url.origin == job.request.url.origin
         var fields = headers.filter { field in

@@ -12,13 +12,13 @@ struct ScriptRedirects {
 
     init(_ job: RenderJob) {
         self.job = job
-        // The responses that the page has captured would be lost.
+        // A page with capture patterns never redirects, since its captured responses would be lost.
         isPossible = job.options.capture.isEmpty
     }
 
     mutating func noteDataRequest() { hasRequestedData = true }
 
-    /// A navigation begins. A page that does nothing else redirects at once.
+    /// Called when a navigation begins. A stub page that has requested no data redirects at once.
     mutating func begin(_ request: PausedRequest, to url: WebURL) {
         // Without a session, cookies end with the browser's context. With one, SameSite must apply.
         let needsBrowser =
@@ -29,14 +29,15 @@ struct ScriptRedirects {
         if isPossible, job.isStub, !hasRequestedData { target = view }
     }
 
-    /// Any other page stays if its navigation fails or is a download. This one leads to a document.
+    /// Called when a navigation's response is a document. Pages other than stubs redirect only now, so that
+    /// they are kept if the navigation fails or is a download.
     mutating func arrive(_ request: PausedRequest, at url: WebURL, _ answer: OwnedAnswer) {
-        // Such a URL may work only once.
+        // A URL that sets a cookie may work only once, so the crawl must not fetch it again.
         if answer.headers.contains(where: { $0.name.lowercased() == "set-cookie" }) { isPossible = false }
         if isPossible { target = request.view(of: url) }
     }
 
-    /// The page has loaded. It has also redirected if it has changed to another route.
+    /// Called when the page has loaded. A change to another route after `#` counts as a redirect.
     mutating func finish(at location: WebURL?) {
         defer { isPossible = false }
         guard isPossible, target == nil, let view = location?.canonicalView,
@@ -46,7 +47,7 @@ struct ScriptRedirects {
         target = view
     }
 
-    /// Without the query, where some routers put a random key.
+    /// The route's path, without its query, where some routers put a random key.
     private static func path(of view: WebURL) -> Substring {
         (view.route ?? "").prefix { $0 != "?" }.drop { $0 == "/" || $0 == "!" }
     }

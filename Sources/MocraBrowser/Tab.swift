@@ -20,7 +20,7 @@ struct Tab: Sendable {
     /// Whether the page has redirected to one that may need its web storage, which ended with the context.
     var hasLostStorage: Bool { get async { await interruptions.hasLostStorage } }
 
-    /// Leaves the browser without the page's context, or ended.
+    /// Renders the page. Afterwards, either the page's context is disposed of or the browser has ended.
     func render() async throws(RenderFailure) -> RenderedPage {
         let watch = Task { await watchdog.run() }
         defer { watch.cancel() }
@@ -171,7 +171,7 @@ struct Tab: Sendable {
                 .page,
                 "the page went to \(document.url.origin)\(document.url.path): status \(document.status)")
         }
-        // Such as about:blank.
+        // The page may have navigated to a URL such as about:blank.
         guard let url = try? WebURL(snapshot["url"]?.text ?? "") else {
             throw RenderFailure(.page, "the page went to a URL that is not http or https")
         }
@@ -209,7 +209,7 @@ struct Tab: Sendable {
         return image["data"].flatMap { Base64.decode($0.text) }
     }
 
-    /// Without the headers that described the document's bytes.
+    /// The headers for the rendered HTML: those about the original body are dropped, and the type is UTF-8.
     private static func headers(_ fields: [HeaderField]) -> [HeaderField] {
         let outdated: Set<String> = [
             "content-type", "content-length", "content-encoding", "transfer-encoding",

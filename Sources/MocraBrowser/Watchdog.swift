@@ -4,7 +4,7 @@ import MocraFastPath
 /// Kills a browser whose page hangs or uses too much memory. That also ends every wait for the browser.
 actor Watchdog {
     private static let intervalMs: Int = 250
-    /// A busy machine needs this long for commands that do not depend on the page.
+    /// The shortest hang timeout. A busy machine can need this long for any command.
     private static let replyMsMin: Int = 5_000
 
     private let process: BrowserProcess
@@ -19,7 +19,7 @@ actor Watchdog {
 
     func follow(_ network: PageNetwork) { (self.network, aliveAt) = (network, .now()) }
 
-    /// The page has replied, or mocra is waiting by choice.
+    /// Restarts the hang timeout. Called when the page has replied, and during deliberate pauses.
     func noteProgress() { aliveAt = .now() }
 
     func run() async {

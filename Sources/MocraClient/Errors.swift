@@ -39,6 +39,6 @@ extension FetchError {
 }
 
 extension WebURL {
-    /// For messages: credentials and the query may be secret.
+    /// The URL for messages. It omits the credentials and the query, which may be secret.
     package var shown: String { origin + path }
 }

@@ -20,7 +20,8 @@ public final class FetchClient: Sendable {
     package let transport: any FetchTransport
     let budgets: RetryBudgets
     let defaults: CallDefaults
-    /// Set if it is the whole transport. Calling it directly saves two async frames for each request.
+    /// The transport's fetcher, or nil if the transport is not a plain `NetworkTransport`. Calling it
+    /// directly saves two async frames for each request.
     private let fetcher: Fetcher?
 
     /// Starts the client's threads.

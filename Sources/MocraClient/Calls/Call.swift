@@ -49,7 +49,7 @@ struct Call: ~Copyable {
 
     private var cookies: FetchCookieJar? { request.cookies ?? client.defaults.cookies }
 
-    /// With a window, time in its queue must not count, so each attempt has the whole timeout.
+    /// The next attempt's timeout. With a `window`, it is the whole timeout, since queueing must not count.
     private var remainingMs: Int {
         let isAtStart =
             history.retries == 0 && refusals == 0 && history.redirects.isEmpty && !hasBody
@@ -60,7 +60,8 @@ struct Call: ~Copyable {
 
     // MARK: Attempts
 
-    /// Without its body. The steps that can suspend are separate, since most calls need none of them.
+    /// Builds the next attempt without its body. `addBody` is separate because it can suspend, and most calls
+    /// do not need it.
     func nextAttempt() -> FetchRequest {
         var attempt = FetchRequest(request.url, method: request.method, headers: request.headers)
         if let field = cookies?.field(for: request.url) { attempt.headers.addCookies(field) }
@@ -137,7 +138,8 @@ struct Call: ~Copyable {
         return now < end && rewinds() ? .random(in: 5...50) : nil
     }
 
-    /// Whether the body can be sent again. If so, nothing of it is discarded until that has begun.
+    /// Rewinds the body, and returns whether it can be sent again. If so, its recorded chunks are kept until
+    /// the next attempt reads them.
     private func rewinds() -> Bool { request.body.isEmpty || upload?.rewind() ?? true }
 
     // MARK: Retries
@@ -151,7 +153,7 @@ struct Call: ~Copyable {
         guard history.retries < policy.retriesMax, isIdempotent || policy.includesAnyMethod else {
             return nil
         }
-        // A longer Retry-After is read as this maximum.
+        // Longer Retry-After values are clamped to this maximum, so the real wait is unknown: do not retry.
         guard askedMs < RetryAfter.waitMsMax else { return nil }
         let waitMs = max(
             askedMs, policy.schedule.waitMs(retry: history.retries, random: .random(in: 0 ... .max)))
@@ -236,7 +238,7 @@ extension [HeaderField] {
 }
 
 extension Duration {
-    /// From 0 to about 30 years.
+    /// The duration in milliseconds, rounded up, and clamped between 0 and about 30 years.
     var roundedUpMs: Int {
         guard self > .zero else { return 0 }
         let (seconds, attoseconds) = Swift.min(self, .seconds(1_000_000_000)).components

@@ -20,7 +20,7 @@ extension FetchTransport {
 
 /// A response whose body is still to come.
 package struct OpenedResponse: Sendable {
-    /// With the headers as received.
+    /// The status and the headers as received, even if `source` decodes the body.
     package var head: FetchedResponse
     /// Whether `source` removes a content coding.
     package var isDecoded: Bool

@@ -50,7 +50,7 @@ extension FetchClient {
 
         /// Fields and files as `multipart/form-data` (RFC 7578).
         public static func multipart(_ parts: [Part]) -> Body {
-            // With 128 random bits, no content can guess or happen to contain it.
+            // The boundary has 128 random bits, so no content will contain it, by chance or by design.
             let boundary = "mocra-" + String(UInt128.random(in: 0 ... .max), radix: 36)
             var segments: [UploadSegment] = []
             for part in parts {

@@ -30,7 +30,7 @@ final class RecordedUpload: Sendable {
         var bytes = 0
         var end: Result<Void, any Error>?
         var pending: Task<Void, Never>?
-        /// Only the reader of this attempt may go on.
+        /// The current attempt's number. Readers of earlier attempts throw `CancellationError`.
         var attempt = 0
         var next = 0
     }
@@ -48,7 +48,7 @@ final class RecordedUpload: Sendable {
     /// Whether all chunks so far are kept.
     var isWhole: Bool { state.withLock { $0.first == 0 } }
 
-    /// Ends the current attempt's reader, if another can start from the beginning.
+    /// Invalidates the current reader and restarts at the first chunk. False if chunks were already dropped.
     func rewind() -> Bool {
         state.withLock { state in
             guard state.first == 0 else { return false }

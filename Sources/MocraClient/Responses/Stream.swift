@@ -118,7 +118,8 @@ final class BodyReader: Sendable {
         confirmsAt = isConfirmed ? opened.length : nil
     }
 
-    /// Fails if a response without a body has cut its upload short. Nobody would read it to find out.
+    /// Throws if an empty 2xx response ended before the upload did. The check normally runs at the end of the
+    /// body, but callers do not read an empty one.
     func confirmUpload() async throws(FetchError) {
         if confirmsAt == 0 { _ = try await next() }
     }

@@ -53,7 +53,8 @@ extension ControlClient: ListableCacheBackend {
         do throws(ClusterError) {
             if operation.isRead {
                 try await raft.readBarrier()
-                // A read that sees an expiry first goes through the log, so that all members agree on it.
+                // Nil means that the key has just expired. That read goes through the log, so that all
+                // members agree on the expiry.
                 if let result = replica.readCache(operation) { return result }
             }
             guard let result = CacheResult(bytes: try await propose(.cache, operation.bytes)) else {

@@ -22,13 +22,14 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case replaceSettings(revision: Int, with: ControlSettings)
     /// Starts a schedule, or restarts it with another expression.
     case resetSchedule(module: String, cron: String, sinceMs: Int64)
-    /// Consumes a cron time. Without `run` the time was missed; without `timeMs` an operator asked.
+    /// Fires a schedule. `run` is nil for a missed cron time, and `timeMs` is nil for an operator's trigger.
     case fire(module: String, timeMs: Int64?, run: ControlRun?)
     case shards(ShardCommand)
     case setBusyRuns(member: MemberID, runs: [String])
     /// Queues a sharded run again, because an operator is giving it more work. It gets a new coordinator.
     case reopen(run: String)
-    /// Corrects the count of a sharded run, which has no coordinator to do so unless it is active.
+    /// Records dead letters deleted from a sharded run that is not active, and so has no coordinator to
+    /// update its count.
     case removedLetters(run: String, count: Int)
     /// Lets the cluster use what a newer `CommandVersion` introduced. Older builds can no longer be members.
     case raiseVersion(to: UInt8)

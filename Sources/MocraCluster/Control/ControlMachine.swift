@@ -37,7 +37,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
 
     // MARK: Commands
 
-    /// A time from an earlier term is ignored: its proposer may have kept counting through an outage.
+    /// Advances cluster time. A time from another term is ignored, since its proposer's clock may have kept
+    /// running through an outage.
     mutating func advance(toMs timeMs: Int64, term: UInt64, generation: UInt64) {
         if term == clockTerm { nowMs = max(nowMs, timeMs) }
         clockTerm = max(clockTerm, term)
@@ -190,7 +191,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         return .done
     }
 
-    /// A run that has started waits for its node through the grace period, because it can resume only there.
+    /// Requeues the runs of nodes whose lease has expired, or ends them if cancelled. An unsharded run that
+    /// has started first waits through the grace period, because it can resume only on its node.
     private mutating func releaseRunsOfLostNodes() {
         for var run in runs.open {
             guard let owner = run.owner, nodes[owner]?.isLive != true else { continue }
@@ -290,7 +292,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             if module.hasRateLimit || run.seedDomains == nil { keys.insert("module:" + name) }
             if run.seedDomains == nil { keys.formUnion(module.seedDomains.map { "domain:" + $0 }) }
         }
-        // A sharded run's hosts have their owners already.
+        // A sharded run needs no affinity, because its shards already assign each host to one node.
         run.affinity = run.isSharded == true ? [] : keys.sorted()
         run.seedDomains = nil
         run.commandVersion = raisedVersion

@@ -46,7 +46,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
     package var expiredAtMs: Int64?
     /// False while the node is warming up, paused or stopping.
     package var acceptsRuns = false
-    /// The sharded runs with rate limits for which it has work. Such nodes divide those limits.
+    /// The rate-limited sharded runs for which this node has work. The nodes that list a run share its
+    /// limits.
     package var busyRuns: [String]?
     /// The node's wall clock minus cluster time, at its last renewal.
     package var clockOffsetMs: Int64 = 0

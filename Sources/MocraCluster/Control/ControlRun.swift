@@ -38,7 +38,8 @@ package struct ControlRun: Codable, Sendable, Equatable {
 
     /// True if it is spread over the shards. Its owner then only coordinates it.
     package var isSharded: Bool?
-    /// True for the standing run of a stream, which has a slot of another kind. Nil for one from before
+    /// True for the long-lived run of a task stream, which uses a stream slot instead of a run slot. Nil for
+    /// a run from before
     /// `CommandVersion.scheduledTasks`.
     package var isStream: Bool?
     /// True from the time when an operator has cancelled a stream's tasks.
@@ -63,7 +64,7 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var waitsFor: String?
     /// A cancellation that the owner's record does not show yet.
     package var cancellation: Cancellation?
-    /// Cluster time.
+    /// When the run ended, in cluster time.
     package var endedAtMs: Int64?
 
     package struct Cancellation: Codable, Sendable, Equatable {

@@ -7,7 +7,7 @@ package struct RunPlacementMachine {
         case wait(reason: String)
     }
 
-    /// A stream's run mostly waits, so a node has this many slots for streams for each of its own.
+    /// A node has this many stream slots for each run slot, because a stream's run is mostly idle.
     package static let streamSlotsPerRun: Int = 8
 
     private let nodes: [MemberID: ControlNode]
@@ -107,7 +107,8 @@ package struct RunPlacementMachine {
                 : "it shares a seed domain or a rate limit with runs on a busy or unavailable node")
     }
 
-    /// A run that holds a key for all accounts, such as one from before an upgrade, counts against every run.
+    /// How many active runs count against this run's quota for a key. Those that hold the key for all
+    /// accounts, such as runs from before an upgrade, always count.
     private func use(of key: String, against run: ControlRun) -> Int {
         let all = quotasUsed[key, default: 0]
         guard run.accountQuotas?.contains(key) == true, let own = accountQuotasUsed[key] else { return all }

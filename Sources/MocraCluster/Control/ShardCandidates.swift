@@ -15,7 +15,7 @@ package struct ShardCandidates: Sendable {
             node.isLive && !lost.contains(member) && node.acceptsRuns
                 && node.profile.shards == state.shards?.shards.count
         }
-        // Every member must compute the same placement, including those of the first version.
+        // Members at command version 1 lack the rules below, and all must compute the same placement.
         guard state.commandVersion >= CommandVersion.faults else { return }
         leaveOutFaultyNodes(state)
         guard let first = nodes.values.first,
@@ -25,7 +25,7 @@ package struct ShardCandidates: Sendable {
         for run in active.sorted(by: { $0.id < $1.id }) { leaveOutNodes(thatCannotCrawl: run) }
     }
 
-    /// Whether one of them has a module exactly as the run began with it.
+    /// Whether a candidate node has the module in the version and definition that the run began with.
     package func have(module name: String, of run: ControlRun) -> Bool {
         nodes.values.contains { run.began(with: $0.profile.modules[name], named: name) }
     }
