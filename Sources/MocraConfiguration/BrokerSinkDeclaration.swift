@@ -14,7 +14,7 @@ package struct BrokerSinkDeclaration: Sendable, Equatable {
     /// The connection settings of `kind`, with the defaults from `channel_config` filled in.
     package var kafka = KafkaConfiguration()
     package var nats = NATSConfiguration()
-    /// How long a batch waits for the broker. Nil, like the two below, for the default.
+    /// How long a batch waits for the broker. Nil means the default, as it does for the retry delays.
     package var timeoutMs: Int?
     /// The first and the longest delay between attempts.
     package var retryBaseMs: Int?
@@ -82,14 +82,15 @@ extension BrokerSinkDeclaration {
                 Self.connectionKeys(kind)[0], "missing: set it here or in [channel_config.\(kind.rawValue)]")
         }
         for conflict in kind == .kafka ? kafka.conflicts : nats.conflicts {
-            // The section's own conflicts are reported there.
+            // Conflicts inherited from `channel_config` are reported for that section, not for each sink.
             guard !(defaults.kafka.conflicts + defaults.nats.conflicts).contains(conflict) else { continue }
             table.fault(conflict.key, table.value(conflict.key) ?? value, conflict.message)
         }
         if faults.faults.count > before { return nil }
     }
 
-    /// A sink that names other servers inherits nothing, so that credentials never reach the wrong broker.
+    /// Merges the sink's connection keys over `channel_config`. A sink that names other servers inherits
+    /// nothing, so that credentials never reach the wrong broker.
     private static func connection(
         _ kind: BrokerKind, _ table: inout TableReader, _ defaults: ChannelConfiguration
     ) -> ChannelConfiguration {

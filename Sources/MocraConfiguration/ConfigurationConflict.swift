@@ -64,7 +64,7 @@ struct HostAndPort {
     /// Whether others can connect to it.
     var isDestination: Bool { port != 0 && !isWildcard }
 
-    /// False for a name: the node decides that once it has resolved the name.
+    /// Whether the host is an IP address other than loopback. A name is checked later, once it is resolved.
     var isBeyondLoopback: Bool {
         if host.contains(":") { return host != "::1" }
         return host.allSatisfy { $0.isNumber || $0 == "." } && !host.hasPrefix("127.")

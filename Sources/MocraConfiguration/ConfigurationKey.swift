@@ -62,7 +62,7 @@ public struct ConfigurationKey: Sendable {
     /// The default as it is written in a file; `-` if unset.
     public var defaultText: String { text(in: EngineConfiguration()) }
 
-    /// `integer`, `boolean`, `string` or `choice`.
+    /// The value's type: `integer`, `number`, `boolean`, `string`, `array` or `choice`.
     public var type: String {
         switch kind {
         case .number, .optionalNumber: "integer"

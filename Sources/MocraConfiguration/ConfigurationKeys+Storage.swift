@@ -2,11 +2,12 @@
 public struct BackupConfiguration: Sendable, Equatable {
     /// A directory or an `s3://` URL, in which `{node}` stands for the node's id. Nil schedules no backups.
     public var destination: String?
-    /// Between two backups. Units: milliseconds.
+    /// The time between two scheduled backups, in milliseconds.
     public var intervalMs = 3_600_000
     /// The number of backups to retain.
     public var keep = 24
-    /// The region that backups record, and that a backup must have to be restored.
+    /// The region that backups record. A backup of another region is refused, but one without a region is
+    /// not.
     public var region: String?
 
     public init() {}

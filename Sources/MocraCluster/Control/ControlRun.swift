@@ -39,8 +39,7 @@ package struct ControlRun: Codable, Sendable, Equatable {
     /// True if it is spread over the shards. Its owner then only coordinates it.
     package var isSharded: Bool?
     /// True for the long-lived run of a task stream, which uses a stream slot instead of a run slot. Nil for
-    /// a run from before
-    /// `CommandVersion.scheduledTasks`.
+    /// a run from before `CommandVersion.scheduledTasks`.
     package var isStream: Bool?
     /// True from the time when an operator has cancelled a stream's tasks.
     package var isCancelling: Bool?

@@ -11,7 +11,7 @@ package struct ControlShard: Codable, Sendable, Equatable {
     package var isSuccessorReady: Bool = false
     /// The last node that gave the shard up or lost it, and may still have a copy.
     var formerOwner: MemberID?
-    /// The table's `handovers` at that time. The higher it is, the more recent is the copy.
+    /// The table's `handovers` when `formerOwner` lost the shard. A higher value means a more recent copy.
     var formerUntil: Int?
     /// How long no request had been sent when the last owner released it. 0 once it is acquired.
     package var restedMs: Int = 0
@@ -32,7 +32,7 @@ package struct ControlShard: Codable, Sendable, Equatable {
 package enum ShardCommand: Codable, Sendable, Equatable {
     /// Fixes the number of shards and the key of their journals. Only the first has an effect.
     case create(count: Int, key: [UInt8])
-    /// Asks for a new epoch, which the owner needs each time that it opens the journal.
+    /// Asks for a new epoch, which the owner needs each time it opens the journal.
     case acquire(shard: Int, member: MemberID)
     case progress(shard: Int, sequence: UInt64)
     /// The successor has caught up.
@@ -54,7 +54,7 @@ package struct ShardTable: Codable, Sendable, Equatable {
     package private(set) var shards: [ControlShard]
     /// How often a shard has changed its owner.
     package private(set) var handovers: Int = 0
-    /// By host. They are here because any node may come to own a host.
+    /// Operators' overrides, by host. They are replicated because any node may come to own a host.
     package private(set) var overrides: [String: HostOrder] = [:]
 
     init(count: Int, key: [UInt8]) {
@@ -91,7 +91,8 @@ package struct ShardTable: Codable, Sendable, Equatable {
         return .done
     }
 
-    /// After a forced recovery, the journals may have later owners than this table knows.
+    /// Forgets in which epoch each journal was last written. After a forced recovery, the journals may have
+    /// later owners than this table knows.
     mutating func forgetWriters() {
         for index in shards.indices { (shards[index].writtenIn, shards[index].isRecoveryForced) = (nil, nil) }
     }
@@ -146,8 +147,9 @@ package struct ShardTable: Codable, Sendable, Equatable {
         }
         for member in members {
             guard let own = assigned[member], let free = capacity[member], free < 0 else { continue }
-            // The cheapest move redirects a handover. The next ones return a shard to its copy: first one
-            // that its owner could not open, and then the most recent.
+            // Ranks how cheap a shard is to move. Cheapest is one that is still on its way to this node. Next
+            // come those whose former owner has capacity and may have a copy: first unopened shards, and then
+            // those with the most recent copy.
             func ease(_ index: Int) -> (Int, Int, Int) {
                 let shard = shards[index]
                 guard shard.owner == member else { return (3, 0, index) }
@@ -205,7 +207,7 @@ package struct ShardTable: Codable, Sendable, Equatable {
             (shards[index].formerOwner, shards[index].formerUntil) = (shards[index].owner, handovers)
         }
         (shards[index].owner, shards[index].epoch) = (shards[index].successor, nil)
-        // The operator has accepted the gaps of one node's copy only.
+        // A forced recovery applies only to the previous owner's copy.
         shards[index].isRecoveryForced = nil
         setSuccessor(nil, of: index)
         handovers += 1

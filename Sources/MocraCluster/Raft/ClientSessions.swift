@@ -2,7 +2,7 @@
 struct Proposal: Equatable {
     private static let version: UInt8 = 1
 
-    /// Random for each start of a node.
+    /// The proposer's id, which is random for each start of a node.
     var client: UInt64
     var sequence: UInt64
     /// The client has stopped waiting for all lower sequence numbers.
@@ -45,7 +45,7 @@ struct ClientSessions: Sendable, Equatable {
         var lastIndex: UInt64 = 0
     }
 
-    /// A retry lives for seconds, and this many node starts would have to overtake it to evict its session.
+    /// A session is evicted only after this many newer node starts, far more than occur during a retry.
     static let sessionsMax = 1_024
 
     private var sessions: [UInt64: Session] = [:]

@@ -4,7 +4,7 @@ import MocraRaft
 ///
 /// Each decision starts at most one change. The requester repeats its request until it sees the outcome.
 struct MembershipPolicy {
-    /// Starts the refusal of a node whose name is in use.
+    /// The start of the refusal message for a node whose name is in use. `keepJoining` looks for it.
     static let duplicatePrefix = "a live member at"
 
     private let options: RaftOptions
@@ -74,7 +74,8 @@ struct MembershipPolicy {
                 "\(Self.duplicatePrefix) \(old.address) already has the name \"\(name)\": give each node"
                     + " its own crawler.node_id")
         }
-        // The node has lost its disk, unless its namesake is merely restarting. Silence tells them apart.
+        // The joining node is probably the old member with a wiped disk, but that member may only be
+        // restarting. Remove it only after a long enough silence.
         let silenceMs =
             transport.silenceMs(of: old.id, nowMs: nowMs) ?? Int(nowMs - (knownSinceMs[old.id] ?? nowMs))
         guard silenceMs >= options.electionTimeoutMs * (old.address == address ? 1 : 10) else {

@@ -87,7 +87,7 @@ final class RaftDriver: PeerTransportDelegate, @unchecked Sendable {
 
     /// Becomes a member: the founder, or a learner admitted through the peer at `address`.
     func adopt(_ member: MemberIdentity, through address: String?) throws(ClusterError) {
-        // Requests to several peers may all succeed.
+        // Join requests to several peers may all succeed, so a repeated admission is ignored.
         if identity?.member.clusterID == member.clusterID, identity?.member.id == member.id { return }
         try checkUnjoined()
         guard isRunning else { throw failure ?? RaftInbox.closed }
@@ -236,7 +236,8 @@ final class RaftDriver: PeerTransportDelegate, @unchecked Sendable {
 
     // MARK: Output
 
-    /// Call this before giving the core input. The advance follows all input of this turn of the loop.
+    /// Schedules one `advance` after all input of this event loop turn. Call it before giving the core input,
+    /// because it also updates the core's clock.
     func requestAdvance() {
         guard !isAdvanceRequested, isRunning else { return }
         isAdvanceRequested = true

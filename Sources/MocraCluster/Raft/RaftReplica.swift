@@ -49,7 +49,7 @@ final class RaftReplica {
         }
     }
 
-    /// A removed leader counts only once it has handed over.
+    /// Whether this node was removed from the cluster. For a leader, it is false until it has handed over.
     var isRemoved: Bool {
         applied.index >= identity.joinedIndex && applied.membership[identity.id] == nil
             && core.role != .leader
@@ -92,7 +92,7 @@ final class RaftReplica {
             guard let data = receivedSnapshots[metadata.index] else {
                 preconditionFailure("the core accepted a snapshot that was not received")
             }
-            // Restoring first keeps a snapshot that this version cannot read off the disk.
+            // Restore before writing, so that a snapshot that this version cannot read is never stored.
             try applied.restore(data, metadata)
             record = try log.writeChunks(data, of: metadata)
             (snapshotBytes, bytesSinceSnapshot) = (data.count, 0)

@@ -20,7 +20,8 @@ struct RaftReporter {
             level: level, "Cannot join yet", metadata: ["peer": "\(peer)", "reason": "\(error)"])
     }
 
-    /// A refusal needs the operator, so it hides the peers that are merely unavailable.
+    /// Why the node has not joined. A refusal needs an operator, so it takes precedence over unavailable
+    /// peers.
     private var joinError: String? {
         let errors = setup.options.peers.compactMap { joinErrors[$0] }
         for case .refused(let reason) in errors { return reason }

@@ -19,7 +19,8 @@ package final class JournalBroker: Sendable {
         self.topics = topics
     }
 
-    /// Blocks. A journal that has had records is created again only for a forced recovery.
+    /// Opens a shard's journal, which blocks. A missing journal is created if it never had records, or for a
+    /// forced recovery.
     ///
     /// - Parameter isFollower: The journal is only replayed, and only up to its present end.
     package func open(
@@ -55,7 +56,7 @@ package final class JournalBroker: Sendable {
         }
     }
 
-    /// Blocks.
+    /// Disconnects from the broker, which blocks.
     package func close() { topics.close() }
 
     private func logToProbe(_ shard: Int, warn: ([String]) -> Void) throws(JournalError) -> any JournalLog {

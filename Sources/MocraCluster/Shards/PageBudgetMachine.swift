@@ -8,7 +8,8 @@ package struct PageBudgetMachine: Sendable {
     private let limit: Int
     /// The ceiling for each shard's total, to be sent with the next round.
     package private(set) var ceilings: [Int]
-    /// The most that each shard can use, whichever requests have reached it. Nil before its first report.
+    /// The highest ceiling that each shard may have, even if a response was lost. Nil before its first
+    /// report.
     private var bounds: [Int?]
     /// Whether the shards had begun all pages, in the last round.
     package private(set) var isUsed: Bool = false

@@ -70,7 +70,8 @@ import Glibc
         unsafe Self.certificate(SSL_CTX_get0_certificate(handle), names: name)
     }
 
-    /// Compares bytes. `X509_check_host` would also let `.example` match every name below it.
+    /// Whether a certificate has exactly this DNS name. `X509_check_host` would also let `.example` match
+    /// every name below it.
     static func certificate(_ certificate: OpaquePointer?, names name: String) -> Bool {
         guard let certificate = unsafe certificate else { return false }
         return unsafe mocra_x509_has_dns_name(certificate, name, name.utf8.count)

@@ -237,12 +237,12 @@ package import NIOCore
 
     // MARK: Ending
 
-    /// The peer has sent close_notify or its FIN. Both protocols delimit their messages, so neither can
-    /// mistake a truncated one for a whole.
+    /// Called when the peer has sent close_notify or a FIN. A bare FIN is safe to accept, because HTTP and
+    /// the Raft protocol both delimit their messages, and so detect truncation.
     private func closeInput(_ context: ChannelHandlerContext) {
         guard !isInputClosed else { return }
         isInputClosed = true
-        // A channel that cannot tell has no half-closure.
+        // If the option cannot be read, assume that the channel does not support half-closure.
         if (try? context.channel.syncOptions?.getOption(.allowRemoteHalfClosure)) == true {
             context.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
         } else {

@@ -68,7 +68,7 @@ package enum RaftDirectory {
         contents.identity.retirement = nil
         try makeSoleVoter(&contents, in: log)
         try markLive(path)
-        // The record is only for the operator, and no longer describes this directory.
+        // Delete the backup's record file, which is informational and no longer describes this directory.
         unsafe unlink(path + "/" + RaftFiles.recordName)
         return Summary(contents)
     }

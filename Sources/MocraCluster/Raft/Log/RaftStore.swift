@@ -230,7 +230,7 @@ final class RaftStore: @unchecked Sendable {
         try commit(sync: sync)
     }
 
-    /// Stores snapshot data, which counts for nothing until its record is passed to `write` or `compact`.
+    /// Stores snapshot data. It takes effect only when the returned record is passed to `write` or `compact`.
     func writeChunks(_ data: [UInt8], of metadata: SnapshotMetadata) throws(ClusterError) -> SnapshotRecord {
         var chunk = StoreBatch()
         for start in stride(from: 0, to: data.count, by: Self.chunkBytes) {

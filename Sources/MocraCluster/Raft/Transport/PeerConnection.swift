@@ -28,7 +28,7 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
     private(set) var peer: PeerHello?
     /// The peer's id if both nodes were members of one cluster at the handshake.
     private(set) var member: MemberID?
-    /// How long the peer has been unwelcome. The transport maintains it.
+    /// How long the handshake rules have refused this established peer. `PeerTransport.tick` updates it.
     var unwelcomeMs = 0
 
     private let transport: PeerTransport
@@ -38,7 +38,7 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
     private var output = RaftEncoder()
     private var requests: [UInt64: (timer: Scheduled<Void>, completion: Completion)] = [:]
     private var lastRequestID: UInt64 = 0
-    // These count ticks rather than clock time, so that a pause of this process does not condemn its peers.
+    // These add up ticks instead of clock time, so that a pause of this process does not time out its peers.
     private var silentMs = 0
     private var idleMs = 0
 
@@ -161,7 +161,7 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
         guard hello.incarnation != own.incarnation else {
             return linger(.unavailable("\(remoteAddress) is this node's own address"))
         }
-        // A `PeerPing` has what it came for.
+        // A hello without a cluster name is from a `PeerPing`, which needs only our hello.
         guard !hello.clusterName.isEmpty else { return linger(.unavailable("\(remoteAddress) only pinged")) }
         if let refusal = transport.refusal(of: hello) { return refuse(refusal) }
         if own.member != nil { member = hello.member?.id }

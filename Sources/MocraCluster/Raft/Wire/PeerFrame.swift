@@ -7,7 +7,7 @@ enum PeerFrame: Sendable, Equatable {
     case hello(PeerHello)
     case refusal(PeerRefusal)
     case keepalive
-    /// The handshake has established the sender and the receiver.
+    /// A Raft message. It omits the sender and the receiver, which the handshake has established.
     case message(term: UInt64, Message.Body)
     case request(id: UInt64, PeerRequest)
     case response(id: UInt64, PeerResponse)
