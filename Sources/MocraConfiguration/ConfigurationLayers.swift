@@ -242,7 +242,7 @@ public struct ConfigurationLayers: Sendable {
 
     private func readSinks(_ list: FaultList) -> [ConfiguredSink] {
         var channel = configuration.channel
-        // Their own reader reports the errors in these properties.
+        // Errors in these properties are discarded here, because `finish` reports them once.
         channel.kafka.properties = readKafkaProperties(FaultList(file: ""))
         let entries = tables(of: .sinks, list)
         let sinks = entries.compactMap {
@@ -319,7 +319,7 @@ public struct ConfigurationLayers: Sendable {
         return key.map { "MOCRA_" + $0.name.uppercased().replacing(".", with: "__") }
     }
 
-    /// `["politeness", "", "delay", "ms"]`, which is split at each `_`, as `["politeness", "delay_ms"]`.
+    /// Regroups a name split at each `_` into key components: `["a", "", "b", "c"]` gives `["a", "b_c"]`.
     private static func words(_ parts: [Substring]) -> [String] {
         parts.split(separator: "").map { $0.joined(separator: "_") }
     }

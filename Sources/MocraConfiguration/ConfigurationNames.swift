@@ -6,11 +6,11 @@ package enum ConfigurationNames {
         case part(ConfigurationPart)
         case value(ConfigurationKey)
         case section
-        /// Why it is refused.
+        /// An unknown or unsupported key, with the error message.
         case unknown(String)
     }
 
-    /// Keys of the reference that have no counterpart.
+    /// Unsupported keys that have no replacement.
     private static let later: Set<String> = [
         "scheduler.refresh_interval_secs", "scheduler.max_staleness_secs", "crawler.publish_concurrency",
         "crawler.error_task_concurrency", "crawler.backpressure_retry_delay_ms", "store.retention.blobs",
@@ -59,7 +59,7 @@ package enum ConfigurationNames {
         if let key = values[path] { return .value(key) }
         if sections.contains(path) { return .section }
         if let hint = hint(path) { return .unknown(hint) }
-        // A variable names a key inside a refused section.
+        // An environment variable can name a key inside an unsupported section, which gets that advice.
         let section = replaced.first { path.hasPrefix($0.key + ".") }?.value
         if let way = later.contains(path) ? "remove it" : replaced[path] ?? section {
             return .unknown("not available in this version: \(way)")

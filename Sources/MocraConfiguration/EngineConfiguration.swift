@@ -66,7 +66,7 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var contact: String?
     /// Whether modules send cookies back to the servers that set them, unless a module overrides it.
     public var enableSession = false
-    /// Which pages a browser renders, unless their step or request says.
+    /// Which pages a browser renders, unless their step or request overrides it.
     public var render = RenderMode.never
     /// The default rate limit of a module, in requests per second. Nil applies only the hosts' delays.
     public var rateLimit: Int?
@@ -172,7 +172,8 @@ public struct FrontierConfiguration: Sendable, Equatable {
     public var followsNofollowLinks: Bool = true
     /// Whether a site that has the same pages with and without `www` is crawled under one name.
     public var mergesMirrors: Bool = true
-    /// Whether endlessly generated URLs are refused. Turn it off if pages that differ only in numbers matter.
+    /// Whether URL patterns that keep generating near-identical pages are deferred. Turn it off if pages that
+    /// differ only in numbers matter.
     public var trapGuard = true
     /// The `URLCanonicalization` rules to apply before deduplication, by their names in snake case.
     public var canonicalize = Self.rules.filter { URLCanonicalization.default.contains($1) }.map(\.key)
@@ -273,7 +274,7 @@ public struct StoreConfiguration: Sendable, Equatable {
 
 /// Section `channel_config`.
 public struct ChannelConfiguration: Sendable, Equatable {
-    /// Whether a run survives its process.
+    /// Where queued work is stored, which decides whether a run survives a crash.
     public var backend = ChannelBackend.memory
     /// The number of messages that a queue holds before its producer must wait.
     public var capacity = 1_024

@@ -114,7 +114,7 @@ package struct FileValue: Sendable {
         }
     }
 
-    /// The end of an error for a string that would be accepted as a number or Boolean. Otherwise empty.
+    /// Advice to append to an error if a quoted value would be accepted without its quotes. Otherwise empty.
     func quotesAdvice(accepts: (FileValue) -> Bool) -> String {
         guard case .text(let text) = kind, spelling == nil else { return "" }
         let bare: Kind? =

@@ -7,7 +7,7 @@ public struct APIConfiguration: Sendable, Equatable {
     public var port: Int?
     /// A key with full access. `apiKeyFile` is safer.
     public var apiKey: String?
-    /// A file with one key per line, each followed by its role: `read` or `write`.
+    /// A file with one key per line, optionally followed by its role: `read`, or `write` by default.
     public var apiKeyFile: String?
     /// Maximum requests per second for each caller.
     public var rateLimit = 100
@@ -96,7 +96,7 @@ public struct TelemetryConfiguration: Sendable, Equatable {
 
 /// Section `scheduler`.
 public struct SchedulerConfiguration: Sendable, Equatable {
-    /// How late a run may start. Units: milliseconds.
+    /// How late a scheduled run may start if the node was down when it was due. Units: milliseconds.
     public var misfireToleranceMs = 300_000
     /// Maximum unfinished scheduled runs.
     public var concurrency = 100

@@ -40,7 +40,7 @@ extension PolicyOverride {
         if faults.faults.count > before { return nil }
     }
 
-    /// `{ form = "exponential", base_ms = 1000, max_ms = 60000, jitter = true }`
+    /// Reads a table such as `{ form = "exponential", base_ms = 1000, max_ms = 60000, jitter = true }`.
     private static func backoff(_ value: FileValue, _ path: String, _ faults: FaultList) -> RetrySchedule? {
         guard case .table = value.kind, var table = TableReader(value, path, faults) else {
             faults.add(

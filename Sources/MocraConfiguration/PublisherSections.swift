@@ -30,7 +30,8 @@ public struct UsageConfiguration: Sendable, Equatable {
     /// The member of an item that lists the preferences of its page.
     package static let itemField = "_mocra_usage"
 
-    /// Content that is reserved against one of these is withheld. Empty reads no preferences.
+    /// What the content is used for. Pages whose publisher has opted out of one of these uses are withheld.
+    /// If it is empty, no preferences are read.
     public var purposes: [UsagePurpose] {
         get { purposeNames.compactMap(UsagePurpose.init) }
         set { purposeNames = newValue.map(\.rawValue) }

@@ -222,7 +222,7 @@ struct CronParser {
 
     // MARK: Quartz day extensions
 
-    /// `L`, `L-3`, `LW`, `15W`; false when it is none of them.
+    /// Parses `L`, `L-3`, `LW` or `15W` into `days`. Returns false for any other form.
     private func nearDay(_ part: Word, _ days: inout CronDays) throws(CronError) -> Bool {
         let text = part.text.uppercased()
         if text == "L" {
@@ -244,7 +244,7 @@ struct CronParser {
         return true
     }
 
-    /// `5#3`, `FRI#3`, `5L`, `FRIL`, `L5`; false when it is none of them.
+    /// Parses `5#3`, `FRI#3`, `5L`, `FRIL` or `L5` into `days`. Returns false for any other form.
     private func numberedWeekday(_ part: Word, _ days: inout CronDays) throws(CronError) -> Bool {
         let pieces = part.text.split(separator: "#", maxSplits: 1, omittingEmptySubsequences: false)
         if pieces.count == 2 {

@@ -84,7 +84,7 @@ struct TimeZoneRule: Equatable {
     private struct Reader {
         var rest: Substring
 
-        /// `CET`, `<+03>`.
+        /// Skips a zone name such as `CET` or `<+03>`. Returns false if there is none.
         mutating func name() -> Bool {
             if take("<") {
                 guard let end = rest.firstIndex(of: ">") else { return false }
@@ -109,7 +109,7 @@ struct TimeZoneRule: Equatable {
             return number
         }
 
-        /// `-1`, `5:30`, `+167:59:59`, in seconds.
+        /// Reads a time such as `-1`, `5:30` or `+167:59:59`, and returns it in seconds.
         mutating func time(hoursMax: Int64) -> Int64? {
             let isNegative = take("-")
             if !isNegative { _ = take("+") }
@@ -121,7 +121,7 @@ struct TimeZoneRule: Equatable {
             return isNegative ? -seconds : seconds
         }
 
-        /// `,M10.5.0/3`
+        /// Reads a transition such as `,M10.5.0/3`.
         mutating func change() -> Change? {
             guard take(",") else { return nil }
             let day: Change.Day

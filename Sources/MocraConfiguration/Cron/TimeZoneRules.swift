@@ -66,7 +66,7 @@ public struct TimeZoneRules: Sendable, Equatable {
     }
 
     func segment(at second: Int64) -> Segment {
-        // The first change after it.
+        // Binary search for the first change after `second`.
         var (low, high) = (0, changes.count)
         while low < high {
             let middle = (low + high) / 2

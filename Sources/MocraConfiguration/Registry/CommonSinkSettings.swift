@@ -2,11 +2,11 @@
 package struct CommonSinkSettings: Sendable, Equatable {
     private static let placeholders = ["run", "module", "time", "account", "directory"]
 
-    /// What modules route to, and what metrics and readiness call the sink.
+    /// The sink's name, which modules use to route items, and which metrics and readiness checks show.
     package private(set) var name: String?
     /// The region of the sink's destination, which must be the node's.
     package private(set) var dataRegion: String?
-    /// What is doubtful about the entry, each with its key.
+    /// Warnings about the entry, such as an unknown placeholder in `path`. Each begins with its key.
     package private(set) var warnings: [String] = []
     /// Whether a database keeps one current row per key.
     private(set) var upserts = false

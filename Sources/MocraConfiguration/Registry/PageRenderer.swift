@@ -30,7 +30,7 @@ package struct RenderJob: Sendable {
     package static let noRenderer: String =
         "this program has no browser: use the full mocra command, or register DownloaderType.browser"
 
-    /// As it was sent, with its credentials.
+    /// The document's request as it was sent, including its credentials.
     package let request: FetchRequest
     package let document: OwnedAnswer
     package let options: RenderOptions
@@ -39,7 +39,7 @@ package struct RenderJob: Sendable {
     package let fetch: Fetch
     /// The session's cookies for the document's site. Nil without a session.
     package var cookies: [Cookie]?
-    /// Asked when a browser is free. False cancels the job.
+    /// Called once a browser is free for the job. Returning false cancels the job.
     package var isWanted: @Sendable () async -> Bool = { true }
     /// Whether the content of a frame with this URL belongs to the page.
     package var isInScope: @Sendable (WebURL) -> Bool = { _ in true }
@@ -58,7 +58,7 @@ package struct RenderJob: Sendable {
 }
 
 package struct RenderedPage: Sendable {
-    /// After navigations and changes of the history.
+    /// The page's final URL, after navigations and History API changes.
     package var url: WebURL
     /// The DOM as UTF-8, with the status and headers of the last document.
     package var answer: OwnedAnswer
@@ -66,7 +66,8 @@ package struct RenderedPage: Sendable {
     /// The cookies that the page added or changed. A deleted cookie appears as expired.
     package var cookies: [Cookie] = []
     package var warnings: [CrawlWarning] = []
-    /// Set if a request to the page's own site failed in a way that another attempt may not.
+    /// Describes a retryable failure of a request to the page's own site, or a 429 or 5xx response to a data
+    /// request. Nil if there was none.
     package var transientFailure: String?
     /// Whether a failed request may have had some of the page's content.
     package var lacksData: Bool = false
