@@ -1,4 +1,3 @@
-// An entry of `[[sinks]]` in a configuration file.
 
 import MocraFastPath
 

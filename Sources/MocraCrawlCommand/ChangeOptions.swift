@@ -48,7 +48,7 @@ struct ChangePlan: Codable, Equatable {
 
     var revisit: String?
     var writesUnchanged = false
-    /// When the pass began, as its outputs' names say it.
+    /// The pass's start time, as it replaces `{time}` in the names of outputs.
     var time: String?
     var ignoredSelectors: [String]?
     var ignoredPatterns: [String]?
@@ -61,7 +61,7 @@ struct ChangePlan: Codable, Equatable {
             ignoredPatterns: ignoredPatterns ?? earlier?.ignoredPatterns)
     }
 
-    /// - Parameter own: What a module's file says.
+    /// Returns the tracking settings of these flags, applied over `own`, the settings in a module's file.
     func tracking(over own: ChangeTracking? = nil) throws -> ChangeTracking {
         var tracking = own ?? ChangeTracking()
         if writesUnchanged { tracking.writesUnchanged = true }

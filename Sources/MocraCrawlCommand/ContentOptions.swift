@@ -61,7 +61,9 @@ package struct ContentPlan: Codable, Equatable {
             markdownDirectory: markdownDirectory ?? earlier.markdownDirectory)
     }
 
-    /// - Parameter index: Nil if the result is only inspected.
+    /// Returns the content settings for a site crawl.
+    ///
+    /// - Parameter index: Detects duplicate content. Nil if the result is only inspected.
     func content(index: SiteIndex?) throws -> SiteContent {
         guard let format else {
             throw Ending(

@@ -403,8 +403,9 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
     }
 
-    /// The summary cannot tell: its counts include failures that were retried since, and names that do not
-    /// exist. An unreadable store counts as true, so that `--retry-failed` reports the error.
+    /// Whether the store has URLs that `--retry-failed` would fetch. The summary cannot tell: its counts
+    /// include failures that were retried since, and host names that do not exist. An unreadable store counts
+    /// as true, so that `--retry-failed` reports the error.
     private static func hasFailedURLs(in path: String) async -> Bool {
         guard let run = try? StoredRun(reading: path) else { return true }
         let hasFailed: Bool = (try? run.hasFailedURLs()) ?? true

@@ -65,7 +65,8 @@ package struct CrawlOutputs {
         fieldTypes += listColumns.fields.map { DeclaredFieldType($0, .string) }
     }
 
-    /// Refuses flags for servers where they mean nothing, or would give one server what is for another.
+    /// Refuses `--output-secret`, `--upsert` and `--output-array` without an output that they apply to. A
+    /// secret requires exactly one server, so that it never reaches the wrong one.
     private func checkServers() throws {
         let servers = outputs.filter { !$0.sink.isLocal && !$0.sink.uploads }
         if plan.outputSecret != nil, servers.count != 1 {
@@ -131,7 +132,7 @@ package struct CrawlOutputs {
             destination.text += "\(output.contains("?") ? "&" : "?")rotate_bytes=\(rotateBytes)"
             return try registry.sink(for: destination)
         } catch {
-            // A URL may hold credentials.
+            // The message omits a remote URL, which may hold credentials.
             throw Ending(Ending.wrongUse, "-o\(registry.isRemote(output) ? "" : " " + output): \(error)")
         }
     }
@@ -173,7 +174,7 @@ package struct CrawlOutputs {
             if configured.type == "jsonl", let warning = formatWarning(for: path) {
                 Terminal.printError("mocra: warning: \(warning)")
             }
-            // `mocra replay` has neither --set nor an engine to apply the key.
+            // Applies `csv.escape_formulas` here, because `mocra replay` has no engine to do so.
             if let table = sink as? CSVSink, plan.set == nil, let settings = try? plan.settings() {
                 table.escapesFormulas = settings.csv.escapeFormulas
             }

@@ -4,7 +4,8 @@ public struct ReadinessCheck: Sendable {
     /// Lets a check that observes `timeoutMs` give its own, more precise reason.
     private static let graceMs: Int = 1_000
 
-    /// The time that the check may take, `warmup.timeout_ms`. A slower check is cancelled and has failed.
+    /// The time that the check may take, `warmup.timeout_ms`. A check that still runs one second after that
+    /// is cancelled and counts as failed.
     public let timeoutMs: Int
     let allowsPrivate: Bool
     package let onWarning: @Sendable (String) -> Void

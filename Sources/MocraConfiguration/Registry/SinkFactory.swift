@@ -16,7 +16,7 @@ package protocol LocalSinkFactory: SinkFactory {}
 
 /// The run that a sink is opened for.
 public struct SinkContext: Sendable {
-    /// Begins the name of each entry of `directory` that has an uploading sink's parts.
+    /// The name prefix of the subdirectories of `directory` in which uploading sinks keep their parts.
     package static let spoolPrefix: String = "s3-"
 
     /// The run's id on a node, and nil elsewhere.
@@ -39,7 +39,7 @@ public struct SinkContext: Sendable {
     package var index: Int = 0
     package var columns: CSVColumns = .ofFirstItems
     package var fieldTypes: [DeclaredFieldType] = []
-    /// Pages whose items may wait for a file.
+    /// The maximum number of pages whose items a file sink queues for writing.
     package var capacity: Int = 1_024
     package var allowsPrivate: Bool = false
     package var onWarning: @Sendable (String) -> Void = { _ in }
@@ -53,7 +53,8 @@ public struct SinkContext: Sendable {
     package var uploadTargets: [String] = []
     /// Whether the run has shards, whose sinks only ever append.
     package var isSharded: Bool = false
-    /// Whether a sharded run has ended as cancelled, so that its spools have the only copy of their items.
+    /// Whether the sink uploads the parts that an earlier process left. Set for a cancelled sharded run,
+    /// whose spools hold the only copy of their items.
     package var uploadsLeftovers: Bool = false
     /// Set if the run began before its directory was restored.
     package var incarnation: Incarnation?

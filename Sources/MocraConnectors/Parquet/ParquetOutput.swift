@@ -44,7 +44,7 @@ final class ParquetOutput: ItemOutput {
 
     var place: String { files?.place ?? path }
 
-    /// Files end at commits, and JSON shrinks severalfold.
+    /// Commits are limited to a quarter of the rotation size, because a file can only end at a commit.
     var commitBytes: ClosedRange<Int> { 0...min(4 << 20, (rotateBytes ?? .max) / 4) }
 
     var warnings: [CrawlWarning] {
@@ -64,7 +64,7 @@ final class ParquetOutput: ItemOutput {
         }
     }
 
-    /// Nobody can read an unfinished file, so there is nothing to show early.
+    /// Does nothing, because a Parquet file cannot be read until it is finished.
     func flush() {}
 
     func commit() throws(SinkError) -> UInt64? {
@@ -78,7 +78,8 @@ final class ParquetOutput: ItemOutput {
         }
     }
 
-    /// After `changed`, the output is as it was, and continues with whatever the disk has.
+    /// Drops the rows after `position`. If the file lacks committed rows, it throws `changed` and leaves the
+    /// output as it was, so that later writes continue from what is on disk.
     func rewind(to position: UInt64) throws(SinkError) {
         let (number, rows) = (Int(position >> Self.rowBits), position & (1 << Self.rowBits - 1))
         try state.withLock { state throws(SinkError) in
@@ -135,7 +136,8 @@ final class ParquetOutput: ItemOutput {
         state.isOpen = true
     }
 
-    /// The previous file may be unfinished, or the user may have moved it.
+    /// Rewinds to the start of file `number`. It first finishes the previous file, unless that is finished
+    /// already or the user has moved it.
     private func rewind(_ state: inout State, toStartOf number: Int) throws(SinkError) {
         state.number = number - 1
         state.part = try ParquetPart(loading: path(of: number - 1))

@@ -103,11 +103,12 @@ struct ParquetPart: Sendable {
             try move(from: path + Self.partialSuffix, to: path)
             try syncDirectory()
         }
-        // A crash in `SmallFile.replace` leaves the second one.
+        // A crash in `SmallFile.replace` may have left the `.new` file.
         try Self.remove([path + Self.spoolSuffix, path + Self.spoolSuffix + ".new"])
     }
 
-    /// The checkpoint must be durable before the file loses its name or its last row group.
+    /// Makes the part writable again, with only its first `rows` rows. The checkpoint must be durable before
+    /// the file loses its final name or its last row group.
     private mutating func resume(keeping rows: UInt64) throws(SinkError) {
         try writer.keep(rows: rows)
         if isFinished { try Self.remove([path + Self.partialSuffix]) }

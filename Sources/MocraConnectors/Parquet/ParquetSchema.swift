@@ -2,7 +2,8 @@ internal import MocraConfiguration
 
 /// The JSON that describes a file's columns to the encoder. mocra_parquet.h gives its format.
 enum ParquetSchema {
-    /// The first items decide the type of a field whose declarations are missing or disagree.
+    /// Returns the schema for `columns`. A field whose declared types are missing or disagree gets no type,
+    /// so the encoder infers it from the first items.
     static func declaring(_ columns: CSVColumns, types: [DeclaredFieldType]) -> [UInt8] {
         let (names, rest): ([String], String) =
             switch columns {

@@ -33,7 +33,7 @@ final class ParquetSink: Sink, WarningSource {
             throw .cannotOpen(path: path, reason: "Parquet output requires a regular file")
         }
         var target = path
-        // Linux follows as many links.
+        // Linux also follows at most 40 symbolic links.
         for _ in 0..<40 {
             guard let link = try? FileManager.default.destinationOfSymbolicLink(atPath: target) else { break }
             target = link.hasPrefix("/") ? link : FilePaths.folder(of: target) + "/" + link

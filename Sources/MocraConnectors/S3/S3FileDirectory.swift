@@ -105,7 +105,8 @@ final class S3FileDirectory: Sendable {
         throw AWSError("all names for a directory are taken")
     }
 
-    /// Returns false if a directory or another URL's object has the path.
+    /// Uploads the file to `path`, unless the same content is there. Returns false if a directory or another
+    /// URL's object has the path.
     private func place(_ content: FileSlice, of name: FileName, at path: String) async throws(AWSError)
         -> Bool
     {
@@ -118,7 +119,8 @@ final class S3FileDirectory: Sendable {
         guard isClaimed else { return false }
         defer { release(path) }
         let key = location.prefix + path
-        // The condition also fails for a retry whose first attempt succeeded, so the key is checked twice.
+        // A conditional write also fails when it retries an attempt that had succeeded, so a second iteration
+        // checks the key again.
         for _ in 0..<2 {
             let found = try await objects.head(key)
             if let found, found.metadata["source"] != name.source { return false }

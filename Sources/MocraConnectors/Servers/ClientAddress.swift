@@ -91,7 +91,7 @@ struct ClientAddress: Sendable {
             // `redis://HOST/0` usually names a database, so it must not become a stream called 0.
             return UInt64(target) == nil && (database.isEmpty || UInt16(database) != nil)
         }
-        // The limit of AMQP's short strings. MariaDB's own limit is lower.
+        // AMQP's short strings hold at most 255 bytes. MariaDB's limit for names is lower.
         return [database, target, exchange].allSatisfy { $0.utf8.count <= UInt8.max }
     }
 

@@ -39,7 +39,7 @@ final class ClientConnection: Sendable {
             set(.user, user)
             set(.password, password)
             let status = unsafe mocra_client_open(handle)
-            // No item has been sent that could be the cause.
+            // `rejected` would blame an item, but none has been sent yet.
             return outcome(status == .rejected ? .refused : status)
         }
 

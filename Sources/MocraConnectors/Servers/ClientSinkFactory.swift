@@ -12,7 +12,7 @@ struct ClientSinkFactory: SinkFactory {
         return ClientSink(address, options, context)
     }
 
-    /// Also creates a missing table.
+    /// Connects and checks the destination, which also creates a missing table.
     func checkReadiness(_ check: ReadinessCheck) async -> String? {
         guard let address else { return nil }
         var options = options

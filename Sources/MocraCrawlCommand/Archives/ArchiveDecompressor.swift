@@ -4,7 +4,7 @@ internal import MocraEngine
 
 /// Streams a zstd file, or the one list in a ZIP archive. It never seeks, so a pipe works too.
 @safe final class ArchiveDecompressor: Decompressor {
-    /// Archives of lists often have these beside the list.
+    /// The names of files that often accompany a list in an archive, and are skipped.
     private static let companions = ["readme", "license", "licence", "copying", "notice", "thumbs.db"]
     private static let companionLimits: (count: Int, bytes: Int) = (1_000, 16 << 20)
     /// The entries with which office documents begin.
@@ -112,7 +112,8 @@ internal import MocraEngine
             || companions.contains { name == $0 || name == $0 + ".txt" || name == $0 + ".md" }
     }
 
-    /// libarchive would skip an entry of any size.
+    /// Skips the current entry by reading it, within `companionLimits`. libarchive's own skipping has no size
+    /// limit.
     private func skipEntry() throws(TextFileError) {
         skipped.count += 1
         while skipped.count <= Self.companionLimits.count, skipped.bytes <= Self.companionLimits.bytes {

@@ -92,7 +92,7 @@ struct AWSEnvironment: Sendable {
         return url
     }
 
-    /// A switch of the profile, or its variable.
+    /// Whether a Boolean setting is true. Its `AWS_*` variable overrides the profile's key.
     private func isOn(_ key: String) -> Bool {
         (self["AWS_" + key.uppercased()] ?? profile[key])?.lowercased() == "true"
     }

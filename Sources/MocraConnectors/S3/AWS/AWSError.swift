@@ -38,7 +38,7 @@ struct AWSError: Error, Sendable {
             || Self.transientCodes.contains(code)
     }
 
-    /// The same error, with what was being done in front.
+    /// The same error, with `context` at the start of its message.
     func prefixed(_ context: String) -> AWSError {
         var error = self
         error.message = "\(context): \(message)"

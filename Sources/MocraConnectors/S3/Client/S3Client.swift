@@ -20,7 +20,7 @@ final class S3Client: Sendable {
         "ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "SignatureDoesNotMatch",
         "TokenRefreshRequired",
     ]
-    /// From this size on, the server may reject a request before its body is sent.
+    /// A body of at least this size is sent with `Expect: 100-continue`, so the server can reject it early.
     private static let expectBytes = 1 << 20
     private static let dayMs = 86_400_000
 
@@ -218,7 +218,7 @@ final class S3Client: Sendable {
         }
     }
 
-    /// Returns the response if it is an error.
+    /// Writes the body to `file` and returns nil. If the status is not 200, it returns the response instead.
     private func receive(_ request: FetchRequest, into file: FileDescriptor, bytesMax: Int) async throws
         -> FetchedResponse?
     {
@@ -260,7 +260,8 @@ final class S3Client: Sendable {
             }
         } else if Self.credentialCodes.contains(error.code) {
             error.message += "; check the AWS credentials"
-            // Credentials that have worked are being rotated.
+            // If these credentials have worked before, they are probably being rotated, so a retry may
+            // succeed.
             error.isTransient = credentials.invalidate() && state.withLock { $0.hasSucceeded }
         } else if error.code == "NoSuchBucket" {
             error.message += "; create the bucket, or check its name and the endpoint"

@@ -84,7 +84,7 @@ struct S3Objects: Sendable {
     /// Nil if the object is missing or may not be read, which S3 does not always distinguish.
     func head(_ key: String) async throws(AWSError) -> Summary? {
         var request = S3Request("HEAD", key)
-        // An error response to HEAD has no body, so another request has to find its cause.
+        // A 400 counts as missing too: a HEAD response has no body that could explain the error.
         request.expected = [400, 403, 404]
         let response = try await client.send(request)
         guard response.status == 200 else { return nil }

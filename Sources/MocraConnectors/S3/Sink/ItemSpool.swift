@@ -53,7 +53,7 @@ actor ItemSpool {
 
     // MARK: Writing
 
-    /// The buffer has its first items, from which a part's age counts.
+    /// Called when items enter the empty buffer. Starts the uploader and the open part's age timer.
     func expectItems() throws(SinkError) {
         try begin()
         try uploader.start()
@@ -77,7 +77,8 @@ actor ItemSpool {
         try begin()
         if isDurable {
             try uploader.start()
-            // Items stay in the engine until the destination is known to be right, so it can be corrected.
+            // Items stay in the engine until the destination is verified, so a wrong URL can be corrected
+            // without losing them.
             if length > 0 || buffer.withLock({ !$0.isEmpty }) { try await uploader.waitUntilVerified() }
         }
         try await drain()

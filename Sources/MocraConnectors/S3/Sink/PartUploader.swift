@@ -17,7 +17,7 @@ struct SealedPart: Sendable {
     var number: Int
     /// The file to remove after the upload.
     var source: String
-    /// Blocks.
+    /// Produces the files to upload. It blocks.
     var prepare: @Sendable () throws(SinkError) -> Prepared
 }
 
@@ -27,7 +27,7 @@ final class PartUploader: Sendable {
         var names: PartNames?
         var isShared = false
         var misfits = (count: 0, column: "")
-        /// The first is being uploaded.
+        /// The sealed parts in upload order. A part stays first until its upload has finished.
         var queue: [SealedPart] = []
         var lastUploaded = 0
         var isVerified = false
@@ -133,7 +133,7 @@ final class PartUploader: Sendable {
             })
     }
 
-    /// After `begin` or `resume`.
+    /// The names of the run's objects. Available only after `begin` or `resume`.
     var names: PartNames {
         guard let names = state.withLock({ $0.names }) else { preconditionFailure("the run has not begun") }
         return names
@@ -141,7 +141,7 @@ final class PartUploader: Sendable {
 
     func name(of part: Int) -> String { names.name(of: part) }
 
-    /// Queues a part, even without room. It waits until `start` has been called.
+    /// Queues a part, even if the queue is full. No upload begins before `start` is called.
     func add(_ part: SealedPart) { change { $0.queue.append(part) } }
 
     /// Starts uploading if that has not begun, and throws the error that has ended it, if any.
@@ -179,8 +179,8 @@ final class PartUploader: Sendable {
 
     /// Uploads the queued parts and, if the run has completed, its manifest.
     ///
-    /// - Parameter isOptional: Journals also have the parts' items, and deliver them again unless the run is
-    ///   cancelled, so the parts only get a moment.
+    /// - Parameter isOptional: Whether journals also hold the parts' items and will deliver them again. The
+    /// uploads then get only three seconds, unless the run has completed or was cancelled.
     func close(isOptional: Bool = false) async throws(SinkError) {
         let (hasWork, writesManifest) = change { state in
             state.isClosing = true
@@ -192,7 +192,8 @@ final class PartUploader: Sendable {
         if hasWork { try? start() }
         let task = state.withLock { $0.task }
         let isBrief = isOptional && !writesManifest && !context.isRunCancelled()
-        // A persistent run keeps its parts, and a sharded run's coordinator tries again.
+        // Gives up sooner if the upload can be repeated: a persistent run that has not completed keeps its
+        // parts, and a sharded run's coordinator tries again.
         let idleMs = !isShared && (writesManifest || !spool.isPersistent) ? 60_000 : 10_000
         let watchdog = Task { [self] in
             let startedAt = LoopInstant.now()

@@ -25,8 +25,8 @@ final class S3ItemSink: ItemUploadingSink, WarningSource {
             + (count > 0 ? [.columnMismatch(in: name, count: count, column: column)] : [])
     }
 
-    /// A part ends at a commit, so commits must be small beside it. Without a state directory, each commit
-    /// uploads a part.
+    /// A part can only end at a commit, so commits must be much smaller than a part. Without a state
+    /// directory, each commit uploads a part.
     var commitBytes: ClosedRange<Int> {
         let partBytes = uploader.destination.rotateBytes
         return uploader.spool.isPersistent ? 0...min(4 << 20, partBytes / 16) : partBytes...partBytes
