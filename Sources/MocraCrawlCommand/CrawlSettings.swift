@@ -150,7 +150,8 @@ extension ConfigurationLayers {
         read(environment: ProcessInfo.processInfo.environment)
     }
 
-    /// For the layers of a `--module` file, which may come from someone other than the operator.
+    /// Refuses an `identity.file` that the file sets. Call it for a `--module` file, which may come from
+    /// someone other than the operator.
     package func checkModuleHasNoIdentity() throws(Ending) {
         guard case .file(let name, let line) = source(of: "identity.file") else { return }
         throw Ending(

@@ -34,7 +34,8 @@ package struct CrawlPlan: Codable, Equatable {
     var allowPrivate = false
     var sitemap = false
     var followRel: [String]?
-    /// Optional, like the fields that follow, so that the plans of earlier versions still decode.
+    /// The `--select` arguments. This and the later fields are optional, so that the plans of earlier
+    /// versions still decode.
     var select: [String]?
     /// Regular expressions, separated by spaces.
     var include: String?
@@ -140,7 +141,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
         plan.warcBodies = warcBodies ?? earlier.warcBodies
         plan.detectsLanguage = detectsLanguage ?? earlier.detectsLanguage
-        // A list that was left out by mistake must not send requests to its domains.
+        // Earlier block lists stay in force, so that omitting one by mistake never unblocks its domains.
         let known = earlier.blockLists ?? []
         let added = (blockLists ?? []).map { URL(fileURLWithPath: $0).path }.filter { !known.contains($0) }
         plan.blockLists = added.isEmpty ? earlier.blockLists : known + added
@@ -198,7 +199,8 @@ package struct CrawlPlan: Codable, Equatable {
         return robots == "ignore" && earlier.robots != "ignore" ? "--robots" : nil
     }
 
-    /// A server reads only one of two sessions, so a new one must take the old one's place.
+    /// Whether this plan replaces an earlier plan's header line: with a header of the same name or, for
+    /// `Cookie`, with initial cookies. A server that got two sessions would read only one.
     private func replacesHeader(_ line: String) -> Bool {
         func name(_ line: String) -> String { line.prefix { $0 != ":" }.lowercased() }
         let hasCookies = cookies.map { $0 != CookiePlan() } ?? false

@@ -6,7 +6,7 @@ package import MocraFastPath
 internal import MocraWorkers
 
 extension CrawlPlan {
-    /// Within a state directory.
+    /// The path of the site index, relative to the state directory.
     static let indexName = "/index"
 
     var checksLinks: Bool { files?.checksLinks == true }
@@ -99,7 +99,8 @@ extension CrawlPlan {
         return names + (changes == nil ? [] : ChangeItem.fieldNames)
     }
 
-    /// Refuses a link check that would miss the pages crawled so far.
+    /// Refuses to add `--changes` or `--check-links` on resume, since they would miss the pages crawled so
+    /// far.
     func checkResuming(_ earlier: CrawlPlan) throws {
         if changes != nil, earlier.hasHistory != true {
             throw Ending(Ending.wrongUse, "--changes must see every page: start again with --fresh")
@@ -124,13 +125,13 @@ extension CrawlPlan {
     }
 
     private static func index(state: String?) throws -> SiteIndex {
-        // A backup copies a directory named `store` consistently, and this one after the crawl's own.
+        // The name `store` makes a backup copy the index consistently, after the crawl's own store.
         SiteIndex(path: try (state ?? TemporaryDirectory.path()) + indexName + "/store")
     }
 }
 
 extension LinkReport {
-    /// Dead letters do not count, because the report has judged their URLs.
+    /// The exit code of a link check. Dead letters do not affect it, because the report covers their URLs.
     func exitCode(after summary: RunSummary) -> Int32 {
         let code = summary.exitCode
         if code == Ending.failed { return code }

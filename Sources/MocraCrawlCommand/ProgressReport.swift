@@ -76,7 +76,8 @@ final class ProgressReport: Sendable {
         return recent.first
     }
 
-    /// Prints, once per host, the warnings that a continuous crawl cannot keep for its summary.
+    /// Prints urgent warnings at once, since a continuous crawl may never reach its summary. Each is printed
+    /// once per host.
     private static func showUrgent(_ warnings: [CrawlWarning], _ shown: inout Set<String>, _ form: Form) {
         let codes = [
             CrawlWarning.revisitsBehindCode, CrawlWarning.removalsWithheldCode,

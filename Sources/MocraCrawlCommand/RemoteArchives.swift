@@ -35,7 +35,7 @@ package enum RemoteArchives {
         return paths
     }
 
-    /// Lets messages about the copy identify its object.
+    /// A safe file name made from the end of the key, so that messages about the copy identify its object.
     private static func fileName(_ key: String) -> String {
         String(
             key.suffix(120).map { $0.isASCII && ($0.isLetter || $0.isNumber || ".-".contains($0)) ? $0 : "_" }

@@ -71,7 +71,7 @@ package struct ConnectionOptions: ParsableArguments {
     }
 }
 
-/// What becomes of a response. `mocra fetch` prints it as it is, and so takes none of these.
+/// The options for rendering and usage purposes. `mocra fetch` prints the raw response, and takes neither.
 package struct PageOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(

@@ -4,7 +4,8 @@ package import MocraFastPath
 
 /// The flags, keys and variables of a command that fetches one URL, resolved as for a crawl.
 package struct RequestSettings {
-    /// Such a command may run beside a node, whose other settings are none of its business.
+    /// The sections whose errors fail the command. Other variables in the environment may be meant for a
+    /// node.
     private static let sections = [
         "download_config", "downloaders", "identity", "usage", "crawler", "politeness", "policy", "frontier",
     ]

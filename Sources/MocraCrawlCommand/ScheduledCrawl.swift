@@ -41,7 +41,7 @@ actor ScheduledCrawl {
             continuation.yield($0)
         }
         let command = command
-        // It would otherwise confirm every later outage too.
+        // The flag would also confirm the removals that any later outage causes.
         guard !command.changeOptions.confirmRemovals else {
             throw Ending(Ending.wrongUse, "--confirm-removals applies to one pass: omit --every")
         }
@@ -141,6 +141,8 @@ actor ScheduledCrawl {
 
     // MARK: Runs
 
+    /// Builds a run's engine, and holds its resources until the run ends.
+    ///
     /// - Parameter one: The command with this run's directory and outputs.
     private func prepare(_ run: ScheduledRun, _ one: CrawlCommand) throws -> Engine {
         // Outputs without the time placeholder are shared by all runs, and are appended to.
@@ -196,7 +198,7 @@ actor ScheduledCrawl {
     }
 
     private func end(_ summary: RunSummary, _ held: Held?) {
-        // The next run may have begun in a shared directory.
+        // Writes no plan if the next run has already begun in the shared directory.
         if let held, shared == nil || runs.isEmpty {
             var plan = held.plan
             plan.isFinished = summary.outcome == .completed

@@ -92,7 +92,7 @@ struct CrawlSpiderOptions: ParsableArguments {
 }
 
 extension CrawlPlan {
-    /// A plan is asked for its modules many times, and each load starts a process.
+    /// Caches loaded spiders, because a plan's modules are read many times and each load starts a process.
     private static let loadedSpiders = Mutex<[SpiderCommand: LoadedSpider]>([:])
 
     /// Makes the next plan load its spider again, since the file may have changed.

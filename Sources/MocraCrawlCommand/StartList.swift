@@ -19,7 +19,7 @@ struct StartList {
     private var inputs: (first: [ListInput], reader: SeedReader)?
     /// With `--list`, standard input if it is no file.
     private(set) var pipe: PipedInputs?
-    /// Of the seeds that have been read.
+    /// The domain ranks of the seeds that have been read so far.
     private var ranks: DomainRanks = DomainRanks()
     private let name: String
 

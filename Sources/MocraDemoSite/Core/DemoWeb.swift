@@ -73,7 +73,8 @@ package struct DemoWeb: Sendable {
         return site < roles.count ? roles[site] : .standard
     }
 
-    /// Capped sites get their few pages, the others share the rest evenly. The first site is never capped.
+    /// Returns each site's number of pages. Capped sites get a few, and the others share the rest evenly. The
+    /// first site is never capped.
     private static func spread(_ pages: Int, over roles: [Role]) -> [Int] {
         let capped = roles.indices.filter { isCapped(roles[$0]) }
         let others = roles.indices.filter { !isCapped(roles[$0]) }

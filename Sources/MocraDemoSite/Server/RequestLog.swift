@@ -102,7 +102,7 @@ package final class RequestLog: Sendable {
         }
     }
 
-    /// What is kept, and how many requests came after the log was full.
+    /// The requests in memory, and the number that came after the log was full.
     package func snapshot() -> (requests: [DemoRequest], dropped: Int) {
         state.withLock { ($0.requests, $0.dropped) }
     }

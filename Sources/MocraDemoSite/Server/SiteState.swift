@@ -125,7 +125,7 @@ final class SiteState: Sendable {
         }
     }
 
-    /// A full cache keeps what it has; the rest is rendered again at each request.
+    /// Returns the response as a buffer, and caches it if there is space. A full cache evicts nothing.
     private func remember(_ key: CacheKey, _ status: Int, _ bytes: [UInt8]) -> ByteBuffer {
         let buffer = ByteBuffer(bytes: bytes)
         let cost = bytes.count + key.url.target.utf8.count
@@ -149,7 +149,8 @@ final class SiteState: Sendable {
 
     // MARK: - Control
 
-    /// Control endpoints for tests. They are unlinked, unlogged, and served only by the first site.
+    /// The response of a control endpoint for tests, or nil for any other request. These endpoints are
+    /// unlinked, unlogged, and served only by the first listener.
     private func controlAnswer(_ request: SiteRequest) -> PlannedResponse? {
         let json = HeaderField("Content-Type", "application/json")
         let isRead = request.method == "GET" || request.method == "HEAD"

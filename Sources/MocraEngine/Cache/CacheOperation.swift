@@ -105,7 +105,8 @@ package enum CacheResult: Sendable, Equatable {
     case value(CacheValue?)
     /// The operation changed the cache.
     case applied
-    /// The key is absent, the comparison failed, or the caller does not hold the lock.
+    /// Nothing changed: the key is absent, the comparison failed, or the lock is held (for `lock`) or not the
+    /// caller's (for `renew` and `release`).
     case unchanged
     /// The value after `increment`.
     case number(Int64)

@@ -70,7 +70,7 @@ extension CacheMachine {
         }
     }
 
-    /// It includes expired entries until a write frees them.
+    /// The bytes that the operation's account uses. Expired entries count until a write frees them.
     package func usage(of operation: CacheOperation) -> AccountCacheUsage {
         let key = Self.key(of: operation)
         return AccountCacheUsage(
@@ -78,7 +78,7 @@ extension CacheMachine {
             entryBytes: Self.size(key, entries[key]))
     }
 
-    /// Nil for a key outside the accounts' views.
+    /// The account prefix of a key. Nil for a key that belongs to no account.
     static func account(of key: Key) -> Key? {
         guard key.count > AccountCacheBackend.prefixBytes, key[1] == 1 else { return nil }
         return Array(key[1...AccountCacheBackend.prefixBytes])
@@ -88,7 +88,7 @@ extension CacheMachine {
 /// Puts the hash of an account before each key.
 private struct AccountCacheBackend: CacheBackend {
     static let prefixBytes: Int = 1 + digest("").utf8.count
-    /// What a counter or a lock's token can take.
+    /// The maximum size of a stored counter or lock token.
     private static let numberBytesMax: Int = 20
 
     let prefix: String
@@ -102,7 +102,7 @@ private struct AccountCacheBackend: CacheBackend {
 
     func perform(_ operation: CacheOperation) async throws(SharedCacheError) -> CacheResult {
         let plain = prefix + ":" + operation.key
-        // An account's keys may be as long as any other.
+        // A key that the prefix would make too long is hashed, so accounts get the full key length.
         let key =
             plain.utf8.count <= SharedCache.keyBytesMax ? plain : prefix + "#" + Self.digest(operation.key)
         let scoped: CacheOperation =

@@ -149,7 +149,7 @@ public final class SharedCache: Sendable {
     private func perform(_ operation: CacheOperation) async throws(SharedCacheError) -> CacheResult {
         let key = operation.key
         guard 1...Self.keyBytesMax ~= key.utf8.count else { throw .invalidKey(bytes: key.utf8.count) }
-        // Whatever the outcome, this node now knows better than its L1 entry.
+        // Whatever the outcome, the key's L1 entry may now be out of date.
         defer { l1.withLock { $0?.remove(key) } }
         let result = try await backend.perform(operation)
         switch result {

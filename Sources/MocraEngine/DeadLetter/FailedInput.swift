@@ -22,7 +22,7 @@ package struct FailedInput: Sendable, Equatable {
 }
 
 extension DeadLetter {
-    /// The dead letter of a failed input. `taskID` identifies the envelope that holds the input.
+    /// The dead letter of a failed input. `taskID` is the id of the inner envelope, which holds the input.
     package init(
         _ work: FailedInput, _ failure: FailureRecord, id: UUIDv7, taskID: UUIDv7, nowMs: UInt64
     ) {

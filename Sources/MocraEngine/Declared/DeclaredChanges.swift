@@ -65,7 +65,7 @@ extension DeclaredModule {
     /// Nil unless it tracks changes.
     package var changes: ChangeTracking? { parts.options.changes }
 
-    /// The module as a command line's flags make it.
+    /// A copy of the module that tracks changes with these settings, such as those of command-line flags.
     package func tracking(_ changes: ChangeTracking) -> DeclaredModule {
         var parts = parts
         parts.options.changes = changes

@@ -53,7 +53,8 @@ struct DeclaredContent: Sendable {
         return values
     }
 
-    /// Any match but an HTML element is text that holds HTML, such as a feed's description.
+    /// Converts a match to the format. Any match other than an HTML element is parsed as HTML text, such as a
+    /// feed's description.
     private static func content(
         of match: DeclaredPart, on page: borrowing Response, as format: ContentFormat
     ) -> PageContent {

@@ -64,7 +64,8 @@ struct DeclaredField: Sendable {
         return value
     }
 
-    /// Each match keeps its place, so that cells stay in their columns.
+    /// Builds a list's value, or nil if it counts as missing. Unless the list is compact, each match keeps
+    /// its place, so that cells stay in their columns.
     private func list(_ values: [DeclaredValue?], _ found: [Found]) -> DeclaredValue? {
         let present = values.compactMap { $0 }
         guard !present.isEmpty || !(isCompact || isRequired || fallback != nil) else { return nil }
@@ -80,7 +81,7 @@ struct DeclaredField: Sendable {
     {
         guard let found = narrowed(found, page) else { return nil }
         let conversion = convert(found, page)
-        // A list of links may well include mailto: and javascript: ones.
+        // A list of links often includes mailto: and javascript: URLs, so its failures are not reported.
         if conversion.problem != nil, kind != .list || valueKind != .url {
             let context = found.match?.context
             let text =
@@ -120,7 +121,7 @@ struct DeclaredField: Sendable {
         switch part {
         case .element(let node) where valueKind == .url && (node.isElement || node.document.isXML):
             Found(value: node.link.map(DeclaredValue.text) ?? .null)
-        // `match` sees a whole source set, and can choose another candidate.
+        // A field with `match` skips this case, so its pattern sees the whole `srcset` and can pick a URL.
         case _ where valueKind == .url && match == nil:
             Found(value: Response.link(of: part).map(DeclaredValue.text) ?? .null)
         case .element(let node) where isNumeric: numeric(node, text: part.text)
@@ -185,7 +186,7 @@ struct DeclaredField: Sendable {
         return number
     }
 
-    /// Also takes 5.0 and 5e3.
+    /// Parses an integer, which may also be written as 5.0 or 5e3.
     private static func integer(_ text: String) -> Int? {
         let whole = text.prefix { $0 != "." }
         if text[whole.endIndex...].dropFirst().allSatisfy({ $0 == "0" }), let number = Int(whole) {

@@ -10,7 +10,7 @@ struct DeclaredFiles: Sendable {
     private static let itemKey = "declared_item"
     static let pageKey = "declared_page"
     private static let stepKey = "declared_step"
-    /// Each request repeats the item, so the cost grows with the square of this.
+    /// The most files per item. Each request repeats the item, so the cost grows quadratically.
     private static let filesMax = 1_000
 
     private let saving: FileSaving

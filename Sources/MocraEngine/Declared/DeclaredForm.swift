@@ -4,7 +4,7 @@ import MocraFastPath
 struct DeclaredForm: Sendable {
     var selector: String
     var values: [DeclaredRequest.Member]
-    /// Nil for the form's first one.
+    /// The selector of the submit button. Nil uses the form's first button.
     var button: String?
 
     /// - Parameter trustedOrigins: Those that may receive a secret.
@@ -46,7 +46,7 @@ struct DeclaredLogin: Login {
     var form: DeclaredForm
     /// Matches only on pages that were served to a guest.
     var expired: PageExpression?
-    /// The module's.
+    /// The request template, with the module's headers and trusted origins.
     var request: DeclaredRequest = DeclaredRequest()
 
     func isNeeded(after response: borrowing Response) -> Bool {

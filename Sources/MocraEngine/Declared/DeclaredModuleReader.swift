@@ -299,14 +299,15 @@ struct DeclaredModuleReader {
         }
     }
 
-    /// Where the steps' own requests go, as far as that is known before it runs.
+    /// The URLs in the steps' `request.url` whose host is known before the crawl runs.
     private static func stepURLs(_ nodes: [DeclaredNode]) -> [WebURL] {
         nodes.compactMap { node in
-            // One that is no URL yet becomes one with an item, or is the error of its request.
+            // A prefix that is not a valid URL may become one with an item. Otherwise its request fails
+            // later.
             guard let (text, isWhole) = node.request.url?.prefix, let url = try? WebURL(text) else {
                 return nil
             }
-            // Up to a gap the host may not be whole.
+            // A prefix that ends at a placeholder counts only if its host is complete.
             return isWhole || text.dropFirst(8).contains { "/?#".contains($0) } ? url : nil
         }
     }
