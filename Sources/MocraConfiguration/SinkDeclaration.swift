@@ -1,3 +1,4 @@
+// An entry of `[[sinks]]` in a configuration file.
 
 import MocraFastPath
 

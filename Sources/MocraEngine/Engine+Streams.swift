@@ -1,8 +1,8 @@
-/// How far the sinks of a standing run are with some of its tasks.
+/// The delivery progress of some tasks of a standing run.
 package struct TaskProgress: Sendable {
     /// For each task, whether it is unfinished.
     package let areOpen: [Bool]
-    /// The other tasks are delivered once `deliveredSequence` has reached this.
+    /// The finished tasks are delivered once `deliveredSequence` has reached this.
     package let lastSequence: UInt64
     package let deliveredSequence: UInt64
 }

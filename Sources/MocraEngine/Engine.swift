@@ -200,7 +200,8 @@ public final class Engine: Sendable {
         try await start(plan, options, cached(loops), loops: loops, nil, runtime.freeBytes)
     }
 
-    /// Returns when `finish` has only the closing left. Waiting here takes a tenth of the memory.
+    /// Waits until the run has ended, so that `finish` only has to close it. A task that waits here uses a
+    /// tenth of the memory of one that waits in `finish`.
     package func waitForEnd() async { _ = await currentRun?.waitForEnd() }
 
     /// The second half of `run`.
@@ -235,13 +236,13 @@ public final class Engine: Sendable {
         do {
             return try make()
         } catch {
-            // Listeners would wait forever.
+            // Without a run to close the bus, its listeners would wait forever.
             bus.close()
             throw .fetcher(error)
         }
     }
 
-    /// The downloader behind the response cache, if there is one.
+    /// Wraps the downloader in the response cache, if there is one.
     private func cached(_ downloader: some Downloader) -> any Downloader {
         guard let (cache, isShared) = state.withLock({ $0.parts.responseCache }) else { return downloader }
         let userAgent = configuration.download.effectiveUserAgent
@@ -362,7 +363,7 @@ public final class Engine: Sendable {
         return try await makePlan(options).postProcess(summary, after: preparation)
     }
 
-    /// Ends the registration.
+    /// Builds the run's plan from the registered parts. Later registrations throw `alreadyRun`.
     private func makePlan(_ options: RunOptions) throws(EngineError) -> RunPlan {
         let parts = try state.withLock { state throws(EngineError) in
             guard !state.isBegun else { throw .alreadyRun }
@@ -373,7 +374,8 @@ public final class Engine: Sendable {
         return try RunPlan(parts, configuration, options)
     }
 
-    /// Makes the run reachable. Returns false if it was stopped or cancelled before.
+    /// Stores the run so that `stop`, `cancel` and `progress` can reach it, and applies an earlier stop or
+    /// cancel. Returns whether the run should load its seeds and stored work.
     private func attach(_ run: Run) -> Bool {
         let (stops, cancels, isPermanent) = state.withLock { state in
             state.run = run

@@ -4,7 +4,7 @@ import MocraFastPath
 struct DeclaredFieldReader {
     let faults: FaultList
     let secrets: DeclaredSecrets
-    /// The module's default.
+    /// The module's default locale.
     let locale: ValueLocale?
     let namespaces: [String: String]
 

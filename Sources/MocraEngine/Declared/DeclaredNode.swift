@@ -31,7 +31,8 @@ struct DeclaredNode: Sendable {
     var keepsInput = false
     /// Set if it emits items with `file` fields.
     var files: DeclaredFiles?
-    /// Whether what it makes of a page depends on that item. If not, items with equal requests share one.
+    /// Whether its result for a page depends on its input. If not, inputs with equal requests share one
+    /// fetch.
     var readsInput = false
 
     /// The key in a request's `meta` for the input.
@@ -134,7 +135,8 @@ struct DeclaredNode: Sendable {
             guard let node = nodes[follow.to] else { continue }
             let urls = follow.urls(of: page)
             matches.append(("follow[\(index)]", !urls.isEmpty))
-            // A step's own form goes to its own URL, and a password goes there once.
+            // Links back to this step are fetched with GET if its body is meant for `request.url`, or has a
+            // password that must be sent only once.
             let isGet = node.key == key && (request.url != nil || request.hasPassword)
             let declared = isGet ? node.request.asGet : node.request
             for url in urls {
@@ -170,7 +172,8 @@ struct DeclaredNode: Sendable {
         return output
     }
 
-    /// Submits the step's forms for one item. Each submission is that item's own work.
+    /// Submits the step's forms for one item. If the target step reads its input, equal submissions of
+    /// different items are not deduplicated.
     private func submit(
         _ item: DeclaredInput, ordinal: Int, on page: borrowing Response, _ nodes: DeclaredNodes,
         _ output: inout NodeOutput, _ budget: inout DeclaredBudget
@@ -257,7 +260,7 @@ struct DeclaredNode: Sendable {
                 for name in error.names { missing[name, default: 0] += 1 }
             }
         }
-        // A missing required field has a report of its own.
+        // Reports the matches of optional fields only. Missing required fields are reported below.
         let optional = zip(fields, matched).filter { !parts.isEmpty && !$0.0.isRequired }
         context.saw(optional.map { ("field \($0.name)", $1) }, on: page.url)
         let required = fields.filter(\.isRequired).map(\.name)

@@ -6,7 +6,7 @@ struct DeclaredNodeReader {
     private let secrets: DeclaredSecrets
     /// The module's key path, for error messages.
     private let path: String
-    /// The module's default.
+    /// The module's default locale.
     var locale: ValueLocale?
     /// XPath prefixes that the module binds.
     var namespaces: [String: String] = [:]

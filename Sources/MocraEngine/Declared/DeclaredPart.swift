@@ -44,7 +44,7 @@ extension PageExpression {
         return urls
     }
 
-    /// A page's `<base>` does not apply to its headers.
+    /// Resolves a link that it has matched. A link from a header ignores the page's `<base>`.
     func resolve(_ link: String, on page: borrowing Response) -> WebURL? {
         if case .header = steps[0] { try? WebURL(link, base: page.url) } else { page.resolve(link) }
     }

@@ -10,7 +10,8 @@ extension TaskRules {
     init(_ nodes: [DeclaredNode], seeds: [WebURL], stepURLs: [WebURL], listsHosts: Bool) {
         self.init()
         self.seeds = { seeds + stepURLs }
-        // Only the scope confines such a secret, so a task must not widen it.
+        // A task's seeds define the scope, unless the scope is all that confines a secret. A task must not
+        // widen such a scope.
         if !listsHosts, !nodes.contains(where: \.request.sendsSecretToAnyOrigin) { keptInScope = stepURLs }
         requests = { urls, key in
             let node = try Self.step(key, in: nodes)

@@ -16,7 +16,7 @@ final class CookieGates: Sendable {
     private static let sitesMax = 65_536
 
     private let state = Mutex(State())
-    /// Spares most crawls the lock.
+    /// Lets `contains` skip the lock while `sites` is empty, as it is in most crawls.
     private let hasSites = Atomic(false)
 
     func contains(_ url: WebURL) -> Bool {
@@ -30,7 +30,8 @@ final class CookieGates: Sendable {
         hasSites.store(true, ordering: .releasing)
     }
 
-    /// `url`, which was reached through `chain`, redirects to `target`.
+    /// Records that `url`, reached through `chain`, redirects to `target`. If that closes a loop in which a
+    /// cookie was set, the loop's sites get a cookie jar.
     func redirected(_ url: WebURL, after chain: [WebURL], to target: WebURL, setsCookie: Bool) {
         if setsCookie {
             state.withLock { state in

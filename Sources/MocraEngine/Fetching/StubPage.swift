@@ -2,7 +2,8 @@
 ///
 /// This is a heuristic scan for warnings. It stops as soon as the page turns out to have content.
 struct StubPage: Sendable, Equatable {
-    /// Visible bytes other than white space: a short notice, and a "Loading" message.
+    /// The most visible bytes, without white space, of a short notice and of a blank page that says
+    /// "Loading".
     private static let noticeBytesMax = 200
     private static let blankBytesMax = 16
 

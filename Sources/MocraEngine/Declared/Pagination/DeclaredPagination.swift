@@ -37,17 +37,18 @@ struct DeclaredPagination: Sendable {
         /// How many of the page's first items were on earlier pages, and are not written again.
         var repeatedItems: Int = 0
         var warning: CrawlWarning?
-        /// Whether the selector matched; nil without one.
+        /// Whether the page has a match for the selector or relation; nil for numbered pages.
         var isMatched: Bool?
     }
 
     static let defaultMax = 10_000
-    /// A site that offers a next page is believed for this many consecutive repeated or empty pages.
+    /// Pagination stops after this many consecutive repeated or empty pages, even if the site offers a next
+    /// one.
     private static let repeatsMax = 3
     private static let emptyPagesMax = 50
 
     var way: Way
-    /// Pages in all, the first one too; nil for the default.
+    /// The maximum number of pages, including the first; nil for the default.
     var max: Int?
     /// Nil: where the request declares the parameter.
     var location: Location?
@@ -146,7 +147,8 @@ struct DeclaredPagination: Sendable {
         return (isRepeat, isExact)
     }
 
-    /// Whether the limits allow another page. Sets the warning if one that the user did not choose does not.
+    /// Whether the limits allow another page. Sets a warning if pagination has stalled or reached the default
+    /// limit.
     private func continues(
         _ history: PaginationHistory, _ review: (isRepeat: Bool, isExact: Bool), isEmpty: Bool,
         _ step: inout Step

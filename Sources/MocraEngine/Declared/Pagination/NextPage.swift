@@ -6,7 +6,7 @@ struct NextPage {
         var request: Request?
         /// A request for page 1, in case the list counts from 0. It goes with page 2 and is not paginated.
         var probe: Request?
-        /// Whether the selector matched; nil without one.
+        /// Whether the page has a match for the selector or relation; nil for numbered pages.
         var isMatched: Bool?
         var warning: CrawlWarning?
     }
@@ -26,7 +26,7 @@ struct NextPage {
         case .link(let expression): return try follow(expression, on: page, number: history.number)
         case .cursor(let expression, let name):
             let cursor = expression.values(in: .page, of: page, max: 1).first
-            // An empty one, or false, ends a list as a missing one does.
+            // An empty or false cursor ends the list, as a missing one does.
             guard let cursor, ![.null, .text(""), .boolean(false)].contains(cursor) else {
                 return Found(isMatched: cursor != nil)
             }
@@ -78,7 +78,7 @@ struct NextPage {
         let href = control["href"]
         let script =
             control["onclick"] ?? href.flatMap { $0.lowercased().hasPrefix("javascript:") ? $0 : nil }
-        // The last page often keeps the element that led on from the others, without its target.
+        // The last page often still has the "next" element, but without its target.
         let isLast = href.map { !$0.isEmpty && !$0.hasPrefix("#") } ?? false || number > 1
         guard script != nil || !isLast else { return Found(isMatched: true) }
         let shown = script ?? href ?? control.text
@@ -136,7 +136,8 @@ struct NextPage {
         pagination.location == .query ? nil : try node.request.body?.value(of: name, input)
     }
 
-    /// The form of another step that this page responds to, which its following pages must send again.
+    /// The form submission that produced this page, which the following pages must repeat. Nil if the step
+    /// has its own body, or the page's request had none or was a login.
     private func submitted(_ page: borrowing Response) -> Request? {
         guard node.request.body == nil, !page.request.body.isEmpty, !page.request.has(.login) else {
             return nil
@@ -189,7 +190,7 @@ struct NextPage {
 
     private static func marked(_ request: Request) -> Request {
         var request = request
-        // A list's pages lie beside one another.
+        // A list's next page has the same depth as the current one.
         request.isStep = false
         request.work = RequestWork([.nextPage, .proposed])
         return request

@@ -5,9 +5,10 @@ struct PageCounter: Sendable {
     private static let offsetNames: Set<String> = ["offset", "skip", "page[offset]", "$skip"]
 
     var parameter: String
-    /// Its value on a first page that does not have it. Nil to find that out.
+    /// The parameter's value on a first page that lacks it. Nil infers it from the page.
     var start: Int?
-    /// Nil: 1, or the number of rows if the pages show that it counts those.
+    /// The increment per page. Nil means 1, or the page's number of rows if the parameter turns out to be an
+    /// offset.
     var step: Int?
 
     /// The value that a first page without the parameter stands for. Nil if it may be 0 or 1.

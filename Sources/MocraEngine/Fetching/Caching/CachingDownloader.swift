@@ -77,7 +77,8 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         if let userAgent, CacheRules.value("user-agent", request.headers) == nil {
             known.headers.append(HeaderField("User-Agent", userAgent))
         }
-        // An entry stores the fields that it varies by, and whoever reads a signature can use it.
+        // Replaces the signature with its hash, because an entry stores the fields that it varies by, and a
+        // stored signature could be replayed.
         for (index, field) in request.headers.enumerated() where field.name.lowercased() == "signature" {
             let bytes = Array(field.value.utf8)
             known.headers[index] = HeaderField(field.name, "\(ContentHash(of: bytes.span))")

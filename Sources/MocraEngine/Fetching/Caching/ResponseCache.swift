@@ -167,7 +167,7 @@ public final class ResponseCache: Sendable {
         }
     }
 
-    /// Complexity: O(entries).
+    /// Deletes the entries that are older than `options.keeps` or unreadable. Complexity: O(entries).
     private func dropOld(_ now: WallClockInstant) {
         let oldest = now.milliseconds - Int64(clamping: options.keeps.millisecondsRoundedUp)
         var keys: [[UInt8]] = []

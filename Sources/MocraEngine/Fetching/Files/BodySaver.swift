@@ -85,7 +85,8 @@ final class BodySaver: Sendable {
         var unlimited = request
         (unlimited.timeoutMs, unlimited.bodyBytesMax, unlimited.mediaBytesMax) = (Self.dayMs, 1 << 60, nil)
         var stream = try await loop.stream(unlimited)
-        // A stream does not tell when its request left, but by now it has.
+        // A stream does not report when its request was sent, so `requested` is called once the response
+        // begins.
         if let requested { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
         var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
         answer.timing = DownloadTiming(stream.timing)
@@ -116,7 +117,8 @@ final class BodySaver: Sendable {
         answer.wireBytes = answer.headers.reduce(min(length ?? received, received)) {
             $0 + $1.name.utf8.count + $1.value.utf8.count + 4
         }
-        // Behind a proxy, a lookup would reveal the crawl. Otherwise the address is in the cache.
+        // The address is in the DNS cache by now. A request with its own proxy skips the lookup, which would
+        // reveal the crawl.
         if request.proxy == .asConfigured { answer.remoteAddress = try? await loop.address(of: request.url) }
         answer.timing.totalUs = Int((LoopInstant.now().nanoseconds - startedAt.nanoseconds) / 1_000)
         return answer
@@ -143,7 +145,8 @@ final class BodySaver: Sendable {
             while isOpen, buffer.count < Self.writeBytes {
                 isOpen = try await Self.read(&stream, into: &buffer)
                 try checkSize(written + buffer.count)
-                // The page stays queued.
+                // Once the run's time is over, the total timeout applies again. Failing as cancelled leaves
+                // the page queued.
                 guard !isOpen || LoopInstant.now() < timeoutAt || !isOvertime() else {
                     throw FetchError(
                         kind: .cancelled, code: "CANCELLED", message: "the run's time is over",
@@ -199,7 +202,7 @@ protocol SavingLane {
 }
 
 extension DownloadLane {
-    /// A lane that cannot stream returns the body as usual.
+    /// Fetches with `saver` if there is one and the lane can stream. Otherwise it returns the body in memory.
     @inline(__always)
     func fetch(
         _ request: FetchRequest, cache: CacheUse?, savingWith saver: BodySaver?,

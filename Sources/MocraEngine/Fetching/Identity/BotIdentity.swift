@@ -19,7 +19,8 @@ package struct BotIdentity: Sendable {
 
     package static let directoryPath = "/.well-known/http-message-signatures-directory"
     package static let directoryType = "application/http-message-signatures-directory+json"
-    /// How long a request's signature is valid. It outlasts its reuse, since a signed request may wait.
+    /// How long a request's signature is valid. This is longer than a signature is reused, because a signed
+    /// request may wait before it is sent.
     static let signatureSeconds: Int64 = 600
     /// How long a key stays published after its successor has taken over.
     private static let overlapSeconds: Int64 = 3_600
@@ -60,7 +61,7 @@ package struct BotIdentity: Sendable {
             keys = [Key(pair: new)]
             return new.id
         }
-        // A key that an earlier rotation has only announced has signed nothing.
+        // Drops the keys whose `notBefore` is still in the future, since they have signed nothing.
         var kept = published(at: now).filter { $0.notBefore ?? .min <= now }
         for index in kept.indices where kept[index].pair === current || kept[index].expires == nil {
             kept[index].expires = now + delay + Self.overlapSeconds
@@ -139,7 +140,7 @@ package struct BotIdentity: Sendable {
     }
 
     private static func origin(_ text: String) throws(IdentityError) -> WebURL {
-        // The message says what is accepted. A quotation mark in the host would end the header's string.
+        // A quotation mark in the host would end the string in the `Signature-Agent` header.
         guard let url = try? WebURL(text), url.isSecure, url.href == url.origin + "/",
             !url.host.contains("\"")
         else {

@@ -16,7 +16,7 @@ package struct IdentityFile: Sendable {
     /// Refuses a place from which a backup of the directory would copy the keys.
     package func checkIsOutside(_ directory: String) throws(IdentityError) {
         guard let root = FilePaths.resolved(directory) else { return }
-        // A backup follows links.
+        // Checks the directories of both the link and its target, because a backup follows links.
         let folders = [
             FilePaths.resolved(path).map(FilePaths.folder), FilePaths.resolved(FilePaths.folder(of: path)),
         ]
@@ -59,7 +59,7 @@ package struct IdentityFile: Sendable {
     }
 
     func text() throws(IdentityError) -> String {
-        // It is read again for rotations, which a pipe would not survive.
+        // The file is read again to detect key rotations, and a pipe can be read only once.
         if let status, status.st_mode & S_IFMT != S_IFREG { throw error("it is not a regular file") }
         do throws(TextFileError) {
             return try TextFile(path: path, bytesMax: 64 << 10).text

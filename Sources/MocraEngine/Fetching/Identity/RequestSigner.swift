@@ -129,7 +129,8 @@ package final class RequestSigner: Sendable {
         }
     }
 
-    /// The caller is an I/O loop, which must not wait for the disk.
+    /// Reloads the file on another thread, because the caller is an I/O loop, which must not wait for the
+    /// disk.
     private func reloadInBackground() {
         Task.detached { [self] in
             do throws(IdentityError) {

@@ -46,7 +46,8 @@ enum DocumentReservations {
         return value.dropFirst().prefix { $0 != quote }
     }
 
-    /// The last ones, since an update appends to the file. A stream is never inside an object stream.
+    /// Returns the first XML metadata stream and the last `partsMax`, since updates append to a PDF. A plain
+    /// search finds them, because a stream is never inside an object stream.
     private static func metadataStreams(inPDF pdf: Bytes) -> [Bytes] {
         var (streams, rest): ([(data: Bytes, isDeflated: Bool)], Bytes) = ([], pdf)
         while let type = find("/XML", in: rest) {
@@ -55,7 +56,7 @@ enum DocumentReservations {
             let head = pdf[..<keyword.lowerBound].suffix(256)
             rest = rest[keyword.upperBound...].drop { $0 == 0x0D || $0 == 0x0A }
             let end = find("endstream", in: rest)?.lowerBound ?? rest.endIndex
-            // A zlib header starts like no XML text.
+            // XML text never starts with a byte that could begin a zlib header.
             let isDeflated =
                 find("/FlateDecode", in: head) != nil && rest.first.map { $0 & 0x8F == 8 } == true
             streams.append((rest[..<end], isDeflated))
@@ -66,7 +67,7 @@ enum DocumentReservations {
         }
     }
 
-    /// Source: APPNOTE.TXT 4.3.7, the local file header.
+    /// Returns the contents of the `.opf` files. Source: APPNOTE.TXT 4.3.7, the local file header.
     private static func packageDocuments(inEPUB zip: Bytes) -> [Bytes] {
         var (documents, rest): ([Bytes], Bytes) = ([], zip)
         while documents.count < partsMax, let mark = find("PK\u{3}\u{4}", in: rest) {
@@ -85,8 +86,8 @@ enum DocumentReservations {
         return documents
     }
 
-    /// Decodes a deflate stream as a gzip member. What follows it is no gzip trailer, so errors are expected,
-    /// and the text before them stands.
+    /// Decompresses a raw deflate stream by giving it a gzip header. It has no gzip trailer, so the decoder's
+    /// error is ignored and the text decoded before it is returned.
     private static func inflated(_ deflated: Bytes) -> Bytes {
         var text: [UInt8] = []
         let member: [UInt8] = [0x1F, 0x8B, 8, 0, 0, 0, 0, 0, 0, 0xFF] + deflated.prefix(partBytesMax)

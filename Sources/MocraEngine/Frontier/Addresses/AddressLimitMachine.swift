@@ -21,7 +21,8 @@ struct AddressLimitMachine: Sendable {
         case idle
     }
 
-    /// Among the nodes that use the address. It divides the concurrency and multiplies the delay.
+    /// This node's share among the nodes that use the address. It divides the concurrency and multiplies the
+    /// delay.
     var share: NodeShare = .whole
 
     private var inFlight = 0

@@ -32,7 +32,7 @@ package final class AddressLimiter: Sendable {
 
     private struct State {
         var entries: [InternetAddress: Entry] = [:]
-        /// Entries that were left only for their delay are dropped when the table reaches this size.
+        /// When the table reaches this size, it drops the idle entries whose delay has passed.
         var sweepAt = 1_024
         /// Nil unless the limits are divided among nodes.
         var recent: RecentAddresses?

@@ -109,7 +109,7 @@ final class AddressSlots: Sendable {
         state.withLock { $0.turns.giveBack(instant) }
     }
 
-    /// No connection to the URL's port came about, through no fault of this machine.
+    /// Records that a connection to the URL's port has failed, for a reason outside this machine.
     func connectFailed(_ url: WebURL, startedAt: LoopInstant, at now: LoopInstant) {
         state.withLock { state in
             state.breakers[url.effectivePort, default: AddressBreakerMachine()]

@@ -48,7 +48,7 @@ struct HostAddress: Sendable {
     /// Whether it cannot fetch until a lookup ends or a slot is granted.
     var isHeld: Bool { isLookingUp || isWaiting }
 
-    /// Whether the address counts the host, or will call it.
+    /// Whether the host holds a slot at its address, or waits for a slot or a lookup.
     var isInUse: Bool { isHeld || hasPlace || running > 0 }
 
     /// Tries to begin a fetch of `host`.
@@ -107,7 +107,7 @@ struct HostAddress: Sendable {
         return place.end()
     }
 
-    /// The next fetch begins with another lookup.
+    /// Abandons a running lookup, so that the next fetch starts another.
     mutating func forgetLookup() { if isLookingUp { knowledge = .unknown } }
 
     /// Records the address from a lookup or a response; nil if there is none. A new address is ignored while

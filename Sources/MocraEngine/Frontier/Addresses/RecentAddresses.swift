@@ -4,7 +4,7 @@ import MocraFastPath
 struct RecentAddresses: Sendable {
     /// Bounds the memory and the messages. The limits of further addresses are not divided.
     static let countMax: Int = 100_000
-    /// A share outlasts the pauses between the requests to an address's hosts.
+    /// How long an unused address keeps its share, so that it outlasts the pauses between requests.
     private static let lingerMs: Int = 10_000
 
     private var addresses: [InternetAddress: (usedAt: LoopInstant, share: NodeShare)] = [:]

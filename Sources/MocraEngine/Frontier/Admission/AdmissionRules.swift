@@ -18,7 +18,8 @@ struct AdmissionRules: Sendable {
     /// Why a URL is refused, whether or not it is known.
     @inline(__always)
     func refusal<Payload>(of candidate: FrontierCandidate<Payload>) -> SkipReason? {
-        // A request that carries an item is refused only in its host's turn, so that its step is told.
+        // A request that carries an item skips these checks. It is refused only in its host's turn, so that
+        // its step learns of the failure.
         if candidate.isUnscoped, !candidate.isLink { return closedFor }
         if !candidate.isUnscoped {
             if !candidate.isInScope { return .scope }

@@ -31,7 +31,7 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     /// Whether it is exempt from the scope, the depth limit and the include patterns, as an asset is.
     var isUnscoped = false
     var sessionUse = SessionUse.shared
-    /// Whether a redirect led to it, so that its host need not wait for a visit.
+    /// Whether a redirect led to it. Its host's visit then starts at once, instead of waiting for its turn.
     var isRedirect: Bool = false
     /// Whether it was queued before the URL patterns changed, and they now rule it out.
     var isExcluded: Bool = false

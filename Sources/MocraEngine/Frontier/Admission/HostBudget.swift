@@ -17,7 +17,7 @@ struct HostBudget: Sendable {
     private var beganBefore: LoopInstant?
     /// The time that it used in earlier processes. Units: milliseconds.
     private var earlierMs = 0
-    /// Whether its domain has let it fetch robots.txt; nil before it has asked.
+    /// Whether its domain's budget lets it fetch robots.txt; nil until `allowsRobots` has checked.
     private var isAdmitted: Bool?
 
     init(_ limits: FrontierLimits, domain: DomainBudget? = nil) {
@@ -33,14 +33,15 @@ struct HostBudget: Sendable {
             || (timeMsMax < .max && timeMs(at: now) >= timeMsMax)
     }
 
-    /// Whether the host may fetch a robots.txt. Otherwise each of a domain's endless subdomains would.
+    /// Whether the host may fetch a robots.txt. The domain's budget limits this, or each of its endless
+    /// subdomains would fetch one.
     mutating func allowsRobots(at now: LoopInstant) -> Bool {
         guard !isUsed(at: now) else { return false }
         if isAdmitted == nil { isAdmitted = pages > 0 || domain?.admitsHost() != false }
         return isAdmitted == true
     }
 
-    /// Its domain's budget may have been raised.
+    /// Makes `allowsRobots` check a refused host again, since its domain's budget may have been raised.
     mutating func reconsider() { if isAdmitted == false { isAdmitted = nil } }
 
     /// Whether any limit is set.

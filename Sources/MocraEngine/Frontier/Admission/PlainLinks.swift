@@ -21,7 +21,7 @@ final class PlainLinks: Sendable {
         (self.template, self.urls, self.links) = (template, urls, links)
     }
 
-    /// Complexity: parses the URL.
+    /// Builds the candidate for a link, which parses its URL.
     func candidate(at index: Int, place: StoredPlace? = nil) -> FrontierCandidate<PendingRequest> {
         let (link, urls) = (links[index], urls)
         var pending = template.subject.payload

@@ -26,12 +26,12 @@ final class BlockLists: Sendable {
             let isInPlace = stamp.first == exchange(&readStamp, with: stamp).first
             do throws(BlockList.Failure) {
                 let earlier = exchange(&list, with: try BlockList(path: path))
-                // The first is the last complete one.
+                // Keeps the first held list, which was the last complete one, and the three latest.
                 held = isInPlace ? held.prefix(1) + held.dropFirst().suffix(2) + [earlier] : []
                 held.removeAll(where: \.isEmpty)
                 heldUntil = now.advanced(byMs: BlockLists.settlingMs)
                 failure = nil
-                // A failed download leaves this.
+                // An empty file may come from a failed download, so the earlier entries stay in force.
                 if !held.isEmpty, stamp.dropFirst().first == 0 {
                     failure = "\(path) has been emptied: to lift all its blocks, write a comment line into it"
                 }

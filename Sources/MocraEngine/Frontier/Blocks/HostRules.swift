@@ -1,7 +1,7 @@
 /// What operators have set for hosts: overrides by name or by `*.NAME`, and block lists.
 struct HostRules: Sendable {
     var lists: [BlockList] = []
-    /// Set when a stream is cancelled.
+    /// Whether every host is dropped. Set when a stream is cancelled.
     var dropsAll: Bool = false
     private var hosts: [Substring: FrontierOrder] = [:]
     /// For a name and all its subdomains.
@@ -22,7 +22,8 @@ struct HostRules: Sendable {
     /// The budget that an operator has given a registrable domain.
     func budget(of domain: String) -> Int? { domains[domain[...]]?.maxPages }
 
-    /// The most specific delay and pause apply, and any rule that drops the host.
+    /// Combines the rules for a host. The most specific delay and pause apply, and the host is dropped if any
+    /// rule drops it.
     func order(for host: Substring) -> FrontierOrder {
         var order = hosts[host] ?? hosts[host.withoutFinalDot] ?? FrontierOrder()
         if !domains.isEmpty {

@@ -61,7 +61,8 @@ final class DomainBudgets: Sendable {
         (try? WebURL("http://\(host)/"))?.registrableDomain.map { String($0) } ?? String(host)
     }
 
-    /// A commit keeps its domain's budget until it is written, so a later read of the row is current.
+    /// Drops the budgets that nothing refers to. A pending commit holds its domain's budget until it is
+    /// written, so a dropped domain's row is up to date.
     private static func dropUnused(_ state: inout State) {
         var unused: [String] = []
         var index = state.budgets.startIndex
@@ -104,7 +105,8 @@ final class DomainBudget: Sendable {
     var isLimited: Bool { pagesMax.load(ordering: .relaxed) < .max }
     var isUsed: Bool { pages.load(ordering: .relaxed) >= pagesMax.load(ordering: .relaxed) }
 
-    /// Such a domain stays in memory, since its row lacks the count that `admitsHost` limits.
+    /// Whether it has a limit and has admitted more than eight hosts. Such a domain stays in memory, since
+    /// its row lacks the host count that `admitsHost` limits.
     var hasManyHosts: Bool { isLimited && newHosts.load(ordering: .relaxed) > 8 }
 
     /// Whether a host without pages may fetch its robots.txt. Twice the budget leaves room for hosts that are
@@ -119,7 +121,7 @@ final class DomainBudget: Sendable {
 
     func began(_ count: Int) { pages.wrappingAdd(count, ordering: .relaxed) }
 
-    /// Takes the domain's row, unless another of its hosts has brought it first.
+    /// Loads the domain's stored row. Only the first call has an effect.
     func restore(_ row: StoredDomain?) {
         hasRow.withLock { hasRow in
             guard !exchange(&hasRow, with: true), let row else { return }
@@ -129,7 +131,7 @@ final class DomainBudget: Sendable {
         }
     }
 
-    /// Counts a page in its commit.
+    /// Counts a committed page, and adds the domain's updated row to its batch.
     func commitPage(partition: Int, _ batch: inout StoreBatch) {
         let pages = committedPages.add(1, ordering: .relaxed).newValue
         StoredDomain(pages: pages, standing: weights?[key]).put(at: rowKey, partition: partition, &batch)
