@@ -17,8 +17,8 @@ enum FrontierAction: Sendable, Equatable {
     case fetchRobots(RobotsTicket)
     /// Refuse this leased request.
     case skip(RequestID, SkipReason)
-    /// Set this leased request aside: it stays queued for a later process, or with `awaitsDemotion` for
-    /// later.
+    /// Set this leased request aside. It stays queued for a later process or, with `awaitsDemotion`, is
+    /// queued again behind its host's other URLs.
     case setAside(RequestID)
     /// Fail this leased request. `wasTried` is as in `HostMachine.Step`.
     case fail(RequestID, FetchFailure, wasTried: Bool)
@@ -35,7 +35,7 @@ enum ModuleGate: Sendable, Equatable {
     case open
     /// Not now. Ask again at this time.
     case closed(until: LoopInstant)
-    /// Not in this process.
+    /// The request is set aside for a later process.
     case shut
 }
 

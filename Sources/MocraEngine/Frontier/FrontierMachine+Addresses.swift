@@ -8,7 +8,7 @@ extension FrontierMachine {
         case waits
     }
 
-    /// Takes a slot at the host's address.
+    /// Takes a turn in the host's rate group and a slot at its address, or says why it cannot start yet.
     mutating func beginAtAddress(_ host: Int) -> AddressAnswer {
         if let groups = rateGroups, groups.isActive, !hosts[host].isDropped,
             places == nil || !hosts[host].address.needsLookup, case let now = latest,

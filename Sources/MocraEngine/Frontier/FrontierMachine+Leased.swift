@@ -172,7 +172,7 @@ extension FrontierMachine {
         reschedule(host)
     }
 
-    /// Takes a request out, leaving its mark in the seen-set.
+    /// Removes a request from `table`, and marks it as settled unless a store holds the seen set.
     mutating func settle(_ id: RequestID) -> RequestEntry<Payload> {
         let entry = remove(id)
         if let identity = entry.identity { seen[identity] = seenElsewhere ? nil : Seen.settled }

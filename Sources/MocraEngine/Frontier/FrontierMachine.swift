@@ -21,7 +21,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var workingSet: WorkingSetMachine
     var idleHosts: IdleHostsMachine
     var table = RequestTable<Payload>()
-    /// Whether a module's rate limit holds up all hosts.
+    /// Whether the run has a single module, whose rate limit therefore applies to all hosts.
     var hasOneModule: Bool = false
     private var ready = ReadyHosts()
     /// Schedules robots.txt fetches, separately from pages.
@@ -136,7 +136,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return .duplicate
     }
 
-    /// Queues the new request first, so that its host keeps its place in the working set.
+    /// Replaces a queued request. The new one is queued first, so that its host stays in the working set.
     private mutating func replace(
         _ id: RequestID, with candidate: FrontierCandidate<Payload>, tries: RequestTries = RequestTries(),
         notBefore: LoopInstant?
@@ -188,7 +188,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             idleHosts.remove(host)
             if hosts[host].isDropped { workingSet.expedite(host) }
         }
-        // Its robots.txt and its connection are often there already, and would not last.
+        // A redirect's host skips the queue: its robots.txt and connection often exist, but would expire.
         if candidate.isRedirect { workingSet.expedite(host) }
         if let notBefore {
             postpone(id, until: notBefore)

@@ -40,7 +40,7 @@ struct JournalPosition: Equatable {
 extension JournalPosition {
     /// The position of a node's copy. Nil if there is no valid one.
     init?(shard: Int, cluster: UInt64, history: JournalHistory, in local: any Store) throws(StoreError) {
-        // A row that cannot be decoded only costs the copy.
+        // An undecodable row counts as no copy, which is then rebuilt from the journal.
         guard let row = try local.value(.meta, ShardKeys(shard: shard).positionKey),
             let position = try? JournalPosition(row: row, cluster: cluster)
         else { return nil }

@@ -27,7 +27,8 @@ package struct ShardCopy: Codable, Sendable, Equatable {
         isIntact = isOwn && history.epoch != nil && history.isReached(by: position)
     }
 
-    /// Copies are written without fsync, so a crash of the machine may have cost them their last commits.
+    /// Marks the cache as open. Copies are written without fsync, so if the machine has restarted without a
+    /// clean close, they may lack their last commits and no longer count as intact.
     ///
     /// - Parameter bootID: Changes when the machine restarts. Nil if it is unknown.
     package static func beginSession(in local: any Store, bootID: [UInt8]?) throws(StoreError) {

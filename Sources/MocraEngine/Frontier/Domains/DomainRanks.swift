@@ -21,7 +21,7 @@ package struct DomainRanks: Sendable {
 
     package var isEmpty: Bool { entries.isEmpty }
 
-    /// Call `sort` after the last one. A domain gets the best rank of its URLs.
+    /// Records a seed's rank. A domain gets the best rank of its URLs. Call `sort` after the last seed.
     package mutating func add(_ url: WebURL, rank: Int) {
         guard rank <= Self.rankMax, entries.count < 2 * Self.rankMax else { return }
         append(url.domainKey & ~Self.rankMask | UInt64(max(1, rank)))
@@ -29,7 +29,7 @@ package struct DomainRanks: Sendable {
 
     package mutating func sort() { entries.sort() }
 
-    /// From 1 for a domain without a rank, to about as much as links can give.
+    /// The domain's initial weight: 1 if it has no rank, and up to 1,000 for the best ranks.
     func weight(of domain: UInt64) -> Float {
         let key = domain & ~Self.rankMask
         var (low, high) = (0, entries.count)

@@ -105,7 +105,7 @@ final class DomainWeights: Sendable {
         DomainStanding(weight: (isOpen ? 1 : Self.seedWeight) * (ranks?.weight(of: domain) ?? 1))
     }
 
-    /// The operator chose the domain, which counts for more than the first links to another.
+    /// Raises the initial weight of a seed's domain to `seedWeight`, unless the seeds have ranks.
     func addSeed(_ domain: UInt64) {
         guard ranks == nil else { return }
         domains.update(domain, default: initial(domain)) { $0.raiseInitialWeight(to: Self.seedWeight) }

@@ -41,7 +41,8 @@ final class Mirrors: Sendable {
     private let sites: SharedRecentTable<Site> = SharedRecentTable(generationMax: 1 << 15)
     private let hasProof: Atomic<Bool> = Atomic(false)
 
-    /// Compares a page with its twin. Returns the mirror's name and the name that stays, once.
+    /// Compares a page with the same path under the site's other name. Returns both names if this page
+    /// completes the proof, and otherwise nil.
     func compare(_ page: borrowing Response) -> (mirror: String, original: String)? {
         let (key, hasWWW) = Self.site(of: page.url)
         guard sites[key]?.wantsSample(hasWWW: hasWWW) ?? true else { return nil }

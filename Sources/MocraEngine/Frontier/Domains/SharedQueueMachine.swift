@@ -8,7 +8,8 @@ struct SharedQueueMachine: Sendable {
     private static let intervalMs: Int = 500
     private static let samplesMin: Int = 32
     private static let limitMin: Int = 64
-    /// A limit that only unresponsive hosts fill ends after this time.
+    /// The limit lapses this long after the last interval ended, so that unresponsive hosts cannot fill it
+    /// forever.
     private static let limitMs: Int = 2_000
 
     private var limit: Int?

@@ -43,9 +43,8 @@ struct WasteMachine: Sendable {
 
     /// Counts a page. Returns how many `noindex` pages of its pattern are to be reported now.
     ///
-    /// - Parameters:
-    ///   - signature: Equal for pages with the same content.
-    ///   - namesOtherURL: Whether its canonical link does.
+    /// - Parameter signature: Equal for pages with the same content.
+    /// - Parameter namesOtherURL: Whether the page's canonical link names another URL.
     mutating func fetched(_ url: WebURL, signature: UInt64, namesOtherURL: Bool, isUnindexed: Bool) -> Int {
         let host = url.host.stableHash
         let isCopy = signatures.update(signature ^ host, default: false) { exchange(&$0, with: true) }
@@ -84,7 +83,7 @@ struct WasteMachine: Sendable {
         return name.utf8.starts(with: "index.".utf8) ? name.stableHash : nil
     }
 
-    /// With its colon.
+    /// The wiki namespace in the URL's path, with its colon, such as `Special:`.
     private static func namespace(of url: WebURL) -> Substring? {
         let path = url.path
         guard let colon = path.utf8.firstIndex(of: UInt8(ascii: ":")),

@@ -241,7 +241,7 @@ struct HostMachine: Sendable {
         return workAt.map { max($0, politeness.nextStart) }
     }
 
-    /// Whether an origin's URLs end without a fetch, so that they need not wait for the host's turn.
+    /// Whether robots.txt fails or refuses all URLs of an origin, so that they need not wait for a turn.
     private func endsWithoutFetch(_ origin: Int) -> Bool {
         guard origins[origin].obeysRobots, case .known(let outcome, _) = origins[origin].robots else {
             return false

@@ -6,7 +6,7 @@ struct HostTable: Sendable {
     /// and waits for `restore`.
     var hasStoredHosts: Bool = false
     var namesToLoad: [String] = []
-    /// They also cover hosts that are not in memory. Those that are need `HostMachine.heed` after a change.
+    /// The operator's overrides. After a change, each host in memory needs `HostMachine.heed`.
     var rules: HostRules = HostRules()
     private(set) var indicesByName: [Substring: Int] = [:]
     /// Hosts created so far. One that returns after its eviction counts again.
@@ -24,7 +24,7 @@ struct HostTable: Sendable {
         (self.limits, self.domains, self.restartedAt) = (limits, domains, restartedAt)
     }
 
-    /// Vacant ones included.
+    /// All host indices, including those of evicted hosts.
     var indices: Range<Int> { machines.indices }
 
     subscript(index: Int) -> HostMachine {
@@ -73,8 +73,8 @@ struct HostTable: Sendable {
         machines[index].politeness.block(until: instant)
     }
 
-    /// Removes an idle host. Nil, keeping it, if its delay ends within two seconds: a longer one is returned
-    /// for the caller to persist.
+    /// Removes an idle host, and returns any remaining delay for the caller to persist. If that delay ends
+    /// within two seconds, keeps the host and returns nil.
     mutating func evict(_ index: Int, at now: LoopInstant) -> EvictedHost? {
         let owedUntil = machines[index].politeness.owedUntil
         guard owedUntil <= now || owedUntil > now.advanced(byMs: 2_000) else { return nil }

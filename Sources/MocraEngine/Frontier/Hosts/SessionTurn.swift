@@ -17,7 +17,7 @@ enum SessionUse: UInt8, Sendable {
 struct SessionTurn: Sendable {
     /// Whether an exclusive request is leased.
     var isTaken: Bool = false
-    /// Whether the host has redirected a search to a URL that does not name it.
+    /// Whether the host keeps searches in the session: it redirected one to a URL without the search's terms.
     var keepsSearches: Bool = false
 
     func isExclusive(_ use: SessionUse) -> Bool { use == .search ? keepsSearches : use != .shared }

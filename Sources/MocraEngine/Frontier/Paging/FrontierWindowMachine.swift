@@ -77,8 +77,8 @@ struct FrontierWindowMachine: Sendable {
     /// How many more hosts may become warm before the next `promote`.
     private var demand = Int.max
     private var warmingCount = 0
-    /// It is low after a handover, so that the first fetches do not wait for one large read. Each host that
-    /// has been read raises it by one.
+    /// The most hosts that may be warming at once. It is low after a handover, so that the first fetches do
+    /// not wait for one large read. Each host that has been read raises it by one.
     private var warmingMax: Int = FrontierWindowMachine.standbyMax
 
     /// - Parameter budget: URLs. The number of hosts follows from it.
@@ -244,7 +244,7 @@ struct FrontierWindowMachine: Sendable {
         warmCount < hostsMax && !isCrowded ? expedite(host) : []
     }
 
-    /// A host's visit is over, and these URLs of it were dropped from memory. Not while `isReading`.
+    /// Records that a host's visit ended and these URLs left memory. Do not call it while `isReading`.
     mutating func unload(_ host: UInt64, _ keys: [FrontierKey]) {
         guard var window = windows[host] else { return }
         precondition(window.readingFrom == nil, "a host was unloaded while its rows are being read")
@@ -257,7 +257,7 @@ struct FrontierWindowMachine: Sendable {
         if window.going == 0 { chill(host) }
     }
 
-    /// The store has rows from an earlier process.
+    /// Called if the store has rows from an earlier process. Activates the cursor and rewinds all windows.
     mutating func resume() {
         cursor.leftHost()
         for host in Array(windows.keys) { windows[host]?.tail = Self.start(host) }
@@ -329,7 +329,7 @@ struct FrontierWindowMachine: Sendable {
         return Reading(host: host, from: tail, count: count)
     }
 
-    /// Sends a host behind those that wait.
+    /// Makes a host cold. If the cold queue is full, an empty window is dropped and left to the cursor.
     private mutating func chill(_ host: UInt64) {
         guard let window = windows[host], !window.isCold else { return }
         if window.count > 0 || canQueueHost { return enqueue(host) }

@@ -19,7 +19,7 @@ struct GrowthLimitMachine: Sendable {
     private var capacity: Int = 0
     private var growsAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var slowUntil: LoopInstant = LoopInstant(nanoseconds: 0)
-    /// Until then, a member that is late is so because of a sink.
+    /// Until this time, a member's lateness is blamed on a slow sink.
     private var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     private var shrunkAt: LoopInstant = LoopInstant(nanoseconds: 0)
     /// How many late members are still to leave.
@@ -60,8 +60,8 @@ struct GrowthLimitMachine: Sendable {
 
     /// Whether the member that is next, and has been ready since `dueAt`, is to leave instead of fetching.
     ///
-    /// A member waits for as long as a slow sink takes for a page of each other one. The set shrinks until
-    /// that is `WorkingSetMachine.lateMs`, which connections outlast.
+    /// Behind a slow sink, a member waits while the sink takes one page from every other member. The set
+    /// shrinks until that wait is `WorkingSetMachine.lateMs`, short enough for idle connections to stay open.
     mutating func dismisses(dueAt: LoopInstant, members: Int, at now: LoopInstant) -> Bool {
         guard now < heldUntil, members > Self.membersMin else { return false }
         let lateMs = dueAt.milliseconds(to: now)

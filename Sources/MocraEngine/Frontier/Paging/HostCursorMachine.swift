@@ -15,7 +15,7 @@ struct HostCursorMachine: Sendable {
     private var isScanning = false
     private var needsAnotherRound = false
 
-    /// A host that has rows is not known in memory.
+    /// Records that a host with rows was left only in the store, so that another round must find it.
     mutating func leftHost() {
         isActive = true
         needsAnotherRound = true

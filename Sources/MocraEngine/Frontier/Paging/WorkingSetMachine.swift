@@ -37,7 +37,7 @@ struct WorkingSetMachine: Sendable {
         var visitPages: Int32 = 0
         /// Since when it could have fetched its next page.
         var dueAt: LoopInstant?
-        /// Whether its last fetch began `lateMs` after that.
+        /// Whether its last fetch began more than `lateMs` after it was due.
         var wasLate: Bool = false
         var drainedAt = LoopInstant(nanoseconds: 0)
     }
@@ -62,7 +62,7 @@ struct WorkingSetMachine: Sendable {
 
     /// Page fetches per visit. A host with enough URLs costs one connection per visit.
     static let visitPages = 128
-    /// Ends the visit of a host with a long delay.
+    /// The longest visit. A host with a long delay reaches it before `visitPages`.
     static let visitMs = 300_000
     /// How long a drained visit can resume. Servers close idle connections after about this time.
     static let drainedMs = 10_000
@@ -209,7 +209,7 @@ struct WorkingSetMachine: Sendable {
 
     // MARK: Visits
 
-    /// Starts the visit of the host that has waited longest, if one may start at `now`.
+    /// Starts the visit of the first waiting host, by rank and then arrival, if one may start at `now`.
     mutating func admit(at now: LoopInstant, canFetchRobots: Bool) -> Int? {
         guard hasCandidate(canFetchRobots), growth.admits(members: memberCount, at: now) else { return nil }
         if weights != nil, now >= ranksAt { rank(at: now) }
@@ -239,7 +239,7 @@ struct WorkingSetMachine: Sendable {
         (admissions, ranksAt) = (0, now.advanced(byMs: max(500, hosts.count / 20)))
     }
 
-    /// Call it once a second.
+    /// Updates `cpuPressure`. Call it once a second.
     mutating func sample(isLimitedByCPU: Bool) {
         let change = isLimitedByCPU ? Self.cpuPressureStep : -1
         cpuPressure = min(max(0, cpuPressure + change), Self.cpuPressureMax)
@@ -312,8 +312,9 @@ struct WorkingSetMachine: Sendable {
 
     // MARK: Helpers
 
-    /// Members that wait long for their turn are too many, and servers close their idle connections. A single
-    /// stall dismisses none. Only every other one leaves, since the rest may then be in time.
+    /// Whether a member should leave because it was late twice in a row. The set is then too large, and
+    /// servers close idle connections. Only every second such member leaves, since the rest may then be on
+    /// time.
     private mutating func isSurplus(_ host: Int, dueAt: LoopInstant, at now: LoopInstant) -> Bool {
         let isLate = now > dueAt.advanced(byMs: Self.lateMs)
         let wasLate = exchange(&hosts[host].wasLate, with: isLate)
@@ -322,8 +323,9 @@ struct WorkingSetMachine: Sendable {
         return dismissesLateMember
     }
 
-    /// A handshake takes the CPU of several pages. When that is scarce, short visits lose more pages than
-    /// their better order gains. A domain of low weight may be spam, so its visits stay short.
+    /// Whether to extend a short visit to `visitPages`. A handshake costs the CPU time of several pages, so
+    /// short visits do not pay when CPU is scarce. A domain of low weight may be spam, so its visits stay
+    /// short.
     private func deservesFullVisit(_ host: Int) -> Bool {
         guard cpuPressure > Self.cpuPressureStep, let weights else { return false }
         return weights[hosts[host].domain].weight >= DomainWeights.seedWeight

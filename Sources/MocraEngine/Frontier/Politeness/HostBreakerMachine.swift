@@ -19,7 +19,7 @@ struct HostBreakerMachine: Sendable, Equatable {
     static let restsMax = 5
     /// How long a host stays abandoned. Units: milliseconds.
     static let absenceMs = 3_600_000
-    /// The same in a stream, if new tasks arrive.
+    /// How long a host stays abandoned in a task stream, if new tasks arrive for it.
     static let reopenMs: Int = 5_000
     /// A host is abandoned once its consecutive overload responses reach both this count and this duration.
     static let refusalsMax = 20

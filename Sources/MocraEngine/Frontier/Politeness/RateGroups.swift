@@ -15,7 +15,7 @@ final class RateGroups: Sendable {
         fileprivate var address: UInt64?
     }
 
-    /// The attempts of one URL that a group may take the blame for.
+    /// The most 429 responses to one URL that are attributed to a group, and do not count as attempts.
     static let freeAttemptsMax: Int = 10
 
     private let groups: SharedRecentTable<RateGroupMachine> = SharedRecentTable(generationMax: 1 << 13)
@@ -64,7 +64,7 @@ final class RateGroups: Sendable {
 extension FrontierMachine {
     /// Tells a host's groups of a response. Returns whether the request is repeated without counting.
     ///
-    /// - Parameter freeAttemptsUsed: Those of the request so far.
+    /// - Parameter freeAttemptsUsed: The request's earlier attempts that did not count.
     mutating func isGroupRefusal(
         status: Int, from host: Int, freeAttemptsUsed: Int, startedAt: LoopInstant, at now: LoopInstant
     ) -> Bool {

@@ -8,7 +8,7 @@ import MocraFastPath
 struct RateLimitMachine: Sendable, Equatable {
     /// A run that lasts this long is under the limit. Units: milliseconds.
     private static let provenMsMin: Double = 3_000
-    /// The part of the delay that goes per second at first, and the seconds after which that has doubled.
+    /// The fraction by which the delay first shrinks per second, and the seconds until that rate has doubled.
     private static let decay: (perSecond: Double, doublesAfter: Double) = (0.02, 10)
 
     private var exactMs: Double = 0

@@ -65,7 +65,7 @@ public final class SharedHosts: Sendable {
 
     /// The longest block that a worker waits out in `begin`. Units: milliseconds.
     static let blockMsMax = 5_000
-    /// The same for a login, which cannot be postponed like a page. Units: milliseconds.
+    /// The longest block that a login waits out, since it cannot be postponed. Units: milliseconds.
     static let loginMsMax = 60_000
 
     private let state: Mutex<State>

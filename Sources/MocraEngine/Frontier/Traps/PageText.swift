@@ -92,7 +92,7 @@ private struct TextWord {
     struct Hashes {
         /// Nil for a number or a token.
         var text: UInt64?
-        /// Nil for a token, and without digits.
+        /// The hash of a number or a short code. Nil for a token, or a word without digits.
         var figure: UInt64?
         /// The number of words that it counts as.
         var count = 1

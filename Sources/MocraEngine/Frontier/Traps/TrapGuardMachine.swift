@@ -230,7 +230,7 @@ struct TrapGuardMachine: Sendable {
         return isNew
     }
 
-    /// Returns whether the piece was known.
+    /// Records one hash. Returns whether it was already known.
     private mutating func learn(_ piece: UInt32) -> Bool {
         guard !pieces.contains(piece) else { return true }
         let isKnown = olderPieces.contains(piece)
