@@ -101,7 +101,7 @@ final class Run: Sendable {
         cancel()
     }
 
-    /// Call it inside `gate`.
+    /// The run's progress, or an empty one if a lane is stuck. Call it inside `gate`.
     func progress() async -> RunProgress {
         await context.laneWatch.unlessStuck { [reporter] in await reporter.progress() } ?? RunProgress()
     }
@@ -124,7 +124,7 @@ final class Run: Sendable {
         started.withLock { $0 = (deliveries, ticks) }
     }
 
-    /// Cancelling the calling task cancels the run.
+    /// Waits until the run has ended. Cancelling the calling task cancels the run.
     func waitForEnd() async -> RunCoordinator.End {
         await withTaskCancellationHandler {
             await context.coordinator.waitForEnd()
@@ -232,7 +232,7 @@ final class Run: Sendable {
             let wasInterrupted = wasInterrupted.load(ordering: .relaxed)
             for feature in features { await feature.itemsDelivered(wasInterrupted: wasInterrupted) }
         }
-        // The outbox still has the items that an expired lease held back.
+        // After the lease has expired, a sink error counts as a cancellation: the outbox still has the items.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
             (end, failure) = (.cancelled, end.failure)
         }

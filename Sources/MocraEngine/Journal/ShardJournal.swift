@@ -50,7 +50,7 @@ package final class ShardJournal: Sendable {
     let cluster: UInt64
     let options: Options
     private let state: Mutex<State> = Mutex(State())
-    /// Readable while a call blocks.
+    /// A copy of parts of `state` under its own lock, so that it can be read while a call blocks.
     private let summary: Mutex<(sequence: UInt64, wantsSnapshot: Bool, failure: JournalError?)> = Mutex(
         (0, false, nil))
     private let isCancelled: Atomic<Bool> = Atomic(false)
@@ -71,7 +71,7 @@ package final class ShardJournal: Sendable {
     /// Why nothing can be written any more. A new instance, with a new epoch, may succeed.
     package var failure: JournalError? { summary.withLock { $0.failure } }
 
-    /// Since when the broker has owed an acknowledgement.
+    /// When the append in progress began. Nil if there is none.
     package var waitingSince: LoopInstant? { writeStart.withLock { $0 } }
 
     package func copy(_ history: JournalHistory) throws(JournalError) -> ShardCopy? {
@@ -239,8 +239,8 @@ package final class ShardJournal: Sendable {
         try write { state throws(JournalError) in try append(.commit, payload, changes: changes, &state) }
     }
 
-    /// Appends the next piece of a snapshot, and trims the journal after the last one. Only a failed trim
-    /// leaves the journal usable.
+    /// Appends the next piece of a snapshot, and trims the journal after the last one. An error in the trim
+    /// leaves the journal usable; any other sets `failure`.
     ///
     /// - Parameter compactBytes: The size up to which the journal's growth does not start a snapshot.
     package func snapshotStep(compactBytes: () -> Int = { 0 }) throws(JournalError) {
@@ -343,7 +343,7 @@ package final class ShardJournal: Sendable {
         for attempt in 0..<Self.attemptsMax {
             try checkCancellation()
             if attempt > 0 { options.pause() }
-            // Repeated blindly, the record could fill the place of lost ones and hide the loss.
+            // Resend only after a read-back. Otherwise the record could replace lost ones and hide the loss.
             if isReadBack {
                 switch Result(catching: { () throws(JournalError) in try log.append(bytes) }) {
                 case .success(state.position.offset): return try apply(record, changes: changes, &state)

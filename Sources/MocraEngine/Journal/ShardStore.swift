@@ -31,7 +31,7 @@ package final class ShardStore: RunStoreHost {
     /// The URLs of the runs that were deleted since the journal last shrank for that reason.
     private let removedURLs: Atomic<Int> = Atomic(0)
 
-    /// - Parameter countURLs: Gets the view of a run.
+    /// - Parameter countURLs: Returns the number of URLs in the view of a run.
     init(_ journal: ShardJournal, countURLs: @escaping @Sendable (any Store) -> Int) throws(StoreError) {
         let rows = JournaledStore(journal)
         let start = journal.keys.lowerBound + Array("run/".utf8)
@@ -52,8 +52,9 @@ package final class ShardStore: RunStoreHost {
         writer = StoreWriter(owning: thread)
     }
 
-    /// Call it unless the last owner handed the shard over. If the broker has lost that owner's last commits,
-    /// other shards would skip new links under the lost ones' numbers.
+    /// Raises `linkBase` above every number that the last owner may have used. Call it unless that owner
+    /// handed the shard over: if the broker has lost its last commits, other shards would skip new links that
+    /// reuse their numbers.
     package static func raiseLinkBase(in journal: ShardJournal) throws {
         // The clock covers the loss of the last base too. A shard sends fewer than 2^32 rows a second.
         let byClock = UInt64(WallClockInstant.now().milliseconds / 1_000) << 32
@@ -74,7 +75,7 @@ package final class ShardStore: RunStoreHost {
         options.blockCacheBytes = configuration.store.blockCacheMb << 20
         options.walBytesMax = configuration.store.walBytesMax
         let cache = try RocksDBStore(path: path, options: options)
-        // Without the id, every crash counts as one of the machine.
+        // Without a boot id, every crash of the process is treated as a crash of the machine.
         try ShardCopy.beginSession(in: cache, bootID: try? OwnedFile.read("/proc/sys/kernel/random/boot_id"))
         return cache
     }
@@ -149,7 +150,7 @@ package final class ShardStore: RunStoreHost {
         return RunStore(id: id, path: rows.path, prefix: prefix, in: self, isNew: isNew)
     }
 
-    /// Gives a run a place for rows, unless it has one. The run's first commit stores it.
+    /// Assigns a key prefix to a run, unless it has one. The run's first commit stores the prefix.
     package func add(run id: String) throws(StoreError) {
         try prefixes.withLock { prefixes throws(StoreError) in
             guard prefixes.byRun[id] == nil else { return }

@@ -316,7 +316,7 @@ package struct CompiledModule: Sendable {
         } catch {
             throw .moduleStep(module: name, step: "stream", reason: error.description)
         }
-        // Each task has its own scope then.
+        // If a task's seeds define the scope, each task has its own and the module needs none.
         if taskRules.keptInScope != nil { module.scope = .any }
         (module.taskStep, module.nodes[0].stream) = (0, nil)
         module.nodes[0].generate = { _, _ in [] }

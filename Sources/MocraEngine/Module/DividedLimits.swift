@@ -1,7 +1,7 @@
 import Synchronization
 
 /// A node's shares of the rate limits and `max_inflight` limits of sharded runs, which all its shards use.
-/// A share is nothing until `divide` has set it.
+/// A share is zero until `divide` has set it.
 ///
 /// Isolation: any thread.
 package final class DividedLimits: Sendable {

@@ -23,7 +23,7 @@ struct ErasedNode: Sendable {
     /// Convert an input to and from MessagePack.
     let encode: @Sendable (any Codable & Sendable) throws -> [UInt8]
     let decode: @Sendable ([UInt8]) throws -> any Codable & Sendable
-    /// A task's input.
+    /// Decodes a task's JSON input as the step's input type.
     var decodeJSON: @Sendable (JSONNode) throws -> any Codable & Sendable = { _ in NoInput() }
     var generate: @Sendable (any Codable & Sendable, GenerateContext) async throws -> [Request]
     /// Replaces `generate` for a `StreamingNode`; otherwise nil.

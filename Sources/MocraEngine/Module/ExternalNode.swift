@@ -14,7 +14,7 @@ package protocol ExternalNode: StreamingNode where Input == NoInput {
     func open(_ run: ExternalRun)
     /// Returns warnings about what failed while closing.
     func close(_ run: RunIdentifier, _ ending: ExternalRun.Ending) async -> [CrawlWarning]
-    /// Removes the warnings that belong to no page.
+    /// Returns and clears the warnings that belong to no page.
     func takeWarnings(of run: RunIdentifier) -> [CrawlWarning]
 
     /// Whether the step wants an exhausted 429 or 503 response, which is otherwise a dead letter.
@@ -40,7 +40,8 @@ package struct ExternalRun: Sendable {
     package let isResumed: Bool
     /// The limit for one call, without the time that it waits for its turn.
     package let timeoutMs: Int
-    /// If so, a page commits all of its output or none, because a missing item would count as removed.
+    /// Whether the module tracks changes. A page then commits all of its output or none, because a missing
+    /// item would count as removed.
     package let tracksChanges: Bool
 }
 

@@ -51,7 +51,7 @@ enum LoginForm {
         page.bodyBytes <= 2_048 && page.links().contains { $0.kind == .metaRefresh && isLoginURL($0.url) }
     }
 
-    /// Forms that register or change a password ask twice.
+    /// The page's password field, if it has exactly one. Forms that register or change a password have more.
     private static func onlyPasswordField(of page: borrowing Response) -> HTMLNode? {
         guard page.isHTML, hasPasswordType(page) else { return nil }
         let fields = page.document.css("input[type=password i]")
@@ -102,7 +102,7 @@ enum LoginForm {
         }
     }
 
-    /// A quick test that spares most pages their tree.
+    /// Whether the body contains "password". This saves parsing most pages.
     private static func hasPasswordType(_ page: borrowing Response) -> Bool {
         page.withBody { body in
             unsafe body.withUnsafeBytes { bytes in

@@ -27,9 +27,10 @@ public struct NodeOutput: Sendable {
     package private(set) var warnings: [CrawlWarning] = []
     private(set) var isFinished = false
     private(set) var stopsRun = false
-    /// The page is a search that the session holds, and another may have replaced it. The output is dropped.
+    /// Set to drop the output and repeat the request alone, because the server keeps searches in the session
+    /// and a concurrent one may have replaced this one.
     var repeatsAlone = false
-    /// Why this is only a part of the page's output.
+    /// The exception that cut this output short, if any.
     package var failure: CallbackFailure?
     /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
     var needsReview = true
@@ -131,7 +132,7 @@ public struct NodeOutput: Sendable {
         links = all
     }
 
-    /// Keeps the order of requests when more follow the links.
+    /// Turns `links` into `listedRequests`, so that requests which are added later stay behind them.
     private mutating func listLinks() {
         if links != nil { (listedRequests, links) = (requests, nil) }
     }

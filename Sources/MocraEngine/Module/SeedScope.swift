@@ -47,7 +47,8 @@ final class SeedScope: Sendable {
         return twin.utf8.count >= domain.utf8.count
     }
 
-    /// A seed URL redirects to `target`. Returns the row to store if that extends the scope.
+    /// Called when a seed redirects. Adds the target's host to the scope if it is new and in the seed's
+    /// registrable domain, and then returns the row to store.
     func follow(_ seed: WebURL, to target: WebURL, module: Int) -> (key: [UInt8], value: [UInt8])? {
         let (name, scope) = modules[module]
         guard scope.hasSeeds, !scope.isSeedHost(target.host), !allows(target, module: module),

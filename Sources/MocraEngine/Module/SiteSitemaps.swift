@@ -122,8 +122,8 @@ struct SiteSitemap: Node {
         return request
     }
 
-    /// Sites redirect missing files to an ordinary page. Its URL then counts as seen, although the page node
-    /// never got it.
+    /// A request for the HTML page that a missing robots.txt or sitemap redirected to, if any. Its URL
+    /// already counts as seen, so the page step would otherwise never get it.
     fileprivate static func displacedPage(_ response: borrowing Response) -> [Request] {
         guard let first = response.redirectChain.first, first.path != response.url.path, response.isHTML
         else { return [] }

@@ -25,7 +25,7 @@ final class StepRules: Sendable {
     let readsSavedBodies: Bool
     /// Whether the text of a PDF is extracted before the step's deadline starts.
     let readsPDFs: Bool
-    /// Whether the crawl log gets a row for a request that is refused in its turn, as by robots.txt.
+    /// Whether the crawl log gets a row for a request that is refused when dequeued, as by robots.txt.
     let logsRefusals: Bool
     /// The text with which a page's items report its gaps. The items must be objects that have members.
     let describeGaps: (@Sendable (PageGaps) -> String)?

@@ -12,10 +12,10 @@ package struct StreamedSeeds: Sendable {
 
     var isPiped: Bool { pipe != nil }
 
-    /// What has come through the pipe, which is nothing after a short wait. Nil at its end.
+    /// The inputs that have arrived through the pipe; empty if none came within a short wait. Nil at its end.
     func readPipe(countMax: Int) -> SeedBatch? { pipe?.next(countMax: countMax).map(SeedBatch.inputs) }
 
-    /// The run has stored everything that `readPipe` has returned.
+    /// Called once the run has stored everything that `readPipe` has returned.
     func confirmPiped() { pipe?.confirm() }
 }
 

@@ -67,7 +67,7 @@ struct TaskStart: Sendable {
         if let kept = module.taskRules.keptInScope { scope = CrawlScope(seeds: urls + kept) }
         let twins = SeedScope([module])
         for (index, url) in urls.enumerated() where !scope.allows(url.host) && !twins.allows(url, module: 0) {
-            // It gets a row, and no fetch.
+            // An invalid list input is never fetched and only gets an error row, so the scope is irrelevant.
             if inputs?[index].isValid == false { continue }
             throw TaskError(
                 "seeds[\(index)]: the host \(url.host) is outside the module's scope: add it to the module's"

@@ -44,7 +44,7 @@ package struct ComparisonRules: Sendable, Equatable {
         Self.buildDates.removingMatches(from: comparable(fields: text))
     }
 
-    /// As above for a list of links. Their targets are not visible, so anything that looks random is dropped.
+    /// The part of a list of links that counts. Targets are not visible, so random-looking parts are dropped.
     func comparable(references: String) -> [UInt8] {
         Self.randomParts.removingMatches(from: comparable(fields: Array(references.utf8)))
     }

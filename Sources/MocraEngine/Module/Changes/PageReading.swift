@@ -1,8 +1,8 @@
 import MocraFastPath
 
-/// What a successful response says to a reader, as far as a recrawl needs to know it.
+/// The hashes by which a recrawl compares a successful response, and any sign that it is not the real page.
 struct PageReading: Sendable {
-    /// Why the response may stand in for the page instead of being it.
+    /// Why the response may be a placeholder or an error page rather than the real page.
     enum Problem: Sendable {
         case emptyBody, errorMessage, unreadable, blankPage, loginForm
 
@@ -109,7 +109,7 @@ struct PageReading: Sendable {
         return note(rules.comparable(text: SortedJSON.text(of: root)))
     }
 
-    /// Returns the text's hash.
+    /// Sets `sketch` and `noticeDigest` from the text, and returns its hash.
     private mutating func note(_ text: [UInt8]) -> UInt64 {
         let hash = URLFingerprint(text.span).low
         sketch = TextSketch(Array(text.prefix(Self.noticeBytesMax)))
@@ -140,7 +140,7 @@ struct PageReading: Sendable {
         return zip(root.names, root.elements).allSatisfy { envelope.contains($0) || $1.isNull }
     }
 
-    /// The validators stand in for a body that was not read to its end.
+    /// The hash of the body, or of its validators and length if it was not read to its end.
     private static func bodyDigest(of response: borrowing Response) -> UInt64 {
         var validators: [UInt8] = []
         if response.isBodySkipped || response.isTruncated {

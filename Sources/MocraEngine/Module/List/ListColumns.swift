@@ -1,4 +1,4 @@
-/// The columns of a list that its rows repeat as fields of their own, which a table needs.
+/// The input columns of a list that are copied into each row as top-level fields, for tabular output.
 package struct ListColumns: Sendable {
     private var columns: [(name: String, field: String)] = []
 

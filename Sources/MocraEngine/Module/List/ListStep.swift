@@ -70,7 +70,7 @@ private struct ListRow: JSONRepresentable {
         (fetchMs, fetchedAt) = (context.fetchMs, context.at)
     }
 
-    /// A URL that an operator has added to the run has line 0.
+    /// The list input behind a request. A URL that an operator has added to the run gets line 0.
     private static func input(of request: Request, _ chain: [WebURL]) -> ListInput {
         ListInput(request) ?? ListInput((chain.first ?? request.url).href, line: 0)
     }

@@ -81,7 +81,7 @@ private struct OnePageStep<Value: Sendable>: Node {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
         let value = read(response, &output)
-        // The gaps so far are those of the redirects. This page's own follow.
+        // Drops the gaps that were recorded for redirects. This page's own are recorded afterwards.
         shared.outcome.withLock { $0 = .init(value: value) }
         return output
     }

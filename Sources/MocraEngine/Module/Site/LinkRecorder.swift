@@ -70,7 +70,7 @@ package struct LinkRecorder: Sendable {
         try await record(result, for: response.url, context)
     }
 
-    /// Also records where the URL came from if no page has, as for an entry of a sitemap or a seed list.
+    /// Records a URL's result, and its referrer unless a page has, as for an entry of a sitemap or seed list.
     func record(_ result: LinkResult, for url: WebURL, _ context: ParseContext) async throws(OutputFailure) {
         let origin = Self.key(
             (context.redirectChain.first ?? url).href, on: context.parent?.href ?? Self.seedReferrer)

@@ -4,7 +4,7 @@ import MocraFastPath
 struct SiteAssets {
     /// Where a request keeps the number of style sheets and SVG files that led to it.
     private static let levelKey = "asset_level"
-    /// Assets are no step deeper than their page, so the depth limit cannot end a chain of imports.
+    /// The longest chain of imports. Assets have their page's depth, so the depth limit cannot end one.
     private static let levelsMax = 8
 
     /// The URL is nil for a malformed reference.
@@ -53,7 +53,7 @@ struct SiteAsset: Node {
     let page: SitePage
     let features: SiteFeatures
 
-    /// Its requests come from pages.
+    /// Never called: `SiteAssets` creates this step's requests.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {

@@ -8,10 +8,10 @@ package final class SiteFeatures: Sendable {
     /// The kinds of embedded files to fetch, from any host.
     private let assets: Set<PageAsset.Kind>
     let links: LinkRecorder?
-    /// Set if an item without a file changes with its page.
+    /// Set if the crawl tracks changes. Pages that are not saved as files are compared by these rules.
     private let comparison: ComparisonRules?
 
-    /// A link check fetches all assets.
+    /// - Parameter assets: Ignored with `links`, because a link check fetches all kinds.
     package init(
         content: SiteContent?, saving: FileSaving?, assets: Set<PageAsset.Kind>, links: LinkRecorder?,
         comparison: ComparisonRules? = nil, languages: LanguageDetector? = nil
@@ -41,7 +41,7 @@ package final class SiteFeatures: Sendable {
         }
     }
 
-    /// Saves the response if it is a file. A file has an item even if it is marked `noindex`.
+    /// Computes the added fields, and saves the response if it is a file, even one marked `noindex`.
     @inline(never)
     func fields(
         of response: borrowing Response, isIndexable: Bool, _ output: inout NodeOutput

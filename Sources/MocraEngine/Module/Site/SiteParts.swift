@@ -1,11 +1,11 @@
 package import MocraFastPath
 
-/// What a step that delivers whole pages decides and hears before it gets a response. For such a step, a
-/// page that only refreshes to another is a redirect, and goes to `handleStatus`.
+/// Callbacks about redirects and retries, for a step that delivers whole pages. For such a step, a page that
+/// only refreshes to another is a redirect, and goes to `handleStatus`.
 package struct PageHooks: Sendable {
     /// Whether the redirect of a page other than a seed may lead to this URL.
     let accepts: @Sendable (WebURL) -> Bool
-    /// A page or robots.txt got a status that makes the run wait and try again.
+    /// Called when a page or robots.txt gets a status that makes the run wait and retry.
     let refused: @Sendable (WebURL, _ status: Int, _ retryAfterMs: Int?) -> Void
 
     package init(

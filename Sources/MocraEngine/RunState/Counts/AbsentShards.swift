@@ -66,7 +66,7 @@ package struct AbsentShards: Sendable {
                 + " run `mocra shard import` first")
     }
 
-    /// Errors: `io` if a shard is partly there.
+    /// Errors: `io` if the import of a shard was interrupted.
     func requireNoPartialImport(in path: String) throws(StoreError) {
         guard let shard = entries.first(where: { $0.value.isImporting })?.key else { return }
         throw .io(

@@ -101,7 +101,7 @@ final class CrashWatch: Sendable {
         return entry
     }
 
-    /// The module has returned.
+    /// Deletes the mark. Call it when the module code has returned.
     func remove(_ entry: Entry) {
         writer.submit {
             $0.delete(.meta, entry.key)
@@ -133,7 +133,7 @@ final class CrashWatch: Sendable {
         }
     }
 
-    /// Nil if the task is cancelled.
+    /// Waits until no other suspect is running, and returns when this trial expires. Nil if cancelled.
     private static func beginTrial(timeoutMs: Int) async -> LoopInstant? {
         while true {
             let now = LoopInstant.now()

@@ -46,7 +46,7 @@ extension DeadLetterWriter {
         frontier.counts.counters.errors[.poison, default: 0] += 1
     }
 
-    /// The same for an input whose step was in `generate`.
+    /// Counts a crash against an input whose step was in `generate`, and dead-letters it at the same limit.
     func countDeath(
         ofTask sequence: UInt64, at moment: WallClockInstant, _ batch: inout StoreBatch
     ) throws(StoreError) {

@@ -37,7 +37,7 @@ struct DeadLetterWriter {
             work, kind, reason, record, lastLog: pending.place.map(frontier.crawlLog.lastRow) ?? 0, &batch)
     }
 
-    /// - Parameter last: The log row of its last attempt; 0 if it had none.
+    /// - Parameter last: The log row of the URL's previous attempt; 0 if it had none.
     private func addDeadLetter(
         _ work: FailedWork, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord?, lastLog last: UInt64,
         _ batch: inout StoreBatch

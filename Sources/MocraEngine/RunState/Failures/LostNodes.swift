@@ -29,7 +29,7 @@ package struct LostNodes {
         return writer.bytes
     }
 
-    /// Call it before the lanes start. Complexity: O(queued URLs and inputs).
+    /// Dead-letters the missing steps' work. Call it before the lanes start. Complexity: O(queued work).
     func bury(_ writer: StoreWriter) async throws(StoreError) {
         // The missing steps are back.
         guard !nodes.isEmpty else { return try await writer.commit { $0.delete(.meta, Self.key) } }
