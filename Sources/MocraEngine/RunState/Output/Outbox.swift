@@ -115,7 +115,8 @@ final class Outbox: Sendable {
     private let tracer: (any StageTracer)?
     /// The last outbox row when this process began.
     let openedAt: UInt64
-    /// A sink that gets a row only once the others have the earlier ones, and what to change in it then.
+    /// The sink that gets a row only after all other sinks have committed up to it, and a function that
+    /// amends the row's items first.
     let follower: CallbackSlot<(index: Int, amend: @Sendable (ItemBatch) -> ItemBatch)> = CallbackSlot()
     /// Adds rows to each commit of the sinks' positions.
     let positionRows: CallbackSlot<@Sendable (inout StoreBatch) -> Void> = CallbackSlot()
@@ -328,7 +329,8 @@ final class Outbox: Sendable {
                 places[name] = Position.Place(sequence: sequence, position: try await sink.commit())
             }
             if sinks.allSatisfy({ $0 is SinkShare }) {
-                // Shared sinks never go back, so their places can wait for their first commit.
+                // Shared sinks are never rewound, so their positions need not be stored before their first
+                // commit.
                 state.withLock { $0.position.sinks.merge(places) { $1 } }
             } else if !places.isEmpty {
                 try await write(places)
@@ -353,7 +355,8 @@ final class Outbox: Sendable {
         if let error = await failure { throw error }
     }
 
-    /// Reports its failure at once, since the drain may be waiting for items.
+    /// Stores the sink's position after each uploaded part. A failure is reported at once, since the drain
+    /// may be waiting for items.
     private func record(_ receipts: UploadReceipts, _ index: Int, _ onFailure: (EngineError) -> Void) async
         -> EngineError?
     {

@@ -1,11 +1,11 @@
 import MocraFastPath
 
-/// Decides whether a sink that works, but more slowly than the crawl, has enough of a backlog.
+/// Decides when the backlog of a sink that is slower than the crawl must pause the lanes.
 ///
 /// A limit in bytes alone would let the crawl run for minutes and then stand still for longer, until its
 /// connections have closed.
 struct SinkLagMachine: Sendable {
-    /// A sink lags from when it takes a page's items this late until it has caught up.
+    /// A sink counts as lagging once a page's items have waited this long, and until its backlog is empty.
     private static let lagMs: Int = 3_000
     private static let backlogMax: Int = 256
 

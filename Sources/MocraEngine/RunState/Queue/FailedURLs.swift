@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// URLs that ended with a transient failure, and are no dead letters. They stay stored for a later retry.
+/// URLs that ended with a transient failure without being dead-lettered. They are stored for a later retry.
 ///
 /// ```
 /// meta row "failed/" | frontier key: 1 if it counts as filtered, else 0 | the frontier row

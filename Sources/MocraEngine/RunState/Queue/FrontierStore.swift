@@ -12,7 +12,7 @@ final class FrontierStore: @unchecked Sendable {
     /// A URL that was found, with the reason why its lane refuses it, if it does.
     typealias Found = (candidate: Candidate, refusal: SkipReason?)
 
-    /// The same for all of a page's plain links.
+    /// A page's plain links, with the reason why their lane refuses them all, if it does.
     typealias FoundLinks = (links: PlainLinks, refusal: SkipReason?)
 
     /// The result of admitting URLs.
@@ -165,7 +165,7 @@ final class FrontierStore: @unchecked Sendable {
             counts.ledger.duplicates += links.links.count - selected.count
         }
         try seen.prefetch(batch)
-        /// Keeps the order of the page.
+        /// Admits the plain links up to a position, so that all links are queued in the page's order.
         func admitPlainLinks(through position: Int) throws(StoreError) {
             guard let plain, !selected.isEmpty else { return }
             let all = plain.links.links
@@ -235,7 +235,8 @@ final class FrontierStore: @unchecked Sendable {
         }
     }
 
-    /// Allocates nothing for a duplicate, a refused link or one that joins the host's open segment.
+    /// Admits the plain links at `indices`. It allocates nothing for a duplicate, a refused link or one that
+    /// joins the host's open segment.
     private func admit(
         _ plain: FoundLinks, _ indices: ArraySlice<UInt32>, host: UInt64, parentLog: UInt64,
         _ batch: inout StoreBatch,
@@ -342,7 +343,7 @@ final class FrontierStore: @unchecked Sendable {
         admission.queued.append(QueuedURL(candidate, at: place, notBefore: notBefore))
     }
 
-    /// A shorter way to a queued URL was found. Its attempts count on.
+    /// Rewrites a queued URL's row for a shorter path to it. Its key and attempt counts stay.
     private func shorten(
         _ link: FoundLink, at key: FrontierKey, parentLog: UInt64, _ batch: inout StoreBatch,
         _ admission: inout Admission

@@ -36,7 +36,7 @@ package struct FrontierTable {
     /// The last values of rows in `recentValues`, among them all of the current batch. Empty: deleted.
     private var recent: [FrontierKey: Range<Int>] = [:]
     private var recentValues: RowWriter = RowWriter()
-    /// The segments that are being worked off. Each page of a host changes the same one as the page before.
+    /// Caches the segments whose URLs are being settled: a host's consecutive pages change the same one.
     private var settling: [FrontierKey: [UInt8]] = [:]
     private var settlingBytes: Int = 0
     private var scratch: RowWriter = RowWriter()
@@ -65,7 +65,7 @@ package struct FrontierTable {
         return append(url.span, identity, to: open, number, &batch)
     }
 
-    /// The same for a link that is still bytes.
+    /// As the other `join`, for a plain link that has not been parsed into a candidate.
     mutating func join(
         _ links: PlainLinks, _ index: Int, parentLog: UInt64, host: UInt64, _ number: () -> UInt64,
         _ batch: inout StoreBatch
@@ -148,7 +148,7 @@ package struct FrontierTable {
         }
         write(rowKey, new, &batch)
         guard !new.isEmpty else { return }
-        // The segments of hosts whose visits have ended stay behind.
+        // Segments of hosts whose visits have ended are never removed, so the cache is cleared when full.
         if settlingBytes > Self.settlingBytesMax { (settling, settlingBytes) = ([:], 0) }
         settling[rowKey] = new
         settlingBytes += new.count
@@ -222,7 +222,7 @@ package struct FrontierTable {
     private mutating func write(_ rowKey: FrontierKey, _ value: RawSpan, _ batch: inout StoreBatch) {
         if batch.generation != generation {
             if recentValues.bytes.count + recent.count * 64 > Self.recentBytesMax {
-                // A batch of seeds can leave them much larger.
+                // A batch of seeds can grow the buffers far beyond the limit, and their memory is then freed.
                 let keeps = recentValues.bytes.count < 2 * Self.recentBytesMax
                 recent.removeAll(keepingCapacity: keeps)
                 if keeps { recentValues.removeAll() } else { recentValues = RowWriter() }

@@ -20,7 +20,7 @@ final class MemoryBudget: Sendable {
             return max(MemoryBudget.step, total / max(1, lanes), total - others)
         }
 
-        /// Call it with 0 when the lane closes.
+        /// Records how many units the lane holds. Call it with 0 when the lane closes.
         mutating func report(_ count: Int) {
             guard count == 0 ? reported > 0 : abs(count - reported) >= MemoryBudget.step else { return }
             budget.units.add(count - reported, ordering: .relaxed)

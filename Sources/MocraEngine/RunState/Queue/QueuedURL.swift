@@ -37,7 +37,8 @@ struct QueuedURL: Sendable {
         (self.tries, self.isMoved) = (tries, isMoved)
     }
 
-    /// Adds a later link of the same page, if it can stand for it.
+    /// Adds a later link of the same page to `followers`. Returns false unless it is near enough and has the
+    /// next sequence number.
     mutating func append(_ links: PlainLinks, _ index: Int, at key: FrontierKey) -> Bool {
         guard case .plain(let own, let first) = source, own === links, index - first <= UInt64.bitWidth,
             key.sequence == place.key.sequence + UInt64(followers.nonzeroBitCount + 1)
@@ -46,7 +47,7 @@ struct QueuedURL: Sendable {
         return true
     }
 
-    /// The first of its followers, which stands for the others.
+    /// Its first follower, which carries the remaining ones. Nil if it has none.
     var next: QueuedURL? {
         guard followers != 0, case .plain(let links, let index) = source else { return nil }
         let distance = followers.trailingZeroBitCount + 1

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// What a change to the history gives its run.
+/// The change items, counts and warnings that result from updating the history.
 struct HistoryResult: Sendable {
     private(set) var lines: [UInt8] = []
     private(set) var itemCount = 0
@@ -116,7 +116,7 @@ struct ChangeRecorder {
         for (hash, digest) in visit.knownItems {
             let key = items.key(of: hash)
             let stored: ItemRow? = try rows.row(key)
-            // Another page has had a say on this item, so the next visit must read this one in full.
+            // The item was changed, removed or not delivered since, so the next visit must read in full.
             if stored?.digest != digest || stored?.kind == .removed || pass.isUndelivered(stored?.sentAt ?? 0)
             {
                 page.validators = Validators()
@@ -147,13 +147,14 @@ struct ChangeRecorder {
         if visit.doubts != 0, !usual.contains(visit.doubts) {
             cause = "an incomplete page, such as one with a failed data request"
         } else if let problem = visit.reading?.problem, page.wasHealthy || !problem.mayBeNormal,
-            // A counter finds the end of a list by running past it.
+            // A guessed page number may be past the end of its list, so only an error message is suspect
+            // there.
             !visit.page.request.has(.guessed) || problem == .errorMessage
         {
             cause = problem.description
         }
         guard cause != nil, try altersPage() else { return nil }
-        // Such as a help page about an error message.
+        // A page that resembles its earlier text, such as a help page about an error, is not suspect.
         if let reading = visit.reading, reading.problem == .errorMessage, !page.wasHealthy, visit.doubts == 0,
             let old: SketchRow = try rows.row(pass.keys.row(.sketch, visit.id)),
             old.sketch.resembles(reading.sketch)
@@ -163,7 +164,7 @@ struct ChangeRecorder {
         return cause
     }
 
-    /// Returns whether the visit counts as a reading.
+    /// Records the items and links of a page or redirect. Returns false for a suspect one, which is not read.
     private mutating func recordContent() throws(StoreError) -> Bool {
         if let cause = try suspicion() {
             page.isFailing = true
@@ -199,7 +200,8 @@ struct ChangeRecorder {
         return true
     }
 
-    /// Stores the item of a page whose text was replaced by a short one, instead of emitting it.
+    /// Stores, instead of emitting, the item of a page whose text was replaced by a short one. Returns
+    /// whether it did.
     private mutating func holdChange() throws(StoreError) -> Bool {
         guard let reading = visit.reading, let text = reading.noticeDigest, page.hasContent, !pass.isPartial,
             !pass.confirmsRemovals || pass.revisits != nil, page.itemCount == 1, visit.items.count == 1,

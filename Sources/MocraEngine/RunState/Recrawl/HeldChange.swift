@@ -25,7 +25,7 @@ struct HeldChange: HistoryRow, Sendable {
     var heldAt: Int64
     /// Set once many pages have had the text. It stays set while the others recover.
     var isWithheld: Bool = false
-    /// It is written when the item is emitted.
+    /// The page's new Markdown file, which is written when the item is emitted.
     var replacement: MarkdownFile?
 
     init(

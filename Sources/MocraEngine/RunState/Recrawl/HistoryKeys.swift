@@ -65,7 +65,7 @@ struct HistoryKeys: Sendable {
     /// The first key after all that start with `prefix`.
     static func end(of prefix: [UInt8]) -> [UInt8] { prefix + [UInt8](repeating: 0xFF, count: 48) }
 
-    /// The last eight bytes.
+    /// The last eight bytes as a big-endian number.
     static func number(_ bytes: ArraySlice<UInt8>) -> UInt64 {
         bytes.suffix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }

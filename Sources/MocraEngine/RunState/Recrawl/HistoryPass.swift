@@ -65,7 +65,7 @@ struct HistoryPass: Sendable {
 
     // MARK: Identities
 
-    /// Unlike a request's identity within a run, this does not depend on the work that led to it.
+    /// A request's id in the history. Unlike its identity in a run, it ignores the work that led to it.
     ///
     /// - Parameter step: Nil in a site crawl, where any step may get to a URL first.
     static func id(of request: Request, step: String?) -> HistoryKeys.ID {
@@ -130,7 +130,8 @@ struct HistoryPass: Sendable {
         return stored.digest == found.members.digest(ignoring: noise) &+ found.bodyDigest
     }
 
-    /// A module's row has the item itself, so the rules are applied only when its hash differs.
+    /// An item's hash. The comparison rules apply here only in a site crawl: other modules store the item
+    /// itself, so `isSame` applies the rules when the hashes differ.
     private func hash(of line: [UInt8], _ item: ChangeItem, _ reading: PageReading?) -> UInt64 {
         guard module.listsPages else { return item.digest(ignoring: []) }
         return rules.digest(ofItem: line, ignoring: ignoredNames) &+ (reading?.digest ?? 0)

@@ -234,7 +234,8 @@ struct ItemRow: HistoryRow, Sendable {
         writer.blob(json)
     }
 
-    /// Moves on to a new id. An earlier incarnation may have used the next revisions for other content.
+    /// Gives the item a new id. After a restore `createdAt` advances too, because the lost history may have
+    /// used the next revisions for other content.
     mutating func beginRevision(_ pass: HistoryPass) {
         (createdAt, revision) = (max(createdAt, pass.restoredAt), revision + 1)
     }

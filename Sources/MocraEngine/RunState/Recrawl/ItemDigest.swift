@@ -10,7 +10,7 @@ enum ItemDigest {
 
     static func haveSameHash(_ first: UInt64, _ second: UInt64) -> Bool { (first ^ second) <= versionMask }
 
-    /// A temporary redirect has the digest 0 in any version.
+    /// Whether another version of mocra wrote a digest. False for 0, which a temporary redirect always has.
     static func isFromOtherVersion(_ digest: UInt64) -> Bool {
         digest != 0 && digest & versionMask != version
     }

@@ -109,8 +109,9 @@ struct ItemSource: Sendable {
         return URLFingerprint(high: high, low: low)
     }
 
-    /// Headers, bodies and inputs may hold secrets, so they never go into a table. Neither does a URL that
-    /// seems to have one, unless the item has that URL anyway.
+    /// Whether a request can be repeated from its URL and page number, which may then go into a table.
+    /// Headers, bodies and inputs may hold secrets, so they never do. Neither does a URL that seems to have
+    /// one, unless the item has that URL anyway.
     private static func needsOnlyURL(_ request: Request, listsPages: Bool) -> Bool {
         guard RepeatedRequest.isLasting(request), HistoryPass.mayBeConditional(request),
             request.headers.isEmpty, listsPages || Redaction.text(request.url.href) == request.url.href

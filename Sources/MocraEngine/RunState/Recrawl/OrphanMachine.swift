@@ -77,23 +77,25 @@ struct OrphanMachine: Sendable {
         case absent, doubtful, sure
     }
 
-    /// Has seen all pages of the host.
+    /// The host's `RemovalMachine`, to which all of the host's pages have been added.
     let pages: RemovalMachine
     private var hasDoubts: Bool = false
 
     private var pass: HistoryPass { pages.pass }
-    /// Earlier readings may be older than the orphans.
+    /// Readings before this time do not count, because they may be older than the orphans.
     private var start: Int64 { max(pass.stamp, pass.restoredAt) }
 
     init(_ pages: RemovalMachine) { self.pages = pages }
 
-    /// A seed that is gone, redirects or leads nowhere may hide the list to which an item has moved.
+    /// Notes a doubt if a seed is gone, redirects or leads nowhere: it may hide the list that an item moved
+    /// to.
     mutating func add(seed: PageRow) {
         guard seed.triedAt >= start else { return }
         if !seed.hasContent || !seed.hasLinks && seed.itemCount == 0 { hasDoubts = true }
     }
 
-    /// So may another orphan's page that has turned into something else.
+    /// Notes a doubt if an orphan's page is empty, unhealthy or a redirect: it may hide items that moved
+    /// there.
     mutating func add(pageOfOrphan page: PageRow?) {
         if reading(of: page) == .doubtful { hasDoubts = true }
     }
@@ -104,7 +106,7 @@ struct OrphanMachine: Sendable {
             return pass.revisits != nil && page?.dueAt ?? 0 != 0 && page?.isFailing == false
                 ? .wait : .unverified
         }
-        // The item of a page goes with that page, whatever has happened to the others.
+        // An unkeyed item is removed with its gone page, whether or not the host's lists were read.
         let goesWithPage = !orphan.isKeyed && page.goneSince > 0
         guard goesWithPage || !pass.module.listsPages && pages.hasReadLists else { return .unverified }
         guard page.readAt > orphan.missedAt, isCorroborated(orphan, page, goesWithPage) else { return .wait }
@@ -121,7 +123,8 @@ struct OrphanMachine: Sendable {
             ? .sure : .doubtful
     }
 
-    /// A continuous run reads its pages at different times, so an outage shows one page at a time.
+    /// Whether the host's other pages rule out an outage. Only a continuous run needs this: it reads its
+    /// pages at different times, so an outage shows one page at a time.
     private func isCorroborated(_ orphan: OrphanRow, _ page: PageRow, _ goesWithPage: Bool) -> Bool {
         guard pass.revisits != nil else { return true }
         if page.goneSince > 0, orphan.missedAt == 0, pages.lastContentAt <= page.goneSince { return false }

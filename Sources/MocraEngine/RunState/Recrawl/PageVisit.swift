@@ -87,7 +87,7 @@ struct PageVisit: Sendable {
         replacement = output.replacement
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
-        // The target of such a redirect often has a token.
+        // A temporary redirect's target often has a changing token, so its item is not compared.
         if module.listsPages, outcome == .temporaryRedirect {
             for index in items.indices { items[index].digest = 0 }
         }

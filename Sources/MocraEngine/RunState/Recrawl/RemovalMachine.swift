@@ -52,7 +52,8 @@ struct RemovalMachine: Sendable {
         (self.pass, self.now, self.isComplete, self.confirms) = (pass, now, isComplete, confirms)
     }
 
-    /// All of a host's items, or more than a third of them, rarely go at once unless the site is broken.
+    /// Whether `count` is all or more than a third of a host's items. So many rarely disappear or change at
+    /// once unless the site is broken. Very small counts never qualify.
     static func isMass(_ count: Int, of total: Int) -> Bool {
         count >= 2 && count == total || count >= 5 && count * 3 > total
     }
@@ -132,8 +133,8 @@ struct RemovalMachine: Sendable {
         return item.scope == pass.scope && (page.readAt > item.seenAt || page.request.isEmpty)
     }
 
-    /// In a continuous run, an outage shows one page at a time. A page must therefore be gone both before and
-    /// after its host has served another.
+    /// Whether a missing page counts as gone. In a continuous run an outage shows one page at a time, so the
+    /// page must be missing both before and after its host has served another.
     private func isSurelyGone(_ page: PageRow) -> Bool {
         guard isContinuous else { return page.readAt == pass.stamp }
         if confirms || lastContent == nil && gone == 1 { return page.readAt > page.goneSince }

@@ -6,7 +6,8 @@ package struct RevisitMachine: Sendable {
     /// What is known about one page.
     package struct State: Sendable, Equatable {
         var intervalMs: Int64 = 0
-        /// These three decay with each visit, so that a page can change its habits.
+        /// The counts of visits and changes, and the time observed. They decay with each visit, so that the
+        /// estimate follows a changing rate.
         var visits: Double = 0
         var changes: Double = 0
         var observedMs: Double = 0

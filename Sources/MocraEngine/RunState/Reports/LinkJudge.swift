@@ -39,7 +39,8 @@ struct LinkJudge {
         return .problem(isBroken: true, reason: "redirect loop")
     }
 
-    /// Source: HTML Standard, "select the indicated part". Routes and text directives name no element.
+    /// Whether a fragment names none of a page's anchors. Routes and text directives are never missing.
+    /// Source: HTML Standard, "select the indicated part".
     static func isMissing(_ fragment: String, from anchors: Set<UInt64>) -> Bool {
         let name = fragment[..<(fragment.firstRange(of: ":~:")?.lowerBound ?? fragment.endIndex)]
         if name.isEmpty || name.lowercased() == "top" || name.hasPrefix("/") || name.hasPrefix("!") {

@@ -74,7 +74,7 @@ struct HostLog {
         return sum
     }
 
-    /// Cheaper than `row`.
+    /// The kind of an entry's fate. Unlike `row`, it decodes nothing.
     func state(of entry: Entry) -> SeenRow.States { SeenRow.States(firstByte: bytes[entry.group + 2]) }
 
     func row(of entry: Entry) -> SeenRow {

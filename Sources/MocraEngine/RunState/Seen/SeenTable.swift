@@ -38,7 +38,7 @@ final class SeenTable {
         var isPrefetched: Bool = false
         var isTouched: Bool = false
         var wasUsed: Bool = true
-        /// The batch of its last write, before whose end it cannot be read again.
+        /// The batch of its last write. The host cannot be evicted before that batch is in the store.
         var generation: UInt64?
         /// What reading the log has cost beyond what it has saved since, in bytes read.
         var debt: Int
@@ -53,7 +53,7 @@ final class SeenTable {
 
     /// A longer log spills. That is after 15,000 to 60,000 URLs.
     static let logBytesMax: Int = HostLog.bytesMax / 2
-    /// The copies of this many rows still fit into a log that is about to spill.
+    /// The most lookups that are prefetched. Their cached rows still fit into a log that is about to spill.
     private static let expectedMax: Int = 8_192
     private static let hostOverheadBytes: Int = 320
     /// The cost of reading a row and of a lookup in `SeenRows`, as bytes of a log that take as long to read.
@@ -248,7 +248,7 @@ final class SeenTable {
         return min(bytesMax, max(HostLog.bytesMax, kibibytes << 10))
     }
 
-    /// Takes a bounded number of steps, since the hosts of the current batch cannot leave.
+    /// Evicts hosts beyond the budget. Its steps are bounded, since those of the current batch cannot leave.
     private func evict(downTo bytesMax: Int, _ batch: inout StoreBatch) {
         for _ in 0..<min(order.count, 512) {
             guard memoryBytes > bytesMax, let host = order.popFirst() else { return }

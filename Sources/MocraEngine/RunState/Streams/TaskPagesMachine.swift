@@ -24,7 +24,7 @@ struct TaskPage: Sendable, Equatable {
     var error: String = ""
     /// The codes of its gaps.
     var warnings: [String] = []
-    /// Only an own page keeps these three.
+    /// `url`, `status` and `message` are kept only for a page with the flag `own`.
     var url: String = ""
     var status: Int = 0
     var message: String = ""

@@ -77,8 +77,8 @@ package struct TaskResultRows: Sendable {
         batch.put(.meta, name.bytes, row.bytes)
     }
 
-    /// With a new period if one is due, and without those that have expired. Nil if nothing changes. Use it
-    /// for results only once `batch` is written.
+    /// A copy with a new period if one is due, and without the expired ones, which `batch` deletes. Nil if
+    /// nothing changes. Use the copy for results only once `batch` is written.
     func advanced(to now: WallClockInstant, _ batch: inout StoreBatch) -> TaskResultRows? {
         var next = self
         let limit = now.milliseconds - retentionMs - Self.overlapMs

@@ -46,7 +46,7 @@ struct TaskRows: Sendable {
         for number in pages { batch.delete(.meta, name(page, key, number)) }
     }
 
-    /// Does nothing for a request that belongs to no task.
+    /// Stores a `LostPage` row. Does nothing for a request that belongs to no task.
     static func putLost(
         _ row: FrontierRow, at key: FrontierKey, _ kind: ErrorKind, _ message: String,
         _ batch: inout StoreBatch

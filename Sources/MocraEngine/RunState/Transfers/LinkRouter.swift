@@ -35,7 +35,7 @@ struct LinkRouter: Sendable {
         return router
     }
 
-    /// Call it before reading the URL's seen row.
+    /// Where a URL is admitted. It may claim an idempotency key, so call it before reading the seen row.
     mutating func route(host: UInt64, seen: SeenTable.Key?) -> Route {
         if absent.contains(hostKey: host) || seen.map({ absent.contains(hostKey: $0.host) }) == true {
             return .parked

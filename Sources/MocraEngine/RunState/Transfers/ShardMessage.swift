@@ -14,7 +14,7 @@ enum ShardMessage: Sendable {
     case origins([String], module: Int)
     case note([UInt8])
 
-    /// A parent's log row from this number on is in another shard, which the bits above name.
+    /// A parent log row of at least this value is in another shard. Bits 48 and up hold that shard plus 1.
     static let remoteLogMin: UInt64 = 1 << 48
 
     static func value(transfer: [UInt8], areKeysChecked: Bool) -> [UInt8] {

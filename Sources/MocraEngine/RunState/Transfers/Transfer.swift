@@ -70,7 +70,7 @@ struct TransferRow {
     private(set) var links: [(row: FrontierRow, refusal: SkipReason?)] = []
     private(set) var steps = StepInputs()
 
-    /// A message queue's keys begin with the length of its name, which is never 0.
+    /// The leading 0 sets these keys apart from a message queue's, which begin with its name's length.
     static func key(_ sequence: UInt64) -> [UInt8] { [0] + LogRow.key(sequence) }
 
     // MARK: Writing

@@ -53,7 +53,7 @@ struct TransferRecovery {
                 orphans.append(row)
             }
         }
-        // An orphan cannot be parked again, so its whole row waits.
+        // A link of an unregistered step cannot be parked again, so its whole row waits for absent shards.
         guard orphans.isEmpty || frontier.absent.isEmpty else { return }
         batch.delete(.queue, key)
         var admission = try frontier.admit(found, parentLog: transfer.parentLog, &batch)

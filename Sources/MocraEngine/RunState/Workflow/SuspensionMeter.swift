@@ -21,7 +21,7 @@ final class SuspensionMeter: Sendable {
         }
     }
 
-    /// Call it in the order in which the rows were changed.
+    /// Counts the inputs that a decision has released. Call it in the order in which the rows were changed.
     func ended(_ release: HeldRelease, of choice: HeldChoice, countsRejected: Bool = false) {
         state.withLock { state in
             state.waiting -= release.ended
