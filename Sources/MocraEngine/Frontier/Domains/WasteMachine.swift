@@ -43,8 +43,9 @@ struct WasteMachine: Sendable {
 
     /// Counts a page. Returns how many `noindex` pages of its pattern are to be reported now.
     ///
-    /// - Parameter signature: Equal for pages with the same content.
-    /// - Parameter namesOtherURL: Whether the page's canonical link names another URL.
+    /// - Parameters:
+    ///   - signature: Equal for pages with the same content.
+    ///   - namesOtherURL: Whether the page's canonical link names another URL.
     mutating func fetched(_ url: WebURL, signature: UInt64, namesOtherURL: Bool, isUnindexed: Bool) -> Int {
         let host = url.host.stableHash
         let isCopy = signatures.update(signature ^ host, default: false) { exchange(&$0, with: true) }

@@ -17,7 +17,7 @@ enum SessionUse: UInt8, Sendable {
 struct SessionTurn: Sendable {
     /// Whether an exclusive request is leased.
     var isTaken: Bool = false
-    /// Whether the host keeps searches in the session: it redirected one to a URL without the search's terms.
+    /// Whether the host keeps searches in the session, as a redirect to a URL that omits the search shows.
     var keepsSearches: Bool = false
 
     func isExclusive(_ use: SessionUse) -> Bool { use == .search ? keepsSearches : use != .shared }
