@@ -78,7 +78,8 @@ final class CandidateBuilder: Sendable {
         return candidate(pending, identity(of: pending), depth: depth, isInScope)
     }
 
-    /// Most links lead where the crawl has been. Those that are plain references are dropped unparsed.
+    /// Adds a page's links to `result`. Most links are duplicates, so plain references are deduplicated
+    /// without being parsed.
     private func add(
         _ links: PageLinks, from source: RequestSource, to result: inout FoundRequests,
         _ seen: inout some SeenFilter

@@ -9,7 +9,7 @@ struct CommitBacklog<Waiter> {
     private var urls: Int = 0
     private var waiters: FirstInFirstOut<Waiter> = FirstInFirstOut()
 
-    /// While it is, a page must `wait` before it builds its commit.
+    /// Whether the bound is reached. A page must then `wait` before it builds its commit.
     var isFull: Bool { urls >= Self.urlsMax }
 
     mutating func wait(_ waiter: Waiter) { waiters.append(waiter) }

@@ -18,10 +18,10 @@ protocol CommitPath: AnyObject {
     /// Records a skipped page, which then stops counting as outstanding.
     func filter(_ attempt: Attempt, _ reason: SkipReason, on lane: isolated CrawlLane)
 
-    /// The same for a failed page.
+    /// Records a failed page, which then stops counting as outstanding.
     func fail(_ attempt: Attempt, _ kind: ErrorKind, on lane: isolated CrawlLane)
 
-    /// A page that has ended has left the frontier.
+    /// Called after a finished, skipped or failed page has left the frontier.
     func released(_ page: PendingRequest, _ frontier: inout LaneFrontier)
 
     /// Records a failed attempt, before the lane queues the page again.
@@ -76,7 +76,7 @@ protocol CommitPath: AnyObject {
     /// Queues the lane's URLs that were deferred for this reason, if it no longer applies to them.
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane)
 
-    /// The frontier has delayed requests for their module's rate limit.
+    /// Called when the frontier may have delayed requests for their module's rate limit.
     func requestsPostponed(_ frontier: inout LaneFrontier)
 
     /// Changes what a later process will know about a host.
@@ -101,7 +101,7 @@ protocol CommitPath: AnyObject {
 
     func clearMark(_ slot: Int)
 
-    /// The lane is stopping: its workers must no longer wait for slow sinks.
+    /// Called when the lane stops. Releases the workers that wait for slow sinks.
     func stop()
 
     func report(to progress: inout RunProgress)

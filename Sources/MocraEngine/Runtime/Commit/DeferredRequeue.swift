@@ -20,7 +20,8 @@ struct DeferredRequeue: Sendable {
         }
     }
 
-    /// `last` is nil at the end of the rows.
+    /// Reads the next batch of deferred rows, and returns those that `check` now allows. `last` is the key to
+    /// continue after, or nil at the end of the rows.
     private func allowedRows(after start: FrontierKey?, _ check: DeferralCheck) async throws(StoreError)
         -> (allowed: [DeferredURLs.Row], last: FrontierKey?)
     {

@@ -25,7 +25,7 @@ final class DiskIntake: Sendable {
     private let reserveBytes: Int
     private let records: Records
     private let freeBytes: FreeBytes
-    /// Below the period of `tick`, so that no call comes too early.
+    /// The minimum time between disk checks. It is below the period of `tick`, so that every tick checks.
     private static let intervalMs = 900
 
     /// - Parameters:

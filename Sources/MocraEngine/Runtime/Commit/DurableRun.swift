@@ -31,7 +31,8 @@ final class DurableRun: Sendable {
     private let lanes = Mutex<[@Sendable (Delivery) -> Void]>([])
     private let transit: Atomic<Int> = Atomic(0)
     private let isRetrying: Atomic<Bool> = Atomic(false)
-    /// Partitions commit in any order, and a sink's position must not pass a row that it has not got.
+    /// Releases outbox rows to the sinks in sequence. Partitions commit in any order, and a sink's position
+    /// must not pass a row that it has not received.
     private let committedItems: Mutex<ReorderBuffer<ItemBatch>>
 
     /// The writer of partition 0, which owns the rows that have no host.
@@ -55,7 +56,7 @@ final class DurableRun: Sendable {
     /// reference cycle with the lanes.
     func connect(_ lanes: [@Sendable (Delivery) -> Void]) {
         self.lanes.withLock { $0 = lanes }
-        // A run that is cancelled at its start has not opened them.
+        // A run that is cancelled at its start has not opened its partitions, so calls may still be waiting.
         if lanes.isEmpty { partitions.open() }
     }
 
@@ -91,8 +92,8 @@ final class DurableRun: Sendable {
 
     // MARK: Changes
 
-    /// Commits a page with everything that it led to. Other partitions apply their share after the returned
-    /// end. An error there can only end the run.
+    /// Commits a page with everything that it led to. Other partitions may apply their share after the
+    /// returned `CommitEnd` has completed, so an error there ends the run.
     @inline(never)
     func complete(_ page: PageCommit) -> CommitEnd {
         let (owner, end) = (owner(of: page.candidate), CommitEnd())
@@ -392,7 +393,7 @@ final class DurableRun: Sendable {
                 }
             }
         }
-        // Another thread may have claimed the rest.
+        // Only the dead letters that were taken here are settled. Another thread may have claimed the rest.
         frontier.letters.settled(zip(ids, taken.value ?? []).filter { (try? $1.get()) != nil }.map(\.0))
         return taken.value ?? []
     }

@@ -43,7 +43,7 @@ struct FrontierPager {
         query.readings += windows.begin(with: hosts.map { layout.hostKey($0[...]) })
     }
 
-    /// A commit queued these URLs, or found a shorter path to them.
+    /// Loads the URLs that a commit has queued or found a shorter path to, if their host's window takes them.
     mutating func committed(_ rows: [QueuedURL], _ frontier: inout LaneFrontier) {
         // Once a window is full, it takes no later key.
         var refused: FrontierKey?
@@ -72,7 +72,7 @@ struct FrontierPager {
         }
     }
 
-    /// The query in flight has returned.
+    /// Loads the rows that the query in flight has returned, and allows the next query.
     mutating func loaded(_ result: FrontierReader.QueryResult, _ frontier: inout LaneFrontier) {
         for rows in result.rows {
             let isNew = windows.read(rows.queued.map(\.key), host: rows.host, next: rows.next)
@@ -116,7 +116,8 @@ struct FrontierPager {
         read(windows.settled(place.key), &frontier)
     }
 
-    /// URLs that wait for their module's rate limit make way for those that could be fetched.
+    /// Frees the window capacity of URLs that wait for their module's rate limit, so that others can be
+    /// loaded.
     mutating func requestsPostponed(_ frontier: inout LaneFrontier) {
         for pending in frontier.takeSentAway() {
             if let place = pending.place, windows.holds(place.key) {

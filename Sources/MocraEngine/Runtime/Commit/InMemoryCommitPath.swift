@@ -87,7 +87,8 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: Requests
 
-    /// This and `add` never suspend, but Swift 6.3.1 crashes on their witnesses unless they are `async`.
+    /// This function and `add` never suspend, but Swift 6.3.1 crashes on their protocol witnesses unless they
+    /// are `async`.
     func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
         isLast: Bool, on lane: isolated CrawlLane

@@ -33,7 +33,7 @@ final class PageCommit: @unchecked Sendable {
     var plain: FrontierStore.FoundLinks?
     /// The duplicates that the lane has dropped.
     var known: Int = 0
-    /// Another identity of the page, which counts as done from now on unless it is known.
+    /// A second fingerprint of the page. The commit marks it as done, unless the seen set already has it.
     var alias: URLFingerprint?
     /// Whether the page is stored for a later retry of failed URLs.
     var isRetryable: Bool = false
@@ -45,13 +45,13 @@ final class PageCommit: @unchecked Sendable {
     /// The lane's counters since its last commit.
     var delta: RunCounters = RunCounters()
 
-    /// What the page's own partition has made of its links.
+    /// The result of admitting the page's links on its own partition.
     var admission: FrontierStore.Admission = FrontierStore.Admission()
     /// The rows of `routed.tasks`, in order.
     private(set) var taskPlaces: [StoredStepInput.Place] = []
     /// The items that were stored, with their outbox row.
     private(set) var emitted: (sequence: UInt64, items: ItemBatch)?
-    /// The same for the participant's records.
+    /// The participant's records that were stored, with their outbox row.
     private(set) var records: (sequence: UInt64, items: ItemBatch)?
 
     init(

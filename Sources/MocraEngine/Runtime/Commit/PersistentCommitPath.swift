@@ -15,7 +15,7 @@ final class PersistentCommitPath: CommitPath {
     private var submitted: SubmittedURLs
     private var leases: ModuleLeases?
     private var backlog: CommitBacklog<Awaiter<Void>> = CommitBacklog()
-    /// The marks that are also in a shard's journal, by their slot.
+    /// The `CrashWatch` entries of the current marks, by their slot.
     private var watched: [Int: CrashWatch.Entry] = [:]
     /// The modules whose first seed origins `announce` has sent.
     private var announced: Set<Int> = []
@@ -90,7 +90,8 @@ final class PersistentCommitPath: CommitPath {
         let commit = makeCommit(page.entry, .filtered(reason), record, on: lane)
         (commit.changes, commit.participant) = (page.changes, page.participant)
         commit.isRetryable = reason == .robots && lane.lacksRobots(page.id) && canRetryLater(page)
-        // An input or a task has got its row or result, and must not get a second one.
+        // Keep the URL for a later requeue, unless it belongs to an input or a task. That already has its row
+        // or result, and must not get a second one.
         if let kept = DeferredURLs.Reason(reason), page.rules?.reach.carriesWork != true,
             page.participant == nil,
             let key = page.page.place?.key
@@ -209,7 +210,7 @@ final class PersistentCommitPath: CommitPath {
         page.mayRetryLater && page.entry.payload.isRepeatable
     }
 
-    /// What every change to a page carries, including the lane's counters since its last commit.
+    /// Creates a page's commit with its budget charges and the lane's counters since its last commit.
     private func makeCommit(
         _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?,
         on lane: isolated CrawlLane
@@ -426,7 +427,7 @@ final class PersistentCommitPath: CommitPath {
 
     func stop() { durable.outbox.letPass() }
 
-    /// The engine adds the store's counters once, for all lanes.
+    /// Adds nothing: the engine adds the store's counters once, for all lanes.
     func report(to progress: inout RunProgress) {}
 }
 

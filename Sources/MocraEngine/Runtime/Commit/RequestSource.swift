@@ -34,9 +34,9 @@ struct RequestSource {
 /// Requests after a lane has dropped those that it knows to be duplicates.
 struct FoundRequests {
     var found: [FrontierCandidate<PendingRequest>] = []
-    /// Only a builder for a store makes these.
+    /// Links that were left unparsed for the store to deduplicate. Always nil in an in-memory run.
     var plain: PlainLinks?
-    /// How many were dropped.
+    /// The number of duplicates that were dropped.
     var known = 0
     /// The links to other hosts, duplicates included, if domains have weights.
     var outbound: [WebURL] = []

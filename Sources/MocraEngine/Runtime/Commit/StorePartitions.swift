@@ -25,7 +25,8 @@ final class StorePartitions: Sendable {
             self.completion = completion
         }
 
-        /// Call it before the admission's transfers are submitted.
+        /// Adds one commit's result, and calls `completion` after the last. Call it before the admission's
+        /// transfers are submitted.
         func add(_ result: Result<Admission, StoreError>) {
             let final = state.withLock { state -> Result<Admission, StoreError>? in
                 state.pending -= 1
@@ -119,7 +120,7 @@ final class StorePartitions: Sendable {
         for partition in all {
             let counts = await withCheckedContinuation { continuation in
                 let read: @Sendable () -> Void = { continuation.resume(returning: partition.frontier.counts) }
-                // Once the writer has ended nobody changes them.
+                // Once the writer has ended, the counts no longer change and any thread may read them.
                 if !partition.writer.perform(read) { read() }
             }
             total.add(counts)

@@ -20,7 +20,8 @@ extension CrawlLane {
         policy.keepsDeadLetters && stepRules(id)?.reach.allowsDeadLetters != false
     }
 
-    /// Whether the delay of the page's host takes care of a 429. An operator's backoff holds the whole host.
+    /// Whether the host's adaptive delay handles a 429 in place of the full backoff. False if the host keeps
+    /// refusing, or if the operator has configured a backoff, which pauses the whole host.
     func adaptsToRateLimit(of id: RequestID) -> Bool {
         context.limits.frontier.adaptsDelay
             && !frontier.hosts[frontier.entry(id).host].politeness.rateLimit.keepsRefusing

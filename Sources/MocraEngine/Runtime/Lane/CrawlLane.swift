@@ -56,7 +56,8 @@ import MocraFastPath
     /// How many stages can take no more pages for now.
     var saturatedStages: Int = 0
     var sinkGate: SinkGate = SinkGate()
-    /// It gets samples only if domains have weights.
+    /// Limits the fetches in flight by their time to first byte. It gets samples only if domains have
+    /// weights.
     var sharedQueue: SharedQueueMachine = SharedQueueMachine()
     var workers: WorkerPool
     private var memory: MemoryBudget.Share?
@@ -114,7 +115,7 @@ import MocraFastPath
 
     // MARK: Life cycle
 
-    /// Tells the lane of the others. Call it before anything else.
+    /// Sets the run's lanes and installs the alarms' actions. Call it before anything else.
     func connect(_ peers: [CrawlLane]) {
         self.peers = peers
         deadlines.onExpiry { [weak self] in self?.assumeIsolated { $0.abandonHungCalls() } }
@@ -156,7 +157,8 @@ import MocraFastPath
         context.coordinator.laneStopped()
     }
 
-    /// Whether pages that wait for their fetch stay queued instead. The last ones of a page budget do not.
+    /// Whether leased pages that have not been fetched yet go back to the queue. True while the lane stops,
+    /// unless the page budget stopped it: the budget's last pages are still fetched.
     var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
 
     /// Cancels the workers, and returns when none is left. After a run that completed or drained, they have
@@ -416,7 +418,8 @@ import MocraFastPath
         return await commitPath.mark(.request(place.key), deaths: place.deaths, on: self)
     }
 
-    /// The calling worker's module has returned. False if it was too late, and its work was reassigned.
+    /// Ends the calling worker's module call. Returns false if the call had expired, so that its work has
+    /// already been retried or failed.
     @inline(never)
     func endCall() -> Bool {
         guard let call = deadlines.end() else { return false }
@@ -479,7 +482,8 @@ import MocraFastPath
         pump()
     }
 
-    /// A suspended module's page has left the frontier. The ledger still counts it as queued.
+    /// Called after a suspended module's page has left the frontier. The page stops counting as outstanding,
+    /// but the ledger still counts it as queued.
     func setAside(_ pending: PendingRequest) {
         commitPath.setAside(pending, &frontier)
         context.coordinator.removeOutstanding(1)

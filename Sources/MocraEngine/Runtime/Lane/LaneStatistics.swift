@@ -2,7 +2,8 @@ import MocraFastPath
 
 /// A lane's part of the run's progress: counters, metrics, warnings and notices.
 struct LaneStatistics {
-    /// A progress line asks five times a second, and a lane may have millions of hosts.
+    /// The minimum time between scans of all hosts. A progress line is updated five times a second, and a
+    /// lane may have millions of hosts.
     private static let hostSurveyIntervalMs = 5_000
 
     let startedAt = LoopInstant.now()

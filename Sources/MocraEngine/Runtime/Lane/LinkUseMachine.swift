@@ -9,7 +9,7 @@ struct LinkUseMachine: Sendable {
     /// Sums over fetches that have ended.
     struct Transfers: Sendable {
         var bytes: Int = 0
-        /// Those of fetches that took less time than their host's delay.
+        /// The bytes of fetches that took less time than their host's delay.
         var pacedBytes: Int = 0
         /// From the first byte of each response to its last.
         var bodyUs: Int = 0
@@ -27,7 +27,8 @@ struct LinkUseMachine: Sendable {
     }
 
     private static let spanMsMin: Int = 5_000
-    /// The mean number of bodies in transit. The window judges more than these.
+    /// The mean number of bodies in transit at which the link can count as busy. Above this range, the fetch
+    /// window detects a full link.
     private static let busyBodies: ClosedRange<Double> = 0.7...8
 
     /// Oldest first.

@@ -93,7 +93,8 @@ struct ModuleDeadlines {
         pulse.expect(at: nil)
     }
 
-    /// A call that begins later expires later, so an alarm that is set can stay.
+    /// Sets the alarm for the earliest deadline. An alarm that is set can stay, since later calls expire
+    /// later.
     private mutating func watch() {
         guard !alarm.isSet, let deadline = calls.firstLostAt else { return }
         pulse.expect(at: deadline)

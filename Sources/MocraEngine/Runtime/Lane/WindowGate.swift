@@ -15,7 +15,7 @@ final class WindowGate {
 
     init(_ lane: any DownloadLane) { loop = (lane as? any NetworkLane)?.ringLoop }
 
-    /// If this returns false, `action` will run.
+    /// Whether the lane may start a job. If not, `action` runs when the window's queue has emptied.
     func allowsJob() -> Bool {
         guard !hasTurn, let loop, loop.hasWindowQueue else { return true }
         if !isWaiting { loop.whenWindowQueueEmpties(action) }

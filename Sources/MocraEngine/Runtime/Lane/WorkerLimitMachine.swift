@@ -24,7 +24,7 @@ struct WorkerLimitMachine {
     private(set) var doublesAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private let limitMax: Int
     private let policy: Policy
-    /// In halves of a worker.
+    /// The current limit, in halves of a worker.
     private var halves: Int
 
     init(limitMax: Int, _ policy: Policy) {
@@ -34,8 +34,8 @@ struct WorkerLimitMachine {
     /// Nil while the lane may use all its workers.
     var limit: Int? { halves < 2 * limitMax ? halves / 2 : nil }
 
-    /// A page's worker continues after its commit. While all pages report the same, the limit halves or grows
-    /// by half in the time of one page.
+    /// Adjusts the limit by how long a worker took to resume after its page's commit. If all pages are late,
+    /// the limit halves in the time of one page. If none is, it grows by half.
     mutating func pageEnded(
         committedAt: LoopInstant, running: Int, isDuringHandover: Bool, at now: LoopInstant
     ) {

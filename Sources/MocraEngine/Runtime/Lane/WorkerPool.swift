@@ -35,7 +35,7 @@ struct WorkerPool {
     /// The load limit has kept a worker from work.
     private var hasHeldBackWork = false
 
-    /// - Parameter lanes: Those of the run.
+    /// - Parameter lanes: The number of lanes in the run.
     init(limit: Int, lanes: Int, handover: HandoverWindow?) {
         (self.limit, self.handover) = (limit, handover)
         load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run(lanes: lanes) : .shard)
@@ -74,7 +74,7 @@ struct WorkerPool {
         return true
     }
 
-    /// The worker calls `resumed` when it runs again.
+    /// Parks an idle worker, which must call `resumed` when it runs again.
     ///
     /// A worker suspends on its way here, so it is resumed at once if it may have missed work or the close.
     mutating func park(_ worker: Waiter) {
@@ -117,7 +117,7 @@ struct WorkerPool {
             isDuringHandover: handover?.isOpen == true, at: .now())
     }
 
-    /// Returns when to call it again. Nil if there is no load limit.
+    /// Raises the load limit if that is due. Returns when to call this again, or nil if there is no limit.
     mutating func relaxLoadLimit() -> LoopInstant? {
         guard load.limit != nil else { return nil }
         if let handover, handover.isOpen { return handover.end }
@@ -134,8 +134,8 @@ struct WorkerPool {
         remove(number)
     }
 
-    /// A worker has finished a job. If it was abandoned meanwhile, it must end: the result is then the
-    /// module that was given to `abandon`.
+    /// Called after each job. Returns nil unless the worker was abandoned meanwhile. It must then end, and
+    /// the result wraps the module that was given to `abandon`.
     mutating func takeAbandoned(_ number: Int) -> Int?? { abandoned.removeValue(forKey: number) }
 
     func isAbandoned(_ number: Int) -> Bool { abandoned[number] != nil }

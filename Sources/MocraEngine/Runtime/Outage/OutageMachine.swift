@@ -31,7 +31,7 @@ struct OutageMachine: Sendable {
 
     /// How long a failure waits for other fetches before it checks.
     static let graceMs: Int = 400
-    /// Between two checks, and between two checks in an outage.
+    /// The minimum time between two checks: normally, and during an outage.
     static let checkIntervalMs: (usual: Int, outage: Int) = (500, 2_000)
     /// A failed lookup is cached for a second, so it can reach a fetch that began after the outage.
     static let aftermathMs: Int = 1_500
@@ -74,7 +74,8 @@ struct OutageMachine: Sendable {
         if downSince != nil { return .ours }
         if let recoveredAt, startedAt < recoveredAt.advanced(byMs: aftermathMs) { return .ours }
         if provenAt >= failedAt { return .theirs }
-        // With one host or none, there is little hope that another fetch will tell.
+        // With fewer than two witnesses, another fetch is unlikely to prove the path, so skip the grace
+        // period.
         guard witnesses.count < 2 || now >= failedAt.advanced(byMs: Self.graceMs) else { return .undecided }
         return beginCheck(failureAt: failedAt, at: now) ? .check : .undecided
     }

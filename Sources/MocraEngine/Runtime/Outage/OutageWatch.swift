@@ -34,7 +34,8 @@ final class OutageWatch: Sendable {
         var checked: (failure: Failure, at: LoopInstant)?
     }
 
-    /// Pools of proxies come and go with their runs.
+    /// With this many paths, idle ones are removed before another is added. Each run can bring new proxy
+    /// pools.
     private static let sweepAt: Int = 64
 
     private let entries: Mutex<[Path: Entry]> = Mutex([:])
@@ -68,7 +69,7 @@ final class OutageWatch: Sendable {
         }
     }
 
-    /// One step towards a verdict, which checks the path if that is due. Nil while it is undecided.
+    /// Returns whether an outage caused the failure, or nil while that is undecided. Checks the path if due.
     func isOurs(_ failure: Failure, startedAt: LoopInstant, failedAt: LoopInstant, on loop: RingLoop) async
         -> Bool?
     {

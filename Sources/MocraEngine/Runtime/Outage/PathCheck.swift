@@ -3,7 +3,7 @@ import MocraFastPath
 /// Tests the path of a failed fetch against the configured resolver or proxy, and against hosts that have
 /// responded recently. It looks names up and opens connections, but sends no request.
 struct PathCheck: Sendable {
-    /// One or two hosts that were reached longer ago than this may simply have gone since.
+    /// A witness counts as recent for this long. If only one or two older ones fail, they may simply be gone.
     private static let fewWitnessesMsMax: Int = 900_000
     /// The next host is tried only if the one before has not responded by then.
     private static let staggerMs: Int = 300
@@ -80,7 +80,8 @@ struct PathCheck: Sendable {
         }
         guard let errors, errors.allSatisfy({ FetchFailure($0).isConnectFailure }) else { return true }
         if errors.count >= 3 { return false }
-        // A refusal has crossed the network, so it takes the three hosts above to blame a local firewall.
+        // A refusal normally shows that the network works. Only three or more failing witnesses, as tested
+        // above, point to a local firewall.
         if failure.isRefusal || errors.contains(where: { $0.code == "CONNECT_REFUSED" }) { return true }
         return recentCount > 0 ? false : await resolverWorks(asking: [])
     }

@@ -22,7 +22,8 @@ final class Reachability {
     /// Responses are reported at most this often, except for the first few, which may be all there are.
     private static let reportIntervalMs: Int = 20
     private static let reportsUnthrottled: Int = 32
-    /// In an outage one job may start this often. If the witnesses are gone for good, its success ends it.
+    /// During an outage, one trial job may start this often. Its success ends the outage even if the
+    /// witnesses are gone for good.
     private static let trialMs: Int = 3_000
     private static let pollMs: (first: Int, last: Int) = (20, 200)
 
@@ -50,7 +51,8 @@ final class Reachability {
 
     /// Whether the lane must start no job.
     var holdsBack: Bool { holdsNewHosts && paused.contains { $0.part != .resolver } }
-    /// Whether it must start none that needs a lookup. Hosts with a known address outlast the resolver.
+    /// Whether the lane must start no job that needs a DNS lookup. Hosts with a known address can still be
+    /// fetched while the resolver is down.
     var holdsNewHosts: Bool { !paused.isEmpty && trials == 0 }
     /// Whether a worker must call `waitForRecovery` after its job.
     var needsWatcher: Bool { !unattended.isEmpty }
@@ -66,7 +68,7 @@ final class Reachability {
     /// Looks a new host up, and sizes the lane's lookups to the resolver's window.
     @inline(never)
     func lookUp(_ url: WebURL, host: Int, on lane: isolated CrawlLane) async {
-        // A proxy looks it up, or its fetch does.
+        // With a proxy pool, the lookup is left to the proxy or to the fetch.
         let module = lane.frontier.firstPayload(ofHost: host)?.moduleIndex
         guard context.fetchRouter.proxies(of: module) == nil else {
             return lane.frontier.found(host, at: nil)
@@ -105,7 +107,7 @@ final class Reachability {
                 + " \(AddressBreakerMachine.openAfterMs / 1_000) s", isRetryable: false)
     }
 
-    /// A fetch by the run's own client has got a response.
+    /// Records a response to the run's own client as evidence that its address and its path work.
     @inline(never)
     func responded(
         _ download: borrowing Download, _ url: WebURL, host: Int, module: Int?, startedAt: LoopInstant,
@@ -207,13 +209,13 @@ final class Reachability {
 
     // MARK: Paths
 
-    /// Nil for an error that no outage could have caused.
+    /// Describes a failed fetch for the outage check. Nil for an error that no outage could have caused.
     private func suspect(_ error: FetchError, _ url: WebURL, at address: InternetAddress?, module: Int?)
         -> OutageWatch.Failure?
     {
         guard error.isRetryable, context.waitsForOutages else { return nil }
         var path = path(to: url, at: address, module: module)
-        // Without an address, the host may be on either side.
+        // Without an address, the host may be public or private, so the witnesses of both paths are used.
         var witnessPaths = path.part == .network && address == nil ? [false, true].map(directPath) : [path]
         switch FetchFailure(error).kind {
         case .dns:

@@ -20,7 +20,7 @@ final class Attempt: @unchecked Sendable {
     var page: PendingRequest
     /// Streams the body instead of buffering it.
     var saver: BodySaver?
-    /// Nil before the fetch.
+    /// The request as it was sent. Nil before the fetch.
     var sent: FetchRequest?
     var startedAt: LoopInstant
     /// Whether the session in which it is sent has been replaced since.
@@ -40,7 +40,7 @@ final class Attempt: @unchecked Sendable {
     var output: NodeOutput = NodeOutput()
     /// The request that takes the page's place, such as the target of its redirect.
     var next: PendingRequest?
-    /// They are dropped with an attempt that leaves the page queued.
+    /// Warnings about what the page's output lacks. They are dropped if the attempt leaves the page queued.
     var gaps: PageGaps = PageGaps()
     /// Rows for the commit that ends the page. An in-memory run ignores them.
     var changes: [PageCommit.Change] = []

@@ -22,10 +22,11 @@ struct PageFetcher: Sendable {
         return false
     }
 
-    /// For a page that ends before `fetch`.
+    /// Releases the module's concurrency slot. Call it for a page that ends before `fetch`, which does so
+    /// itself.
     func leaveModuleLimits(_ attempt: Attempt) { context.modules[attempt.module].places?.leave() }
 
-    /// Pass an error to `failed`.
+    /// Sends the page's request and returns the response. If it throws, the caller must call `failed`.
     @inline(never)
     func fetch(_ attempt: Attempt, on lane: isolated CrawlLane) async throws(FetchError) -> Response {
         let request = begin(attempt, on: lane)
@@ -150,7 +151,7 @@ struct PageFetcher: Sendable {
         return await lane.failures.fetchFailed(attempt, failure, provisional, on: lane)
     }
 
-    /// Tells the frontier when the page's request has left. Nil for a host without a delay.
+    /// Returns a callback that tells the frontier when the request was sent. Nil for a host without a delay.
     @inline(never)
     private func departure(of id: RequestID, on lane: isolated CrawlLane) -> (@Sendable () -> Void)? {
         guard lane.frontier.isPaced(id) else { return nil }

@@ -76,7 +76,7 @@ struct PageProcessor: Sendable {
             return lane.settle(attempt, failure)
         }
         lane.settle(attempt, .commit)
-        // The page is safe. Slow sinks hold up only the worker.
+        // The page is committed and its lease has ended, so slow sinks hold up only this worker.
         guard let outbox = context.durable?.outbox, !outbox.hasRoom else { return }
         lane.sinkGate.beginWait()
         await outbox.waitForRoom()

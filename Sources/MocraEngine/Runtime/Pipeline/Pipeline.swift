@@ -23,7 +23,7 @@ final class Pipeline {
     var output: [any OutputStage] = []
     /// Every attempt, however it ends.
     var verdict: [any VerdictStage] = []
-    /// Outside a page's path.
+    /// Responses that skip the decision phase: robots.txt, subrequests and intercepted pages.
     var sideResponse: [any SideResponseStage] = []
 
     init(_ features: [any Feature]) {

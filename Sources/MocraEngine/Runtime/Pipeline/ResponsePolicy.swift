@@ -2,7 +2,8 @@ import MocraFastPath
 
 /// Applies the retry policy to a response.
 struct ResponsePolicy: Sendable {
-    /// Many rate limits count the requests of one second.
+    /// The host's pause and the longest retry wait after a 429 without Retry-After. Both are short, because
+    /// many rate limits count the requests of one second.
     private static let rateLimitMs: (hostPause: Int, backoffMax: Int) = (1_000, 3_000)
 
     let context: RunContext
@@ -69,7 +70,7 @@ struct ResponsePolicy: Sendable {
     /// Acts on the decision. Returns nil if the page's step gets the response.
     @inline(never)
     func apply(to response: inout Response, _ attempt: Attempt, on lane: isolated CrawlLane) -> Verdict? {
-        // A page that is fetched again for its module's sake was counted.
+        // The response of a page that is refetched after a module error was counted the first time.
         let (isFirst, status) = (attempt.entry.moduleRetries == 0, response.status)
         var verdict: Verdict?
         switch attempt.decision {

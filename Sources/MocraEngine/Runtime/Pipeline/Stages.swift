@@ -9,11 +9,11 @@ protocol Feature: AnyObject, Sendable {
 
     /// Starts background work, before the run has any pages.
     func start(_ lanes: [CrawlLane], _ context: RunContext)
-    /// A persistent run has no work left. Returns true if the feature has added some.
+    /// Called when a persistent run has no work left. Returns true if the feature has added some.
     func continueRun() -> Bool
     /// Ends the background work, after the lanes have closed.
     func stop() async
-    /// The sinks have all items of the run.
+    /// Called once the sinks have all items of the run.
     func itemsDelivered(wasInterrupted: Bool) async
     func report(to progress: inout RunProgress)
 }
