@@ -4,7 +4,7 @@ public struct ScheduledRun: Sendable, Hashable {
     public let schedule: String
     /// The time for which it was scheduled, which names the run. For a manual run, the time of the request.
     public let time: WallClockInstant
-    /// A directory for the state of a persistent engine. It does not exist yet.
+    /// A directory for the state of a persistent engine. For a new run, it does not exist yet.
     public let directory: String
     /// Whether it resumes a run that an earlier process did not finish.
     public let goesOn: Bool

@@ -18,7 +18,7 @@ enum Verdict: Sendable {
     /// The run ends, and the page stays queued for a resume.
     indirect case failRun(EngineError)
 
-    /// For a page that is not at fault, and so keeps all its retries.
+    /// Retries the page without a delay and without using up its retries, since the page is not at fault.
     static var repeatAtOnce: Verdict { .retry(afterMs: 0, cause: .machine) }
 }
 

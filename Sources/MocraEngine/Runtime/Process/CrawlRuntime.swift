@@ -11,9 +11,9 @@ package final class CrawlRuntime: Sendable {
     let outages: OutageWatch = OutageWatch()
     let ticker = RunTicker()
     let leases: LeaseFile
-    /// Counts queued URLs.
+    /// The runs' shared budget for queued URLs in memory. Units: URLs.
     let queueMemory: MemoryBudget = MemoryBudget()
-    /// Counts the kibibytes of hosts' logs.
+    /// The runs' shared budget for hosts' seen logs in memory. Units: KiB.
     let seenMemory: MemoryBudget = MemoryBudget()
     package let addresses = AddressLimiter()
     private let disk = Mutex<(freeBytes: UInt64?, validUntil: LoopInstant)?>(nil)
@@ -46,7 +46,8 @@ package final class CrawlRuntime: Sendable {
     /// Checks the outages that no run waits for any more, so that their end is noticed.
     package func recheckOutages() async {
         for failure in outages.unattended(forMs: 5_000) {
-            // A run with these settings has had such loops. If they fail now, the next call retries.
+            // These settings have worked for an earlier run. If the loops fail to start now, the next call
+            // retries.
             guard let settings = failure.loops,
                 let downloader = try? loops.downloader(for: settings, isExclusive: false)
             else { continue }

@@ -50,7 +50,7 @@ package final class LoopPool: Sendable {
         var lastID = 0
     }
 
-    /// An idle set keeps its threads and connections for the next run.
+    /// The most idle sets to retain. Each keeps its threads and connections for the next run.
     private static let idleMax = 8
 
     private let state = Mutex(State())
@@ -140,7 +140,7 @@ final class LoopSet: Sendable {
     let parsers: ParserPool
     /// One for each loop.
     let limiters: [FetchLimiter]
-    /// Nil until it was read.
+    /// The cached result of `notice`. Nil before its first call.
     private let driverNotice = Mutex<RunNotice??>(nil)
 
     init(_ settings: LoopPool.Settings) throws(FetchError) {
@@ -153,7 +153,7 @@ final class LoopSet: Sendable {
         limiters = downloader.lanes.map { _ in FetchLimiter(machine) }
     }
 
-    /// Loops keep their driver, so they are asked only once.
+    /// The downloader's notice about its I/O driver. It is cached, because a loop never changes its driver.
     func notice() async -> RunNotice? {
         if let known = driverNotice.withLock({ $0 }) { return known }
         let notice = await downloader.notice()

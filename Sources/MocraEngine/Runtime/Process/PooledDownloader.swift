@@ -22,6 +22,7 @@ final class PooledDownloader: Downloader {
 
     func notice() async -> RunNotice? { await set.notice() }
 
-    /// The run's lanes have ended their own fetches by now, and those of other runs continue.
+    /// Returns the loops to the pool. The run's own fetches have ended by now, and those of other runs
+    /// continue.
     func shutdown() async { await release() }
 }

@@ -37,7 +37,7 @@ final class RunTicker: Sendable {
         }
     }
 
-    /// A call that has begun may still be running afterwards.
+    /// Unregisters a run's tick. A call of it that has begun may still be running afterwards.
     func remove(_ id: Int) {
         // The run may be freed with its closure, which must not happen under the lock.
         _ = state.withLock { $0.ticks.removeValue(forKey: id) }

@@ -10,7 +10,8 @@ final class LaneFetcher {
 
     init(_ context: RunContext) { self.context = context }
 
-    /// Fetches a page. A cached response cannot give the session the cookie that came with it.
+    /// Fetches a page. If the cached response originally set a cookie that the session needs, fetches the
+    /// page again without the cache, which does not store cookies.
     func fetchPage(
         _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
         requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
@@ -35,7 +36,7 @@ final class LaneFetcher {
     /// - Parameters:
     ///   - page: Nil for a login or a robots.txt.
     ///   - module: Nil for a robots.txt.
-    ///   - seat: Nil for the run's own.
+    /// -   seat: The handle that takes turns at the host. Nil for the run's own handle.
     func fetch(
         _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsHandle? = nil,
         saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
@@ -98,7 +99,7 @@ final class LaneFetcher {
         }
     }
 
-    /// The run may have stopped, or the host have been blocked, while a fetch waited.
+    /// Throws if the run stopped, the host was blocked or the lease expired while the fetch waited.
     @inline(never)
     private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool, on lane: isolated CrawlLane)
         throws(FetchError)
@@ -159,7 +160,8 @@ final class LaneFetcher {
             address, context.politeness.addressLimits, owner: isPage ? ObjectIdentifier(lane) : nil)
     }
 
-    /// Looks the host up each time, because that of a login can be evicted while the login waits.
+    /// The host's politeness delay. It looks the host up each time, because a login's host can be evicted
+    /// while the login waits.
     @inline(never)
     private func delayMs(of url: WebURL, on lane: isolated CrawlLane) -> Int {
         let index = lane.frontier.hostIndex(of: url)

@@ -26,11 +26,12 @@ struct RedirectRules: Sendable {
             gaps.add(.cookieGate(next.redirectChain[0]))
         }
         let carriesWork = context.modules[module].nodes[page.nodeIndex].rules?.reach.carriesWork == true
-        // Such a step needs no scope.
+        // A step that carries work ignores the scope, so its redirects do not extend it.
         if page.isStart, !carriesWork {
             followSeed(next.redirectChain[0], to: target, on: page.request.url, module: module)
         }
-        // A spider's `dont_filter` covers the target, as in Scrapy. The flag from above has no lineage.
+        // A spider's `dont_filter` covers the target, as in Scrapy. A flag that was set for a cookie redirect
+        // above has the root lineage, and is not passed on.
         if page.request.dontFilter, page.lineage != .root, context.modules[module].external != nil,
             !next.redirectChain.contains(target)
         {

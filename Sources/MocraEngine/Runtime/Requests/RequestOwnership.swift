@@ -67,7 +67,7 @@ final class RequestOwnership: Sendable {
             && ListURL.dropsTerm(of: source, in: target)
     }
 
-    /// The request as its response will have it, with the work that its redirect inherits.
+    /// Returns the request to send, with the `RequestWork` that its response and its redirect inherit.
     ///
     /// - Parameter isExclusive: Whether it holds its host's `SessionTurn`.
     func sent(_ pending: PendingRequest, isExclusive: Bool, isLogin: Bool) -> Request {

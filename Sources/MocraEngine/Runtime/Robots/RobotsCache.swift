@@ -150,7 +150,7 @@ final class RobotsCache: Sendable {
         }
     }
 
-    /// The most recently used come first.
+    /// The scope's cached rules for the wanted origins, most recently used first, up to `bytesMax`.
     func entries(in scope: Scope, bytesMax: Int, where isWanted: (_ home: String) -> Bool) -> [Entry] {
         var (entries, bytes): ([Entry], Int) = ([], 0)
         for (key, value) in state.withLock({ $0.responses.newestFirst }) where key.scope == scope {
@@ -179,7 +179,7 @@ final class RobotsCache: Sendable {
         }
     }
 
-    /// The fixed part covers the table entry, and a scope that only this entry retains.
+    /// An entry's estimated memory. The fixed part covers the table entry, and a scope that only it retains.
     private static func bytes(_ key: Key, _ response: Response) -> Int {
         1_024 + key.url.utf8.count + (key.cookies?.utf8.count ?? 0) + response.bytes
     }

@@ -172,7 +172,7 @@ struct RobotsFetcher: Sendable {
         OriginRobotsMachine(policy: context.robotsPolicy).step(ticket, answer, random: lane.random.next())
     }
 
-    /// A redirect can lead to a host of another shard.
+    /// Sends a ticket's request, through another shard if a redirect has led to one of its hosts.
     private func download(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async throws(FetchError)
         -> Download
     {
@@ -186,7 +186,8 @@ struct RobotsFetcher: Sendable {
             on: lane)
     }
 
-    /// It takes turns at the host as another run would, which keeps the host's delay.
+    /// Fetches a robots.txt for another shard. It takes turns at the host as another run would, which keeps
+    /// the host's delay.
     func fetchForOtherShard(_ url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) -> Download {
         let seat = context.politeness.sharedHosts.map { SharedHostsHandle($0.hosts) }
         let download = try await lane.fetcher.fetch(
@@ -202,7 +203,7 @@ struct RobotsFetcher: Sendable {
         of step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, reason: @autoclosure () -> String,
         on lane: isolated CrawlLane
     ) {
-        // The earlier rules stay in force.
+        // A failed refresh needs no warning, because the earlier rules stay in force.
         guard !ticket.isRefresh else { return }
         switch step {
         case .readRules, .allowAll, .fetch: return

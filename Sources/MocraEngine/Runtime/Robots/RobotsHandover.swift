@@ -24,7 +24,8 @@ package struct RobotsHandover: Sendable {
         var origins: [Origin]
     }
 
-    /// As the cache counts them. The least recently used origins are left out.
+    /// The most rules to export, in bytes as the cache counts them. The least recently used origins are left
+    /// out.
     private static let bytesMax: Int = 8 << 20
 
     private let content: Content
@@ -34,7 +35,7 @@ package struct RobotsHandover: Sendable {
     static func export(from client: RobotsCache.Client, _ shards: ShardMap) -> [UInt8]? {
         let now = LoopInstant.now()
         let entries = client.cache.entries(in: client.scope, bytesMax: bytesMax) { home in
-            // The cache has serialized URLs.
+            // The cache's keys were serialized from valid URLs, so they parse.
             (try? WebURL(home)).map { ShardMap.shard(ofHost: $0.host, count: shards.count) } == shards.own
         }
         let origins = entries.map { entry in
@@ -44,13 +45,13 @@ package struct RobotsHandover: Sendable {
                 rules: entry.rules.rules, patterns: entry.rules.patterns,
                 crawlDelayMs: entry.rules.crawlDelay?.millisecondsRoundedUp, sitemaps: entry.rules.sitemaps)
         }
-        // Without them, the successor fetches the files.
+        // If encoding fails, the successor fetches the files itself.
         return try? MessagePackEncoder().encode(Content(userAgent: client.scope.userAgent, origins: origins))
     }
 
     /// Nil for bytes that `export` did not write.
     package init?(_ bytes: [UInt8], requestedAt: LoopInstant) {
-        // As above.
+        // If decoding fails, this node fetches the files itself.
         guard let content = try? MessagePackDecoder().decode(Content.self, from: bytes),
             content.origins.allSatisfy(\.isValid)
         else { return nil }
@@ -67,7 +68,8 @@ package struct RobotsHandover: Sendable {
 
     func add(to client: RobotsCache.Client) {
         guard content.userAgent == client.scope.userAgent else { return }
-        // A rule older than this machine's clock has no instant here.
+        // Skip rules from before the start of this machine's monotonic clock, which cannot represent their
+        // time.
         for origin in content.origins.reversed() where origin.ageMs <= requestedAt.nanoseconds / 1_000_000 {
             let rules = RobotsRules(
                 rules: origin.rules, patterns: origin.patterns,

@@ -6,7 +6,7 @@ struct DeferralCheck: Sendable {
     private let filter: URLFilter
     private let rules: HostRules
     private let frontier: FrontierStore
-    /// A host's rows are adjacent.
+    /// The result of the last budget check. One entry is enough, because a host's rows are adjacent.
     private var last: (host: Substring, hasBudget: Bool) = ("", false)
 
     init(_ settings: FrontierConfiguration, _ rules: HostRules, _ frontier: FrontierStore) {

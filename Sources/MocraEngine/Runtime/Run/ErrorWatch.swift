@@ -70,7 +70,7 @@ final class ErrorWatch: Sendable {
         return count >= Self.threadsMax ? .threads(module, count: count) : nil
     }
 
-    /// The hung call has returned after all.
+    /// Stops counting an abandoned parser thread, because its hung call has returned after all.
     func gaveThreadBack(module: Int) { aside.withLock { $0.threads[module, default: 1] -= 1 } }
 
     /// Counts a final failure. Returns a stop if that reaches an error limit.

@@ -37,7 +37,8 @@ final class OutputHold: Sendable {
     var keepsFiles: Bool { state.withLock { $0.phase == .keepsFiles } }
     var postponedBytes: Int { state.withLock { $0.postponedBytes } }
 
-    /// Returns false if the caller is to write at once.
+    /// Queues a write until the hold is released. Returns false if it already is, so that the caller must
+    /// write at once.
     func postpone(bytes: Int, _ start: @escaping Start) -> Bool {
         state.withLock { state in
             guard state.phase != .released else { return false }
@@ -62,7 +63,8 @@ final class OutputHold: Sendable {
         return postpone(bytes: items.lines.count) { write }
     }
 
-    /// Returns false if the run has ended without a success. Only one task may call it.
+    /// Waits for the release. Returns false if the run has ended without a success. Only one task may call
+    /// it.
     func waitForRelease() async -> Bool {
         await withCheckedContinuation { continuation in
             let phase = state.withLock { state in
@@ -78,8 +80,9 @@ final class OutputHold: Sendable {
     /// Counts a sitemap or its robots.txt, which the run counts as a success although it is no page.
     func countSitemap() { state.withLock { $0.sitemaps += 1 } }
 
-    /// Decides once the lanes have closed, and waits for the postponed writes. The progress also has the
-    /// successes of earlier processes, and items that came from no page.
+    /// Called once the lanes have closed. Releases the hold if the run had a success, and waits for the
+    /// postponed writes. `progress` also counts the successes of earlier processes, and items that came from
+    /// no page.
     func end(_ progress: RunProgress, _ modules: [CompiledModule]) async -> SinkError? {
         let counters = progress.counters
         let hasData = counters.items > 0 && !modules.allSatisfy(\.listsPages)

@@ -28,7 +28,7 @@ final class RunContext: Sendable {
     /// Nil for a run without a cluster lease.
     let fence: RunFence?
 
-    /// That of the shared runtime, if there is one.
+    /// The shared runtime's outage watch, or else the run's own.
     let outages: OutageWatch
     let waitsForOutages: Bool
     let confirmation: ConfirmationRecord = ConfirmationRecord()

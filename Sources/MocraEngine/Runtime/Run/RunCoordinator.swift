@@ -165,7 +165,7 @@ final class RunCoordinator: Sendable {
     /// Counts work as coming from outside, while the caller has other work outstanding.
     func countArrival() { gate.withLock { $0.arrivals += 1 } }
 
-    /// Both numbers at one moment.
+    /// The outstanding work and the number of arrivals from outside, read together under the lock.
     var load: (outstanding: Int, arrivals: Int) {
         gate.withLock { (outstanding.load(ordering: .acquiring), $0.arrivals) }
     }

@@ -41,7 +41,7 @@ struct RunHandle: Sendable {
         for lane in lanes { lane.post(.orders(orders)) }
     }
 
-    /// Also nil if the run has no such module or step.
+    /// Queues an operator's URLs. Nil if the run is in memory, has ended, or has no such module or step.
     func add(_ request: AddedRequest) async throws(StoreError) -> AddedURLs? {
         let module = request.module.map { name in context.modules.firstIndex { $0.name == name } } ?? 0
         guard let module, context.durable != nil else { return nil }

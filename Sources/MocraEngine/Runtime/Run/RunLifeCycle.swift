@@ -102,7 +102,7 @@ struct StandaloneLifeCycle: RunLifeCycle {
         (max(0, limit - used), nil)
     }
 
-    /// With this backlog, nothing waits for one page's links or for its worker.
+    /// True if the backlog is so large that a delayed commit leaves the lane with enough URLs and workers.
     func gathersCommits(backlog: Int) -> Bool { backlog >= 256 }
 
     func releaseWorkers(of outbox: Outbox) { outbox.close() }

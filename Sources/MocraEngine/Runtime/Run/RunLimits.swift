@@ -11,7 +11,7 @@ final class RunLimits: Sendable {
     let moduleTimeoutMs: Int
     /// Roughly how many queued URLs a lane of a persistent run has in memory.
     let bufferedURLsMax: Int
-    /// The same for all lanes of all runs of a runtime together.
+    /// Roughly how many queued URLs all runs of a runtime together have in memory.
     let runtimeURLsMax: Int
 
     init(

@@ -91,7 +91,7 @@ final class RunPlan: Sendable {
 
     /// Tells each module how a sharded run ended. Returns the failures.
     ///
-    /// - Parameter preparation: The node's. Without a shard of the run, it prepares the modules first.
+    /// - Parameter preparation: Calls `preProcess` first if this node has had no shard of the run.
     func postProcess(_ summary: RunSummary, after preparation: RunPreparation) async throws(EngineError)
         -> [RunNotice]
     {

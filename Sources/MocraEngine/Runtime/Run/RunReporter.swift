@@ -31,7 +31,7 @@ struct RunReporter: Sendable {
         if let warning = CrawlWarning.outOfScope(progress.outOfScope, count: progress.skips[.scope] ?? 0) {
             progress.counters.warnings.add(warning)
         }
-        // The pages of a blocked host have been requeued.
+        // Without dead letters, the pages of any blocked host have been requeued, so the warning is obsolete.
         if context.durable != nil, progress.ledger.dead == 0 {
             progress.counters.warnings.remove(code: CrawlWarning.hostBlockedCode)
         }
@@ -58,7 +58,7 @@ struct RunReporter: Sendable {
         for stop in context.errorWatch.heldStops.reversed() {
             summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
         }
-        // Pages that were not modified were not parsed.
+        // Unmodified pages were not parsed, so a recrawl needs more misses before it warns about a selector.
         let pagesMin = progress.changes?.notModified ?? 0 == 0 ? context.lifeCycle.selectorPagesMin : 100
         summary.progress.counters.warnings.add(
             contentsOf: context.telemetry.selectorWatch.warnings(pagesMin: pagesMin))

@@ -11,7 +11,7 @@ struct RunResumption: Sendable {
 
     private var queued: Int { state.ledger.queued - state.opening.absent.queued }
 
-    /// The caller counts one unit of outstanding work for it.
+    /// Dispatches the stored work. The caller must have counted one unit of outstanding work for this.
     func begin() {
         if let inputs = state.firstInputs { return open { () throws(StoreError) in try start(inputs) } }
         state.writer.perform { open { () throws(StoreError) in try start(try restore()) } }
@@ -42,7 +42,8 @@ struct RunResumption: Sendable {
             coordinator.addOutstanding(
                 held.values.count { state.frontier.modules.isRegistered($0.task.node) })
         }
-        // A shard pauses meanwhile, and its rows come from a journal with checksums.
+        // A shard skips the count: it would lengthen the handover, and the journal's checksums already cover
+        // the rows.
         if queued <= Self.rowsCountedMax, !context.lifeCycle.isReplicated {
             try FrontierReader(state.frontier).checkRowCount(queued)
         }

@@ -162,8 +162,9 @@ struct RunStateOpener {
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
             frontier.outbox.remote = try lifeCycle.remoteShards(opening, writer)
-            // With several lanes, another store thread's rows could reach the disk first. A crash in module
-            // code is counted in its input's row.
+            // Wait for the commit if there are several lanes, since another store thread's rows could reach
+            // the disk first. Also wait if there is module code, since a crash in it is counted in its
+            // input's row.
             let inputs = try await opening.prepare(
                 writer, frontier, modules, startsAgain: options.startsAgain,
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
@@ -190,7 +191,7 @@ struct RunStateOpener {
                     partition.frontier.seen.sharedBudget = (MemoryBudget.Share(memory), seenBytesMax)
                 }
             }
-            // Nobody else changes them before the lanes begin.
+            // The counts are safe to read here, because nothing changes them before the lanes start.
             return RunState(
                 store: store, names: names, opening: opening, partitions: partitions,
                 ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,

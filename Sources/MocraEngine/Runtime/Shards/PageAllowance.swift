@@ -23,7 +23,7 @@ package final class PageAllowance: Sendable {
 
     package var usage: Usage { state.withLock { $0 } }
 
-    /// Returns whether a page may begin.
+    /// Charges one page to the allowance. Returns false, and charges nothing, if the ceiling is reached.
     func take() -> Bool {
         state.withLock { usage in
             usage.isBlocked = usage.used >= usage.ceiling
@@ -32,7 +32,7 @@ package final class PageAllowance: Sendable {
         }
     }
 
-    /// Returns whether a page that waits may begin now.
+    /// Sets the ceiling, but not below the pages already used. Returns whether a waiting page may begin now.
     func setCeiling(_ ceiling: Int) -> Bool {
         state.withLock { usage in
             usage.ceiling = max(ceiling, usage.used)

@@ -92,7 +92,7 @@ package final class RunPart: Sendable {
     /// Nil until the engine has resumed the part's work.
     package var outbox: ShardOutbox? { live.withLock { $0?.outbox } }
 
-    /// Nil as above. It stays readable after the engine has ended.
+    /// Nil until the engine has resumed the part's work. It stays readable after the engine has ended.
     package var activity: Activity? {
         guard let live = live.withLock({ $0 }) else { return nil }
         // In this order: a page counts its outgoing links before it stops being outstanding.
@@ -100,7 +100,7 @@ package final class RunPart: Sendable {
         return Activity(isIdle: outstanding == 1 && live.outbox.inTransit == 0, arrivals: arrivals)
     }
 
-    /// Nil as above.
+    /// What the part has used of its budgets. Nil until the engine has resumed the part's work.
     package var spending: Spending? {
         guard let live = live.withLock({ $0 }) else { return nil }
         return Spending(

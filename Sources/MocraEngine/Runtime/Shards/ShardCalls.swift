@@ -42,7 +42,7 @@ final class ShardCalls: Sendable {
 
     init(_ part: RunPart, _ moduleCount: Int, _ crawler: CrawlerConfiguration) {
         (shards, send) = (part.shards, part.node.call)
-        // A login has three attempts.
+        // The grant must outlast a login's three attempts.
         let machine = LoginGrantMachine(grantMs: 4 * crawler.moduleTurnMs)
         grants = Mutex(Array(repeating: machine, count: moduleCount))
     }
@@ -80,7 +80,7 @@ final class ShardCalls: Sendable {
             let pending = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
             reply = await fetch(.login(pending))
         case .robots(let href):
-            // The caller has serialized a URL.
+            // The calling shard serialized a valid URL, so it parses.
             if let url = try? WebURL(href) { reply = await fetch(.robots(url)) }
         default: break
         }

@@ -87,7 +87,8 @@ struct ShardEndpoint: Sendable {
 }
 
 extension RunContext {
-    /// A seed's redirect extends the scope only in its own shard, so others refuse links to its target.
+    /// Whether a link that its sender refused as out of scope is in this shard's scope. A seed's redirect
+    /// extends the scope only in its own shard.
     fileprivate func isInExtendedScope(_ link: FrontierStore.Found) -> Bool {
         link.refusal == .scope
             && urlRules.seedScope?.allows(link.candidate.url, module: link.candidate.payload.moduleIndex)

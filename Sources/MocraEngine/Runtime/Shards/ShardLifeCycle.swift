@@ -15,9 +15,9 @@ struct ShardLifeCycle: RunLifeCycle {
     var sharers: Int { part.node.sharers }
     var startsWork: Bool { !part.onlyDelivers }
     var handover: HandoverWindow? { part.node.handover }
-    /// A shard is also stopped when its run completes.
+    /// False, because a shard is also stopped when its run completes.
     var isInterruptedByStop: Bool { false }
-    /// A shard sees only some of the run's pages.
+    /// Higher than for a standalone run, because a shard sees only some of the run's pages.
     var selectorPagesMin: Int { 100 }
     var deliveryGrace: Duration? { .milliseconds(500) }
 
@@ -84,7 +84,7 @@ struct ShardLifeCycle: RunLifeCycle {
     /// A shard has only a part of its node's backlog, and its commits cost more.
     func gathersCommits(backlog: Int) -> Bool { backlog >= 64 && !part.node.handover.isOpen }
 
-    /// The outbox stays open for their commits.
+    /// Releases the workers that wait for a sink. The outbox stays open for their commits.
     func releaseWorkers(of outbox: Outbox) { outbox.letPass() }
     func ownSinks(_ plan: RunPlan) -> [any Sink] { [] }
     func postProcess(_ summary: RunSummary, _ context: RunContext) async -> [RunNotice] { [] }

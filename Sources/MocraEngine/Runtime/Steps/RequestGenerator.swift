@@ -112,7 +112,7 @@ final class RequestGenerator {
         if !wantsMore { throw CancellationError() }
     }
 
-    /// Returns whether more requests are wanted.
+    /// Queues a streamed batch and waits for frontier capacity. Returns whether more requests are wanted.
     private func take(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, on lane: isolated CrawlLane
     ) async -> Bool {
@@ -181,7 +181,7 @@ final class RequestGenerator {
             && context.modules[input.moduleIndex].taskStep == nil
     }
 
-    /// A module's credentials are for the origins of its seeds.
+    /// The seed origins among an input's requests, which may receive the module's credentials.
     private func startOrigins(of requests: [Request], _ input: StepInput) -> Set<String> {
         guard isOwnStart(input) else { return [] }
         let module = context.modules[input.moduleIndex]
@@ -231,7 +231,7 @@ final class RequestGenerator {
         lane.commitPath.fail(input, kind, message, on: lane)
     }
 
-    /// The calling worker hands an input to its module.
+    /// Sets the crash mark and starts the deadline, before the calling worker passes an input to its module.
     private func beginCall(_ input: StepInput, on lane: isolated CrawlLane) async {
         var slot: Int?
         if let task = input.task, context.modules[input.moduleIndex].external == nil {

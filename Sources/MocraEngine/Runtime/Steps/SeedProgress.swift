@@ -11,7 +11,7 @@ final class SeedProgress: Sendable {
         durable?.submit(host: nil) { _, batch in batch.put(.meta, key, checkpoint.encoded) }
     }
 
-    /// The start of the file if the run has not read any of it.
+    /// How far the run has read a seed file. The start of the file if it has not read any of it.
     func checkpoint(of file: SeedFile, module: CompiledModule, durable: DurableRun?) async throws(StoreError)
         -> SeedCheckpoint
     {

@@ -54,7 +54,7 @@ final class SubrequestClient {
         return try await send(subrequest, on: lane)
     }
 
-    /// Call it on the lane that owns the host. It does not ask robots.txt.
+    /// Sends a subrequest without checking robots.txt. Call it on the lane that owns the host.
     static func send(_ subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError)
         -> OwnedAnswer
     {

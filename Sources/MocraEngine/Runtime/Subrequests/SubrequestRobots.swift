@@ -4,7 +4,8 @@ import MocraFastPath
 ///
 /// Isolation: the lane that owns it.
 final class SubrequestRobots {
-    /// How long a failure counts, so that one page does not repeat it, and its retry does.
+    /// How long a failed fetch is cached: long enough for one page's subrequests, but not for the page's
+    /// retry.
     private static let failureMs = 1_500
 
     /// By origin. Nil until the first one.

@@ -32,7 +32,8 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
         attempt.rules?.readsPDFs == true && attempt.isInScope ? .wait : .next
     }
 
-    /// Documents may have to wait for each other, which is not the module's time.
+    /// Converts the document here, so that a wait for other conversions does not count towards the module's
+    /// deadline.
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
         await response.convertDocument()
         return nil

@@ -106,7 +106,8 @@ final class SearchFlow: OutputStage {
         output = output.replacing(dispatches: remaining)
     }
 
-    /// Nil if the input is for several steps, or has to wait.
+    /// The requests that the input's step generates for it. Nil if the input is for several steps, needs
+    /// approval, or goes to a step that joins, streams or takes no input.
     private func requests(
         for dispatch: NodeOutput.Dispatch, _ module: CompiledModule, from node: Int, _ context: ParseContext
     ) async throws -> [Request]? {

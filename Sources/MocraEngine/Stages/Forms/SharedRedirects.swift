@@ -8,7 +8,7 @@ struct SharedRedirects {
     /// The first link that led to each target.
     private var sources: [URLFingerprint: URLFingerprint] = [:]
 
-    /// Whether another link has led to the same target.
+    /// Records a redirect, and returns whether another link has led to the same target.
     mutating func add(_ source: WebURL, to target: WebURL) -> Bool {
         if let first = sources[target.fingerprint] { return first != source.fingerprint }
         if sources.count >= Self.targetsMax { sources.removeAll() }

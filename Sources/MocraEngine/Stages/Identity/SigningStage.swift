@@ -28,7 +28,8 @@ final class SigningStage: Feature, SendStage, ResponseStage {
         if !signer.sign(&request) { unsignedCount.add(1, ordering: .relaxed) }
     }
 
-    /// A browser copies the document's headers into its own requests, which an archive records.
+    /// Removes the signature from the sent request. A browser would copy it into its own requests, which an
+    /// archive records.
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard var sent = attempt.sent.take() else { return .next }
         RequestSigner.removeSignature(from: &sent.headers)

@@ -15,7 +15,8 @@ final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
         pipeline.verdict.append(self)
     }
 
-    /// Every input's origin is a seed's, so the module's credentials must stay with the input's own.
+    /// Removes the module's credentials after a redirect to another origin or a fallback to HTTP. The seed
+    /// origin check does not do that, because every input's origin counts as a seed's.
     func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
         let module = modules[page.moduleIndex]
         guard page.isRedirect, module.isList,
@@ -41,7 +42,8 @@ final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
         return .replace(next)
     }
 
-    /// Each input has its own row, so its next request is nobody's duplicate. It is its host's next fetch.
+    /// Makes an input's redirect bypass the duplicate filter, since each input needs its own row. The
+    /// redirect also becomes its host's next fetch.
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard case .commit = verdict, modules[attempt.module].isList, var next = attempt.next, next.isRedirect
         else { return verdict }

@@ -118,7 +118,7 @@ final class LoginKeeper: Sendable {
     /// A login did not open the page for which it was made.
     func didNotHelp(_ module: Int) { entries.withLock { $0[module].vainCount += 1 } }
 
-    /// A step has signed the module in, and `login` does so again.
+    /// Records that a step has signed the module in. `login` repeats that when the session expires.
     func adopt(_ login: any Login, _ module: Int) {
         entries.withLock { entries in
             entries[module].adopted = login

@@ -16,7 +16,8 @@ struct LoginLookahead {
         (watch, context, self.attempt) = (logins.watch, logins.context, attempt)
     }
 
-    /// A target that is no login form is fetched twice, so this is true for few redirects.
+    /// Whether to fetch the redirect's target ahead. This is true for few redirects, because a target that is
+    /// no login form is then fetched twice.
     ///
     /// - Parameter traits: Those of the probe that the redirect would get.
     func isWorthwhile(for response: borrowing Response, _ traits: RequestWork.Traits) -> Bool {
@@ -33,7 +34,8 @@ struct LoginLookahead {
         return watch.mayLookAhead(to: target, isSuspect: isSuspect)
     }
 
-    /// False if in doubt. The redirect then gets its probe.
+    /// Follows the redirect, and returns whether it ends at the login form. False if in doubt, so that the
+    /// redirect gets its usual probe.
     func findsForm(at target: WebURL, status: Int) async -> Bool {
         var page = Redirects.follow(attempt.page, status: status, to: target)
         // Without a place, the request is not conditional.

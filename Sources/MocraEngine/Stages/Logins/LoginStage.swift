@@ -50,7 +50,7 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
     }
 
     private let logins: Logins
-    /// Only pages that can have a session have one.
+    /// The login state of each page that can have a session.
     private var notes: PageNotes<Note> = PageNotes()
 
     private var context: RunContext { logins.context }
@@ -125,7 +125,7 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
             ? loginRequired(attempt) : nil
     }
 
-    /// A login page that robots.txt disallows is known by its URL.
+    /// Dead-letters a probe as logged out if robots.txt disallows its URL and that looks like a login page.
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         guard case .filter(.robots) = verdict, attempt.page.request.has(.loginProbe),
             LoginForm.isLoginURL(attempt.url)

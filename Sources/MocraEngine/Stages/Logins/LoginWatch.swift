@@ -160,18 +160,20 @@ final class LoginWatch: Sendable {
         module.login != nil || !module.cookies.isEmpty || module.headers.contains(where: isSession)
     }
 
-    /// A probe that has left its origin has lost the header.
+    /// Whether a request has a session header. A probe counts too, since it loses the header at another
+    /// origin.
     private static func bringsSession(_ request: Request) -> Bool {
         !request.isPlain && (request.headers.contains(where: isSession) || request.has(.loginProbe))
     }
 
-    /// A password does not expire.
+    /// Whether a header carries a session. Basic authentication does not, because a password does not expire.
     private static func isSession(_ field: HeaderField) -> Bool {
         field.isCookie
             || field.name.lowercased() == "authorization" && !field.value.lowercased().hasPrefix("basic ")
     }
 
-    /// A script such as `index.php` may serve the login form and everything else.
+    /// Identifies a page by origin and path. For a script such as `index.php`, which may serve both the login
+    /// form and other pages, it includes the query parameters that contain no path.
     private static func key(_ url: WebURL) -> String {
         let actions = url.queryParameters.filter { !$0.value.contains("/") && !$0.value.contains("%2") }
         let isScript = url.path.contains(".") || url.path == "/"

@@ -33,7 +33,8 @@ final class Logins: Feature, HeaderStage {
     }
 
     func report(to progress: inout RunProgress) {
-        // Its pages have been requeued. Those of a list have rows instead of dead letters.
+        // Without dead letters, the logged-out pages have been requeued, so the warning is obsolete. A list
+        // keeps it, because its inputs get rows instead of dead letters.
         guard context.durable != nil, progress.ledger.dead == 0, !context.modules.contains(where: \.isList)
         else { return }
         progress.counters.warnings.remove(code: "login_required")

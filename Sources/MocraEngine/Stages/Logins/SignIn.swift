@@ -34,7 +34,7 @@ struct SignIn: Sendable {
         }
     }
 
-    /// As `signIn`. A login that crashes must not do so on one node after another.
+    /// Calls `signIn` under the crash watch, so that a login that crashes does not take down node after node.
     private func watchedSignIn() async -> Verdict? {
         guard let watch = logins.context.crashWatch else { return await signIn() }
         var result: Verdict??

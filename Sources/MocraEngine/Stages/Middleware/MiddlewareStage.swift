@@ -48,7 +48,8 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
         context.modules[attempt.module].nodes[attempt.page.nodeIndex].key
     }
 
-    /// The first answer other than `keep` decides.
+    /// Calls the middleware in reverse order. The first result other than `keep` decides; nil if there is
+    /// none.
     private func ask(_ attempt: Attempt, _ call: (any Middleware, FetchAttempt) async throws -> FetchVerdict)
         async -> Verdict?
     {
@@ -83,7 +84,7 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
     private func retry(_ attempt: Attempt, after delay: Duration) -> Verdict? {
         let limit = attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries
         guard attempt.entry.retries < limit else {
-            // The retry policy knows how an error ends.
+            // A fetch that ended with an error is left to the retry policy.
             guard attempt.record.error == nil else { return nil }
             return .deadLetter(
                 Self.rejection,

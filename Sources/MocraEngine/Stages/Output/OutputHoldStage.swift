@@ -30,7 +30,8 @@ final class OutputHoldStage: Feature, ResponseStage, VerdictStage {
             if response.isSuccess { hold.countSitemap() }
             return .next
         }
-        // Any status is a list's result. In a recrawl these are, and the next pass does not repeat them.
+        // Any status is a result for a list. So are 304, 404 and 410 in a recrawl, whose next pass does not
+        // report them again.
         let status: Int = response.status
         let isResult: Bool = status == 304 || status == 404 || status == 410
         if response.isSuccess || module.isList || module.changes != nil && isResult { hold.release() }

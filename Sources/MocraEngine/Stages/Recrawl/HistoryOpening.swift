@@ -119,7 +119,8 @@ struct HistoryOpening {
         return try Incarnation(in: options.dataRoot ?? configuration.node.dataDirectory)
     }
 
-    /// Distrusts what the history says about the sinks, which may have received later changes.
+    /// Handles a history that may have been restored from a backup. The sinks may have received later
+    /// changes, so earlier items count as undelivered unless all sinks are inside the data directory.
     private mutating func beginIncarnation(
         _ id: String, _ header: inout HistoryHeader, of module: CompiledModule, isResumed: Bool, isEmpty: Bool
     ) -> RestoreRow {
