@@ -2,7 +2,7 @@ import Glibc
 
 /// Tells a watcher whether a file has changed.
 package enum FileStamp {
-    /// Empty if the file does not exist.
+    /// The file's inode, size and modification time. Empty if the file does not exist.
     package static func of(_ path: String) -> [Int] {
         var status = stat()
         guard unsafe stat(path, &status) == 0 else { return [] }

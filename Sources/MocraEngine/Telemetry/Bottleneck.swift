@@ -36,16 +36,17 @@ package enum Bottleneck: String, Sendable, CaseIterable {
 
 /// What has limited a run, sampled once a second.
 struct BottleneckHistory: Sendable, Equatable {
-    /// A shorter run is too short to tell.
+    /// With fewer samples, a run has no `main` bottleneck.
     private static let samplesMin: Int = 3
 
     /// As of the last sample.
     private(set) var current: Bottleneck?
     private var samples: Int = 0
-    /// The pages that arrived under each, or under none. A long wait for the last retries thus weighs little.
+    /// The pages that arrived under each bottleneck, or under none. Counting pages instead of time keeps a
+    /// long wait for the last retries from dominating.
     private var pages: [Bottleneck?: Int] = [:]
 
-    /// The one that most pages were fetched under.
+    /// The bottleneck under which most pages were fetched.
     var main: Bottleneck? {
         guard samples >= Self.samplesMin, let most = pages.values.max(), most > 0 else { return nil }
         return Bottleneck.allCases.first { pages[$0] == most }
@@ -57,7 +58,7 @@ struct BottleneckHistory: Sendable, Equatable {
         pages[bottleneck, default: 0] += count
     }
 
-    /// Adds another lane's.
+    /// Adds another lane's history.
     mutating func add(_ other: BottleneckHistory) {
         current = Bottleneck.allCases.first { $0 == current || $0 == other.current }
         samples = max(samples, other.samples)

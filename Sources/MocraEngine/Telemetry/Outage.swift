@@ -7,7 +7,7 @@ package struct Outage: Sendable, Equatable {
     package var part: Part
     package var durationMs: Int
 
-    /// Names no address or server, since `/health` shows it to everyone.
+    /// Describes the outage. It names no address or server, since `/health` shows it to everyone.
     package var cause: String {
         switch part {
         case .resolver: "the DNS resolver does not work"

@@ -29,7 +29,7 @@ public struct StatusClasses: Sendable, Equatable {
 /// How fast a host responded.
 public struct HostTiming: Sendable, Equatable {
     public var host: String
-    /// Responses.
+    /// The number of responses from the host.
     public var fetches: Int
     /// The time from the start of a fetch to the end of its body. Units: milliseconds.
     public var meanMs: Int
@@ -178,7 +178,7 @@ public struct RunProgress: Sendable, Equatable {
     /// What limits the run now.
     package var bottleneck: Bottleneck? { bottlenecks.current }
 
-    /// For a warning that the program around the engine has found.
+    /// Adds a warning that comes from the program around the engine.
     package mutating func add(_ warning: CrawlWarning) { counters.warnings.add(warning) }
 
     /// Pages per second since the run began, or was last resumed.

@@ -76,7 +76,7 @@ extension RunSummary {
         lines.append("ledger   \(ledger), duplicates \(ledger.duplicates)")
         for notice in notices {
             let place = notice.url.isEmpty ? "" : "\(HumanText.printable(notice.url)): "
-            // A dead letter has the traceback that may follow.
+            // Any traceback is left out here. The dead letter has it.
             let message = notice.message.split(separator: "\nTraceback ").first ?? ""
             lines.append("note     \(place)\(notice.kind): \(HumanText.printable(String(message)))")
         }

@@ -18,7 +18,7 @@ final class SelectorWatch: Sendable {
         var mark: String { "matched/\(module)/\(step)/\(selector)" }
     }
 
-    /// A Swift module may compute a new selector for every page.
+    /// The most selectors to track, since a Swift module may compute a new one for every page.
     private static let selectorsMax: Int = 1_024
 
     private let states: Mutex<[Key: State]> = Mutex([:])

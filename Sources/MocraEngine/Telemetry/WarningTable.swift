@@ -4,7 +4,7 @@ struct WarningTable: Sendable, Equatable {
     static let subjectsMax = 20
     /// Distinct codes. Further ones are counted together.
     static let codesMax = 64
-    /// Units: Unicode scalars.
+    /// The length at which a warning's texts are truncated. Units: Unicode scalars.
     private static let textMax = 600
     private static let overflow = "(others)"
 

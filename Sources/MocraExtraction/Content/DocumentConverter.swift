@@ -18,7 +18,7 @@ package enum DocumentConverter {
     private static let pool = BlockingPool(
         name: "mocra-convert", threadsMax: max(1, ProcessorCount.available))
 
-    /// Cancelling the task kills the process.
+    /// Converts a document in a child process. Cancelling the task kills the process.
     package static func convert(
         _ source: Source, from format: DocumentFormat
     ) async -> Result<ConvertedDocument, ContentError> {
@@ -68,7 +68,7 @@ package enum DocumentConverter {
         return program.document(from: try output.read(bytesMax: program.outputBytesMax))
     }
 
-    /// Nil if the process had to be killed.
+    /// Waits for the process, and returns its status. Nil if it was killed for a timeout or a cancellation.
     private static func wait(for process: Int32, _ cancellation: Cancellation) -> Int32? {
         let deadline = ContinuousClock.now + .seconds(ConverterProgram.timeoutSeconds)
         var status: Int32 = 0

@@ -6,7 +6,7 @@ package enum DocumentFormat: Sendable, Equatable {
     /// One that mocra has no converter for, such as a spreadsheet.
     case unsupported
 
-    /// ZIP archives list their members at the end.
+    /// How much of a ZIP archive's end is searched for its list of members.
     private static let directoryBytesMax = 128 << 10
     private static let openDocument = "application/vnd.oasis.opendocument."
     private static let officeOpenXML = "application/vnd.openxmlformats-officedocument."
@@ -20,7 +20,8 @@ package enum DocumentFormat: Sendable, Equatable {
         "odp": .unsupported, "rtf": .unsupported,
     ]
 
-    /// Servers often mislabel documents, so the bytes decide where they can.
+    /// Detects a response's document format; nil if it is no document. Servers often mislabel documents, so
+    /// the bytes decide where they can.
     ///
     /// - Parameters:
     ///   - body: The body or its start. Empty if it is on disk or was skipped.

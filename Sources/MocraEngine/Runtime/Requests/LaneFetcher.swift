@@ -36,7 +36,7 @@ final class LaneFetcher {
     /// - Parameters:
     ///   - page: Nil for a login or a robots.txt.
     ///   - module: Nil for a robots.txt.
-    /// -   seat: The handle that takes turns at the host. Nil for the run's own handle.
+    ///   - seat: The handle that takes turns at the host. Nil for the run's own handle.
     func fetch(
         _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsHandle? = nil,
         saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane

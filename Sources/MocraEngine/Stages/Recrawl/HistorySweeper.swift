@@ -4,7 +4,7 @@ import MocraFastPath
 ///
 /// Errors: `StoreError`, `SinkError` for a Markdown file, or `CancellationError`.
 struct HistorySweeper: Sendable {
-    /// What a host's items come to.
+    /// The counts of one host's items by their removal verdict.
     private struct ItemTally {
         var items = 0
         var removals = 0
@@ -126,7 +126,8 @@ struct HistorySweeper: Sendable {
         }
     }
 
-    /// Decides again, because a page may have been committed since the scan.
+    /// Applies an item's removal verdict. It computes the verdict again, because a page may have been
+    /// committed since the scan.
     private static func edit(
         item id: HistoryKeys.ID, _ machine: RemovalMachine, removes: Bool, _ rows: HistoryWriter,
         _ result: inout HistoryResult

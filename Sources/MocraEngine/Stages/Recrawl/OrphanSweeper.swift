@@ -25,8 +25,9 @@ struct OrphanSweeper: Sendable {
 
     // MARK: Finding
 
-    /// Reads the tables once for a new or restored history, and again for as long as there are orphans:
-    /// someone may have deleted or replaced their rows.
+    /// Searches the upsert tables for orphans: rows of this crawl that the history does not know. It searches
+    /// once for a new or restored history, and again for as long as there are orphans, since someone may have
+    /// deleted or replaced their rows.
     func find() async throws {
         // A pass that began before the restore says nothing about the items that came later.
         guard pass.now >= pass.restoredAt else { return }
@@ -199,7 +200,8 @@ struct OrphanSweeper: Sendable {
         }
     }
 
-    /// Counts the orphans together with the host's other items and removals.
+    /// Whether so many of a host's items would be removed that it counts as a mass removal. Orphans count
+    /// together with the host's other items and removals.
     private func isMassRemoval(_ host: UInt64, _ machine: OrphanMachine, since: Int64) async throws -> Bool {
         var (removals, total) = (0, 0)
         try await pass.reader.forEachChunk(.orphan, of: host, as: OrphanRow.self) { rows in

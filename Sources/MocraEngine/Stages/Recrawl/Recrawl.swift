@@ -20,7 +20,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     private let routing: SinkRouting
     private let coordinator: RunCoordinator
     private let durable: DurableRun
-    /// Both are by partition.
+    /// By partition, as is `counts`.
     private let writers: [HistoryWriter]
     private let counts: Mutex<[Int: ChangeCounts]>
     private let replayed: [ReplayedLinks]
@@ -86,7 +86,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
         guard let pass = passes[page.moduleIndex] else { return verdict }
-        // The next pass retries by itself.
+        // The next pass fetches failed pages again, so `--retry-failed` must not queue them.
         attempt.mayRetryLater = false
         let visit: PageVisit
         switch verdict {
@@ -254,7 +254,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             header.isOpen = false
             changes.put(HistoryKeys.table, pass.keys.header, header.bytes)
         }
-        // A failure only repeats items.
+        // If this commit fails, the next pass only emits the items again.
         try? await durable.writer.commit { [changes] in $0.append(unprefixed: changes) }
     }
 }

@@ -58,7 +58,7 @@ final class RecrawlTasks: Sendable {
         }
     }
 
-    /// Returns when no task is left.
+    /// Cancels the tasks and waits for them. If a limit stopped the run, also emits the held changes.
     func stop() async {
         let (tasks, sweepers, context) = state.withLock { state in
             (exchange(&state.tasks, with: []), state.sweepers.take(), state.context.take())
@@ -72,13 +72,15 @@ final class RecrawlTasks: Sendable {
         for sweeper in sweepers ?? [] { await Self.run(context) { try await sweeper.releaseHeldChanges() } }
     }
 
-    /// For an unsharded run without outstanding work. Returns whether the pass has a stage left.
+    /// Starts the pass's next stage, and returns false if none is left. Call it when an unsharded run has no
+    /// outstanding work.
     func continuePass() -> Bool {
         let (results, isNeeded) = state.withLock { ($0.results, $0.sweepers?.isEmpty == false) }
         guard isNeeded,
             let stage = [SweepOrder.Stage.recheck, .inspect, .remove].first(where: { results[$0] == nil })
         else { return false }
-        // A result here means that another thread has just finished the stage, and looks again.
+        // A result here means that another thread has just finished the stage, and will check for the next
+        // one.
         _ = perform(SweepOrder(stage, isComplete: results[.inspect] == true))
         return true
     }

@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Keeps a continuous run going: queues pages as they come due, and looks for removals.
 ///
-/// Errors: `StoreError`, or `CancellationError`, without which its functions do not return.
+/// Errors: `StoreError`, or `CancellationError`. Its loops run until one of these is thrown.
 struct RevisitFeeder: Sendable {
     /// Revisits queue behind new URLs, and the one that has been due longest goes first. Their priority is
     /// the negated due time in seconds since this time, which fits the 32 bits of a frontier key.
@@ -33,7 +33,8 @@ struct RevisitFeeder: Sendable {
                 lower = last.key + [0]
                 try Task.checkCancellation()
             }
-            // Deleted keys slow a scan down, so most skip them. A slow commit may add a key further back.
+            // Deleted keys slow a scan down, so most scans start 10 s back. Every 600th starts at the
+            // beginning, because a slow commit may add a key further back.
             ticks += 1
             from = ticks % 600 == 0 || sweeper.context.isPaused ? 0 : now - 10_000
             try await Task.sleep(for: .milliseconds(tickMs))

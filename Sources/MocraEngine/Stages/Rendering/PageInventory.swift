@@ -5,7 +5,7 @@ package struct PageInventory: Sendable {
     private static let shownTexts: String =
         "//body//text()[not(ancestor::script or ancestor::style or ancestor::noscript or ancestor::template)]"
     private static let shownRows: String = "tr:has(td):not([hidden], [style*=none])"
-    /// A message such as "Loading" has fewer words.
+    /// The fewest removed words that count as lost content. A message such as "Loading" has fewer.
     private static let lostWordsMin: Int = 16
 
     /// How often each word occurs, by its hash. A link counts once.

@@ -198,7 +198,7 @@ final class RenderStage: ResponseStage, VerdictStage {
         }
     }
 
-    /// Nil if the page has had all its attempts.
+    /// The retry verdict for a failed rendering. Nil if the page has had all its attempts.
     private func retry(after failure: RenderFailure, _ attempt: Attempt) -> Verdict? {
         let retries = attempt.entry.moduleRetries
         let limit = attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries

@@ -27,7 +27,8 @@ final class RouteStage: OutputStage, ResponseStage {
         output = output.replacing(requests: requests, items: output.items)
     }
 
-    /// A redirect leads to the route that it names. One that moves the application keeps the page's.
+    /// Gives a redirect's target the route that its `Location` names. If it names none and only moves the
+    /// application, the target keeps the page's route.
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         let step = context.modules[attempt.module].nodes[attempt.page.nodeIndex]
         guard let next = attempt.next?.request, context.urlRules.keepsRoutes,

@@ -8,7 +8,7 @@ final class RunRendering: Feature {
         let module: Int
         let session: String?
         let url: WebURL
-        /// All but `Referer`, so that a response's `Vary` is respected.
+        /// The request's headers except `Referer` and `Cookie`, so that a response's `Vary` is respected.
         let headers: [HeaderField]
 
         /// Nil for a request whose response cannot be cached.
@@ -23,9 +23,9 @@ final class RunRendering: Feature {
 
     let context: RunContext
     let renderer: (any PageRenderer)?
-    /// For the steps and requests that have none of their own.
+    /// The render mode for steps and requests that have none of their own.
     let mode: RenderMode
-    /// Whether the configuration or a step asks for rendering. Requests still can.
+    /// Whether the configuration or a step asks for rendering. If not, a single request can still ask for it.
     let isExpected: Bool
     let userAgent: String
     let usage: UsageGate?

@@ -29,7 +29,7 @@ enum ScriptSigns: Sendable, Equatable {
     // Bytes of visible text, without white space.
     private static let blankBytesMax: Int = 16
     private static let stubBytesMax: Int = 200
-    /// Navigation and a footer around an empty container.
+    /// The most text that an unfilled page can have, from navigation and a footer around an empty container.
     private static let frameBytesMax: Int = 3_000
 
     /// Complexity: O(n), but it stops as soon as the page has enough text.

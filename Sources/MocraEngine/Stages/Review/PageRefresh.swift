@@ -4,7 +4,7 @@ import MocraFastPath
 enum PageRefresh {
     /// Larger pages are not parsed on the lane.
     private static let bodyBytesMax: Int = 64 << 10
-    /// A page that waits longer than a second must say little more than that it has moved.
+    /// A refresh after more than a second counts as a redirect only within this delay and this much text.
     private static let notice: (seconds: Int, textBytes: Int) = (10, 400)
     private static let elements = HTMLSelector(literal: "meta[http-equiv=refresh i]")
 

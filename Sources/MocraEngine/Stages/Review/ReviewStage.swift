@@ -63,7 +63,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         let (request, isMissing) = (page.request, record.status == 404 || record.status == 410)
         // A counter finds the end of a list by running past it.
         if request.has(.guessed), isMissing || request.has(.expectsEnd) && kind == .http4xx { return nil }
-        // These have an item for the failure.
+        // Site crawls, lists and steps that carry work report the failure in an item.
         if modules[page.moduleIndex].listsPages || attempt.rules?.reach.carriesWork == true { return nil }
         if request.has(.nextPage) || page.parent.map({ ListURL.isPage(request.url, ofListAt: $0) }) == true {
             guard request.has(.nextPage) || !isMissing else { return nil }

@@ -20,7 +20,7 @@ private final class SessionPoolStage: FetchStage, ResponseStage, VerdictStage {
 
     private let sessions: RunSessions
     private var borrowers: Set<RequestID> = []
-    /// In a row.
+    /// How many times in a row the site has rejected each page's session.
     private var rejections: PageNotes<Int> = PageNotes()
 
     init(_ sessions: RunSessions) { self.sessions = sessions }

@@ -8,7 +8,8 @@ final class TaskBuffer: Sendable {
     private static let countMax: Int = 1_000
 
     private let tasks: Mutex<[StreamTask]> = Mutex([])
-    /// Each says that its side may continue. A signal without a waiter is kept for the next one.
+    /// `filled` wakes the reader, and `emptied` the writer. A signal without a waiter is kept for the next
+    /// one.
     private let filled: (stream: AsyncStream<Void>, continuation: AsyncStream<Void>.Continuation) =
         AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     private let emptied: (stream: AsyncStream<Void>, continuation: AsyncStream<Void>.Continuation) =

@@ -1,7 +1,7 @@
 import MocraFastPath
 import Synchronization
 
-/// What a stream has made of one task.
+/// Whether a stream accepted one task.
 package enum TaskVerdict: Sendable, Equatable {
     case accepted
     /// A task with its id is unfinished, or has a result.
@@ -9,7 +9,7 @@ package enum TaskVerdict: Sendable, Equatable {
     case refused(String)
 }
 
-/// What a stream has made of a batch.
+/// A stream's response to a batch of tasks.
 package enum TaskReceipt: Sendable, Equatable {
     /// One verdict for each task. The accepted ones are on the disk.
     case verdicts([TaskVerdict])
@@ -23,7 +23,7 @@ struct TaskIntake: Sendable {
     let context: RunContext
     let durable: DurableRun
 
-    /// Nil if the run has ended.
+    /// Validates a batch and stores its new tasks. Returns nil if the run has ended.
     ///
     /// - Parameter reportsRefusals: For a producer that sees no verdicts. A refused task then gets a result
     ///   in the sink, and a warning in the summary.

@@ -67,7 +67,8 @@ final class TaskLedger: Sendable {
         set { state.withLock { $0.results = newValue } }
     }
 
-    /// Whether each task is unfinished, and an outbox row after which the others have none.
+    /// Whether each task is unfinished, and the last outbox row of any task's commit. The finished tasks have
+    /// no later row.
     func areOpen(_ keys: [TaskKey]) -> (areOpen: [Bool], lastSequence: UInt64) {
         state.withLock { state in (keys.map { state.acceptedAt[$0] != nil }, state.lastSequence) }
     }
@@ -148,7 +149,7 @@ final class TaskLedger: Sendable {
         return ended.map { finish(tag, key, $0, &batch) }
     }
 
-    /// A commit has reached the disk. Returns true if its task now needs `endTask`.
+    /// Called once a task's commit is on disk. Returns true if the task now needs `endTask`.
     ///
     /// - Parameter sequence: The commit's last outbox row, or 0.
     func written(_ change: Change, sequence: UInt64) -> Bool {

@@ -65,7 +65,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
         return writer.bytes.count + 32
     }
 
-    /// Refused links stay in the commit, so that the run counts them.
+    /// Moves the page's links from the commit to the report. Refused links stay, so that the run counts them.
     private func takeLinks(from commit: PageCommit, _ modules: ModuleNumbers) {
         let own = commit.candidate.payload
         let namespace = stream.ownership.namespace(module: own.moduleIndex, node: own.nodeIndex)
@@ -85,7 +85,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
             }
             guard let refusal else {
                 TaskTag.setPriority(priority, of: &candidate)
-                // An unfiltered request is nobody's duplicate.
+                // An unfiltered request gets a unique identity, so that it is never a duplicate.
                 candidate.identity =
                     candidate.identity ?? key.hash.mixed(with: .init(high: number, low: UInt64(index)))
                 // Any request that is unscoped and no link carries an item.

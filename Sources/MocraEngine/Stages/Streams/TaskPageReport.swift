@@ -7,7 +7,7 @@ import MocraFastPath
 ///    | whether each link is free (bytes) | a `TransferRow` of the links
 /// ```
 struct TaskPageReport: Sendable {
-    /// What the ledger has made of a report.
+    /// The result of applying a report to the ledger.
     struct Effects {
         let change: TaskLedger.Change
         /// The task's new requests, and those beyond its budget.
@@ -16,12 +16,12 @@ struct TaskPageReport: Sendable {
         var known: Int = 0
     }
 
-    /// Without a page number, this is the task's only page.
+    /// The page's task. If the tag has no page number, this is the task's only page.
     var tag: TaskTag
     var outcome: TaskPage
     /// Whether the first link takes the page's place.
     var hasNext: Bool = false
-    /// Each has an identity. A free one does not count towards the page budget.
+    /// The page's links, each with an identity. A free one does not count towards the page budget.
     var links: [(candidate: FrontierStore.Candidate, isFree: Bool)] = []
 
     /// Ends the page, and makes its new links requests of the task.
@@ -104,7 +104,8 @@ extension TaskPage {
         flags.insert(.incomplete)
     }
 
-    /// Before the task's URL has a page, the only known pages are its own redirects.
+    /// Records a redirect to a page that the task already has. For the task's own URL that is a loop, because
+    /// the only known pages then are its own redirects.
     fileprivate mutating func noteRedirectToKnownPage() {
         guard flags.contains(.own) else { return flags.formUnion(.replaced) }
         (error, message) = ("redirect_loop", "its redirects form a loop")

@@ -192,7 +192,8 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         return all
     }
 
-    /// A commit of a task has reached the disk.
+    /// Called once a task's commit is on disk. Updates the backlog, and writes the task's result if that is
+    /// due.
     func written(_ change: TaskLedger.Change, sequence: UInt64) {
         if change.isLast { backlog.withLock { $0.ended(change.key) } }
         if ledger.written(change, sequence: sequence) { endTask(change.key) }

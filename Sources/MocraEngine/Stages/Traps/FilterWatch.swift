@@ -25,7 +25,8 @@ struct FilterWatch {
 
     private var lists: [String: List] = [:]
 
-    /// Returns a warning, once per path.
+    /// Records a page. Returns a warning, once per path, when the path's combinations stop yielding new
+    /// content.
     mutating func read(_ page: borrowing Response) -> CrawlWarning? {
         let url = page.url
         guard url.query?.utf8.contains(UInt8(ascii: "&")) == true else { return nil }

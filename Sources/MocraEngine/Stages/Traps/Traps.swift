@@ -4,7 +4,7 @@ import MocraFastPath
 final class Traps: Feature {
     private let guardsTraps: Bool
 
-    /// A list follows no links.
+    /// Nil if all modules are lists, which follow no links.
     init?(_ context: RunContext) {
         guard !context.modules.allSatisfy(\.isList) else { return nil }
         guardsTraps = context.limits.frontier.guardsTraps
@@ -70,7 +70,7 @@ private final class TrapStage: ResponseStage, VerdictStage {
         }
     }
 
-    /// An empty text counts as new.
+    /// The page's text. It is empty for a large or non-HTML page, which the guard then counts as new.
     private static func text(of response: borrowing Response) -> PageText {
         guard response.isHTML, response.bodyBytes <= bodyBytesMax else { return PageText() }
         return response.withBody { body in

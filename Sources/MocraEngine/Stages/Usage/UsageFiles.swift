@@ -36,7 +36,7 @@ final class UsageFiles: Sendable {
 
     init(_ context: RunContext, cache: UsageFileCache) { (self.context, self.cache) = (context, cache) }
 
-    /// Nil if a file must be fetched first.
+    /// The cached usage rules of the URL's origin. Nil if a file must be fetched first.
     func cached(for url: WebURL, _ purposes: [UsagePurpose]) -> OriginUsage? {
         guard let robots = cached(.robots, of: url) else { return nil }
         var usage = OriginUsage(robots: robots)
@@ -106,7 +106,7 @@ final class UsageFiles: Sendable {
         return nil
     }
 
-    /// Nil if the response does not tell whether the file exists.
+    /// Parses and caches a file's response. Nil if the response does not tell whether the file exists.
     private func store(_ download: borrowing Download, _ file: File, at url: WebURL) -> (
         entry: Entry, isInvalid: Bool
     )? {
@@ -230,7 +230,8 @@ final class UsageFiles: Sendable {
         }
     }
 
-    /// A browser's requests do not run on the lane, and their page reports what it could not load.
+    /// Reports a warning, except for a browser's request. That does not run on the lane, and its page reports
+    /// what it could not load.
     private func warn(_ warning: CrawlWarning, _ requester: Requester) {
         if requester.heldHost != nil { requester.services.count { $0.warn(warning) } }
     }

@@ -95,7 +95,8 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
         return await awaitTurn(attempt)
     }
 
-    /// A page that robots.txt reserves is fetched only for links that may lead to other pages.
+    /// The reservation in robots.txt that keeps a page from being fetched, or nil. A reserved page is still
+    /// fetched if its links may lead to other pages.
     private func reasonNotToFetch(_ attempt: Attempt, _ usage: OriginUsage) -> String? {
         let request = attempt.page.request
         // A login waits for the responses to these.
@@ -107,7 +108,8 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
         return reason
     }
 
-    /// Waits in the lease, because a page that is put back has used its share of `frontier.max_pages`.
+    /// Waits for the host's next turn, or returns `putBack`. It keeps the lease if it can, because a page
+    /// that is put back has used its share of `frontier.max_pages`.
     private func awaitTurn(_ attempt: Attempt) async -> Verdict? {
         let now = LoopInstant.now()
         let waitMsMax = context.plan.configuration.frontier.maxPages == nil ? Self.turnMsMax : Int.max
@@ -213,7 +215,8 @@ final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideRespon
         context.modules[attempt.module].nodes[attempt.page.nodeIndex].sitemapReader
     }
 
-    /// Only a site crawl can follow a reserved page's links without showing the page to a step.
+    /// Whether a reserved page's links are followed. Only a site crawl can do that without showing the page
+    /// to a step, and only if the origin does not reserve everything.
     func followsLinks(of attempt: Attempt, _ usage: OriginUsage) -> Bool {
         let module = context.modules[attempt.module]
         return module.nodes[attempt.page.nodeIndex].type == ObjectIdentifier(SitePage.self) && !module.isList

@@ -105,7 +105,7 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
-    /// An item that is not an object stays as it is.
+    /// Adds the usage record to each item. An item that is not an object stays as it is.
     private static func adding(_ record: String, to items: ItemBatch) -> ItemBatch {
         var lines: [UInt8] = []
         for line in items.splitLines {

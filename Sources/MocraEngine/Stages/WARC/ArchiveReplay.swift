@@ -23,7 +23,7 @@ public struct ArchiveReplay: Sendable {
         public var damaged = 0
         /// Pages whose item was dropped as a duplicate.
         package var dropped = 0
-        /// The first ten messages about these and about truncated files.
+        /// The first ten messages about missing bodies, failed pages, and damaged or truncated files.
         public var notices: [String] = []
 
         /// What the module reported, such as values that failed to convert.
@@ -67,7 +67,7 @@ public struct ArchiveReplay: Sendable {
         var pages: FirstInFirstOut<(task: Page, bytes: Int)> = FirstInFirstOut()
         var bytes: Int = 0
 
-        /// Returns when there is room for the next page.
+        /// Adds a page, and writes the oldest ones until the window has capacity for the next.
         mutating func add(_ page: Page, bytes count: Int) async throws {
             pages.append((page, count))
             bytes += count
@@ -93,7 +93,7 @@ public struct ArchiveReplay: Sendable {
 
     /// Whether pages are parsed on all cores. Set it only if a page's items do not depend on earlier pages.
     package var isConcurrent: Bool = false
-    /// They add to the module's own purposes.
+    /// The usage settings, whose purposes add to the module's own.
     package var usage = UsageConfiguration()
     private let module: CompiledModule
     /// The step that parses pages from other crawls.

@@ -58,7 +58,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         if let usage, !usage.permitsArchiving(download, from: request.url, attempt) { return [] }
         var page = download.archived()
         page.date = .now()
-        // Facts without a turn keep a replay from taking it for the page.
+        // These facts have no `turn`, so a replay does not pass this response to a step.
         if let attempt { page.facts = facts(of: attempt).fields }
         return add(page, request)
     }
