@@ -128,7 +128,7 @@ package struct EncodingPrescan: ~Escapable {
         unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
     }
 
-    /// A declaration that could be read byte by byte is not in UTF-16, whatever it says.
+    /// The encoding that a declared label names. UTF-16 becomes UTF-8, since the label was readable as ASCII.
     private static func declared(_ label: String?) -> CharacterEncoding? {
         guard let label, let encoding = CharacterEncoding(label: label) else { return nil }
         return encoding == .utf16LittleEndian || encoding == .utf16BigEndian ? .utf8 : encoding

@@ -187,7 +187,7 @@ internal import Synchronization
         return HTMLReading.retry(found, from: HTMLNode(document: self, number: root)) { $0.css(selector) }
     }
 
-    /// Nil if the search ran into a limit.
+    /// The selector's matches under `root`; nil if the search or the parser hit a limit.
     private func search(_ selector: HTMLSelector, within root: UInt32) -> [(
         number: UInt32, value: Range<UInt32>?
     )]? {
@@ -212,7 +212,7 @@ internal import Synchronization
         return reading
     }
 
-    /// Whether any script of the page is JSON or has a literal.
+    /// Whether any script of the page is JSON or contains a JavaScript object or array literal.
     var hasJSONScript: Bool {
         if let known = state.withLock({ $0.hasJSONScript }) { return known }
         let found = css("script").lazy.map(\.jsonBlock).contains {

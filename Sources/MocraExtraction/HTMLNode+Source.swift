@@ -60,7 +60,7 @@ extension HTMLNode {
         return (link ?? self["url"] ?? linkText).map(applyingXMLBase)
     }
 
-    /// A lazily loaded image has a placeholder in `src`.
+    /// An image's `src`. If that is missing or a lazy-loading placeholder, its `srcset` or `data-src`.
     private var imageSource: String? {
         let source = self["src"]
         if let source, !source.isEmpty, !source.hasPrefix("data:") { return source }

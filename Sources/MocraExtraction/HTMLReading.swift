@@ -18,12 +18,13 @@ final class HTMLReading: Sendable {
         self.elements = elements
     }
 
-    /// The counterpart of an element, or of the document, in the XML tree.
+    /// The node of this HTML tree that corresponds to an element, or the root, of the XML tree.
     func node(for original: HTMLNode) -> HTMLNode? {
         elements[UInt32(original.offset)].map { HTMLNode(document: document, number: $0) }
     }
 
-    /// Repeats a search that found only white space in an XML document, if it may be such a workaround.
+    /// Repeats a search on the HTML tree if it found no content in the XML tree and its selector looks
+    /// written for the HTML parser. Otherwise returns `found`.
     static func retry(
         _ found: HTMLSelection, from node: HTMLNode, _ search: (HTMLNode) -> HTMLSelection
     ) -> HTMLSelection {

@@ -69,7 +69,7 @@ extension HTMLNode {
 
     fileprivate var isDeclaredJSON: Bool { self["type"]?.contains("json") ?? false }
 
-    /// Complexity: a large block is parsed once for all queries.
+    /// The node's text, parsed as JSON or JavaScript. The result is cached for a text over 1 KiB.
     var jsonBlock: JSONBlock {
         if computed == nil, let known = document.jsonBlocks[place] { return known }
         let text = writtenText

@@ -8,7 +8,7 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
     /// As it was written.
     public let description: String
     private(set) var compiled: CompiledSelector
-    /// Whether it selects table cells beside texts, of which only the empty ones count.
+    /// Whether `includingEmptyCells` widened it to match table cells. The search then drops non-empty cells.
     private(set) var selectsCells = false
 
     /// Errors: `ExtractionError.selector`, with the position.
@@ -17,7 +17,7 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
         compiled = try CompiledSelector(text)
     }
 
-    /// For lists: `td::text` then also selects each empty cell, which may have no text node.
+    /// A copy for list fields, in which `td::text` also selects each empty cell, which may have no text node.
     var includingEmptyCells: HTMLSelector {
         let text = description[...].trimmed
         let elements = text.dropLast("::text".count)
@@ -38,7 +38,7 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
 }
 
 extension HTMLSelector {
-    /// A selector in mocra's own source.
+    /// Compiles a selector that is hard-coded in mocra. Traps if it is invalid.
     package init(literal: String) {
         do { try self.init(literal) } catch { preconditionFailure("\(error)") }
     }

@@ -20,7 +20,8 @@ struct JSONBlock: Sendable {
                 failure = error
             }
             document = .failure(failure)
-            // A text that starts as a literal must be one.
+            // A text that starts with `{` or `[` must be one whole literal. Otherwise a part of broken JSON
+            // would be mistaken for its root.
             let isLiteral = bytes.first { !ASCII.isWhitespace($0) }.map { "{[".utf8.contains($0) } ?? false
             let isWhole = found.count == 1 && bytes[found[0].end...].allSatisfy { $0 <= 0x20 || $0 == 0x3B }
             literals = isLiteral && !isWhole ? [] : found.map(\.document)

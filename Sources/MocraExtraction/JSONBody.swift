@@ -41,7 +41,7 @@ package enum JSONBody {
         return try lines(bytes, faults)
     }
 
-    /// Each line must be a value of its own. A record separator (RFC 7464) counts as white space.
+    /// Parses NDJSON as an array with one element per line. Leading record separators (RFC 7464) are skipped.
     private static func lines(_ bytes: [UInt8], _ faults: ExtractionFaults) throws(ExtractionError)
         -> JSONDocument
     {
@@ -73,7 +73,7 @@ package enum JSONBody {
         return found.count == 1 && isScript && endsScript ? document : nil
     }
 
-    /// `callback([])`, the usual end of a list.
+    /// Parses JSONP with an empty array or object, such as the `callback([])` after a list's last page.
     private static func emptyPadded(_ bytes: [UInt8], _ faults: ExtractionFaults) -> JSONDocument? {
         guard let opening = bytes.lastIndex(where: { "(=".utf8.contains($0) }) else { return nil }
         let value = bytes[(opening + 1)...].filter { !isClosing($0) }

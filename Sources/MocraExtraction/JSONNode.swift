@@ -30,7 +30,8 @@ public struct JSONNode: Sendable, JSONRepresentable {
         return String(decoding: json, as: UTF8.self)
     }
 
-    /// A whole number; nil for any other value, and for one beyond 64 bits, whose digits are in `text`.
+    /// A number written without a fraction or exponent. Nil for any other value, and for one beyond 64 bits,
+    /// whose digits are in `text`.
     public var int: Int? { kind == .number ? Int(text) : nil }
 
     /// A number, rounded to the nearest that `Double` has; nil for any other value.

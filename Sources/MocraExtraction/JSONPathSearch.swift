@@ -29,7 +29,7 @@ struct JSONPathSearch {
         stepsLeft = Self.stepsMax + 16 * Int(tree.count)
     }
 
-    /// The numbers of the values, in the order of the query, repeats included.
+    /// The node numbers of the values that the query selects, in its order, including duplicates.
     mutating func nodes(_ query: JSONPathQuery, from current: UInt32) -> [UInt32] {
         var found = [query.isRelative ? current : root]
         for segment in query.segments where !found.isEmpty {
@@ -290,7 +290,7 @@ struct JSONPathSearch {
         }
     }
 
-    /// Nil for two that differ and have no order.
+    /// Negative, 0 or positive if `left` is less, equal or greater. Nil if they differ but have no order.
     private mutating func order(_ left: Value, _ right: Value) -> Int? {
         let kind = kind(left)
         guard kind == self.kind(right) else { return nil }

@@ -4,7 +4,7 @@ internal import CMocraHTML
 package enum MarkupSyntax {
     case html, xhtml, xml
 
-    /// Servers send these with any media type.
+    /// The root elements of feeds and sitemaps, which are parsed as XML whatever their media type.
     private static let feedRoots: Set = ["rss", "feed", "rdf:rdf", "urlset", "sitemapindex"]
 
     /// Chooses by the media type and the root element.

@@ -13,7 +13,7 @@ package enum PageExpression: Sendable {
     /// Two or more selectors, each applied to the matches of the one before.
     case chain([PageExpression])
 
-    /// Their names, as commands and files have them.
+    /// The names of the selector languages, as written in commands and module files.
     package static let languages = ["css", "xpath", "json", "regex", "js", "header", "rel"]
 
     private static let link = TextPattern(literal: #"\s+>>\s*(\#(languages.joined(separator: "|"))):"#)
@@ -95,7 +95,7 @@ package enum PageExpression: Sendable {
 }
 
 extension PageExpression: CustomStringConvertible {
-    /// As `css "h1"`.
+    /// The language and the quoted selector, such as `css "h1"`.
     package var description: String {
         switch self {
         case .css(let selector): "css \(selector.description.debugDescription)"

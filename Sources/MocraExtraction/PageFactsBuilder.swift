@@ -2,7 +2,7 @@
 // A parser feeds it element by element.
 import MocraFastPath
 
-/// Collects what a parser reports of one page, and resolves it when the page is over.
+/// Collects what a parser reports of one page, and resolves its links at the end of the input.
 ///
 /// References are kept as written until then, since a `base` also governs the links before it.
 ///
@@ -65,7 +65,7 @@ struct PageFactsBuilder {
         }
     }
 
-    /// A `meta` element with both attributes.
+    /// Adds the URL of a `meta http-equiv=refresh` element as a link.
     mutating func meta(httpEquiv: Span<UInt8>, content: Span<UInt8>) {
         guard httpEquiv.equals(ignoringCase: "refresh") else { return }
         guard let range = RefreshDirective.urlRange(in: content) else { return }
@@ -140,7 +140,7 @@ struct PageFactsBuilder {
 
     // MARK: Result
 
-    /// Resolves everything against the page's base URL.
+    /// Ends the page: determines its base URL, and builds its links and facts within the limits.
     consuming func finish(documentURL: WebURL) -> PageScan {
         var base = documentURL
         if let baseHref, !baseHref.isEmpty,

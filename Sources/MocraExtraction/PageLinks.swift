@@ -32,7 +32,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     private let arena: [UInt8]
     private var entries: [Entry] = []
 
-    /// - Parameter arena: The references that `append` will name.
+    /// - Parameter arena: The bytes of all references. `append` takes ranges of it.
     package init(
         base: WebURL, queryEncoding: URLQueryEncoding = .utf8, arena: [UInt8] = [], capacity: Int = 0
     ) {
@@ -93,8 +93,8 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     /// True for some of the links that differ from an earlier one only in their fragment.
     package func isRepeat(at index: Int) -> Bool { entries[index].isRepeat }
 
-    /// The URLs of the plain references under the default canonicalization, one after the other, and where
-    /// each link's ends. Repeats and other links take no bytes. These URLs have the host of `base`.
+    /// The concatenated URLs of the plain references, canonicalized by the default rules, and each link's end
+    /// offset in them. Repeats and other links take no bytes. These URLs have the host of `base`.
     package func plainURLs() -> (bytes: [UInt8], ends: [UInt32]) {
         let (entries, arena, base) = (entries, arena, plainBase.bytes)
         var total = 0
@@ -141,7 +141,7 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
 
 /// What one pass over a page finds: `PageFacts` whose links are not all resolved yet.
 package final class PageScan: Sendable {
-    /// Without its links.
+    /// The page's facts, with `links` left empty.
     package let summary: PageFacts
     package let links: PageLinks
 

@@ -60,7 +60,8 @@ struct PlainReference: Sendable {
         self.end = UInt16(end)
     }
 
-    /// The prefix of the base that stays, and the bytes at the start of `text` that choose it.
+    /// How many bytes of the base the resolved URL keeps, and the offset in `text` of what follows them. Nil
+    /// if the reference needs the URL parser.
     private static func prefix(of text: Span<UInt8>, _ base: borrowing Base) -> (count: Int, start: Int)? {
         let (slash, dot) = (UInt8(ascii: "/"), UInt8(ascii: "."))
         if text.isEmpty || text[0] == UInt8(ascii: "#") { return (base.bytes.count, 0) }

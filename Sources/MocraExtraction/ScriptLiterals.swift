@@ -2,7 +2,7 @@ internal import CMocraJSON
 
 /// The data in JavaScript source, as JSON. See mocra_script.h for what counts as a literal.
 enum ScriptLiterals {
-    /// A value and the offset behind it.
+    /// A parsed literal, and the offset in the script at which it ends.
     typealias Literal = (document: JSONDocument, end: Int)
 
     /// A document takes about 600 bytes however short its literal is, so this many take 60 MB.

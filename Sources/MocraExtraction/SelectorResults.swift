@@ -12,7 +12,8 @@ package final class SelectorResults: Sendable {
         results.withLock { if $0.count < Self.countMax { $0.append((selector, isMatched)) } }
     }
 
-    /// The step tests whether the selector matches, so it expects that it may not.
+    /// Removes the latest result if it is this selector's. Called when a step tests `isEmpty`, which shows
+    /// that the step expects misses.
     func forget(_ selector: String) {
         results.withLock { if $0.last?.selector == selector { $0.removeLast() } }
     }

@@ -37,7 +37,7 @@ struct SourceSet {
         }
     }
 
-    /// Whether the text is a source set even if it is from somewhere else, such as JSON.
+    /// Whether the syntax alone shows a source set, for text that is not from a `srcset` attribute.
     var isUnmistakable: Bool {
         candidates.count > 1 && candidates.contains { $0.size != nil }
             && candidates.allSatisfy { $0.size != nil || !$0.hasDescriptor }

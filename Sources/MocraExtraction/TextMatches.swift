@@ -16,7 +16,7 @@ public struct TextMatches: Sequence, Sendable {
     private let sources: [[UInt8]]
     let faults: ExtractionFaults
     private let fault: ExtractionError?
-    /// Earlier results by the number of matches that was wanted, if the search is shared.
+    /// Cached results, keyed by the maximum number of matches. Nil unless `TextSearches` created this value.
     fileprivate var results: SearchMemory<Int, Result<[TextMatch], ExtractionError>>?
 
     /// The most match offsets to keep for one text, which take 64 MiB.
@@ -171,7 +171,7 @@ public struct TextMatch: Sendable {
 }
 
 extension TextPattern {
-    /// A pattern in mocra's own source.
+    /// Compiles a pattern that is hard-coded in mocra. Traps if it is invalid.
     package init(literal: String) {
         do { try self.init(literal) } catch { preconditionFailure("\(error)") }
     }

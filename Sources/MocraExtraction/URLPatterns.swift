@@ -27,7 +27,7 @@ package struct URLPatterns: Sendable {
 
     package var isEmpty: Bool { patterns.isEmpty }
 
-    /// Whether any pattern matches. A search that takes too long does not.
+    /// Whether any pattern matches. A search that takes too long counts as no match.
     ///
     /// - Parameter pathOnly: Whether the patterns see only the URL's path.
     package func match(_ url: WebURL, pathOnly: Bool = false, faults: ExtractionFaults = ExtractionFaults())

@@ -9,7 +9,7 @@ struct XMLEntities {
     private static let depthMax = 16
     private static let nameBytesMax = 128
 
-    /// Nil for an external entity.
+    /// The replacement text of each declared entity, by name. It is nil for an external entity.
     private var values: [ArraySlice<UInt8>: [UInt8]?] = [:]
     /// What expansion may still add to the document.
     private var bytesLeft: Int
@@ -34,7 +34,7 @@ struct XMLEntities {
         if isOverLimit { (text, isComplete) = (unsafe Array(source), false) }
     }
 
-    /// A quote in the replacement must not end the attribute value that refers to it.
+    /// Escapes the quotes in a value without markup, so that they cannot end an attribute that refers to it.
     private static func replacement(_ value: String) -> [UInt8] {
         if value.contains("<") { return Array(value.utf8) }
         return Array(value.replacing("\"", with: "&#34;").replacing("'", with: "&#39;").utf8)

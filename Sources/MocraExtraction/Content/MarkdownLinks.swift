@@ -4,7 +4,8 @@ package import MocraFastPath
 
 /// Finds the links of a Markdown response.
 package enum MarkdownLinks {
-    /// Servers label `llms.txt` and `.md` files as plain text, or not at all.
+    /// Whether a response is Markdown. The path counts too, because servers label `llms.txt` and `.md` files
+    /// as plain text, or not at all.
     package static func isMarkdown(_ type: ContentType?, url: WebURL) -> Bool {
         let essence = type?.essence ?? "text/plain"
         if essence == "text/markdown" || essence == "text/x-markdown" { return true }
@@ -13,7 +14,7 @@ package enum MarkdownLinks {
         return [".md", ".markdown", "/llms.txt", "/llms-full.txt"].contains { path.hasSuffix($0) }
     }
 
-    /// Complexity: O(n).
+    /// Converts the body's links to HTML anchors, and scans those as a page. Complexity: O(n).
     package static func scan(_ body: RawSpan, url: WebURL, charset: String?) -> PageScan {
         let anchors: [UInt8] = unsafe body.withUnsafeBytes { unsafe anchorElements(of: $0) }
         return unsafe HTMLExtractor.scan(

@@ -91,7 +91,7 @@ package struct PageAsset: Sendable, Hashable {
         return scheme == "http" || scheme == "https" ? nil : scheme
     }
 
-    /// A fragment alone names an element of the page.
+    /// False for an empty reference, and for a bare fragment, which names an element of the page.
     private static func namesFile(_ reference: String) -> Bool {
         let reference = reference[...].trimmed
         return !reference.isEmpty && !reference.hasPrefix("#")

@@ -35,7 +35,7 @@ public struct PageMetadata: Sendable, Equatable {
     /// An absolute URL.
     public var image: String?
 
-    /// The values under their names in items.
+    /// Each value with the field name that it has in an item.
     package var fields: [(name: String, value: String?)] {
         [
             ("headline", headline), ("author", author), ("published", published), ("language", language),
@@ -69,7 +69,7 @@ public struct PageContent: Sendable, Equatable {
 }
 
 extension PageContent {
-    /// A plain-text or Markdown document, which only HTML has to escape.
+    /// Creates the content of a plain-text or Markdown document. HTML output is escaped and put in `<pre>`.
     package init(plainText text: String, as format: ContentFormat) {
         let isBlank = text.utf8.allSatisfy(ASCII.isWhitespace)
         self.init(body: isBlank ? "" : format == .html ? "<pre>\(Self.escaped(text))</pre>" : text)

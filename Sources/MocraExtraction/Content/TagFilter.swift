@@ -36,7 +36,8 @@ package struct TagFilter: Sendable {
         return targets
     }
 
-    /// Clears the bytes of the nodes that are not to be written. Complexity: linear in the page.
+    /// Sets `keep`, which has one byte per node, to 0 for the nodes that the filter removes. Complexity:
+    /// linear in the page.
     func apply(to keep: inout [UInt8], in document: HTMLDocument) {
         if let included {
             let isWanted = Self.withRelatives(document.css(included).nodes, in: document, count: keep.count)

@@ -85,12 +85,13 @@ private struct RegionReader {
     }()
     private static let ownParts = HTMLSelector(
         literal: ":is(article, section) :is(header, footer, .header), div header:has(h1):not(:has(nav))")
-    /// The rest of an image's query is a version, a size or a signature.
+    /// The query parameters that identify an image. Others hold a version, size or signature, and are
+    /// dropped.
     private static let imageParameters: Set<Substring> = ["url", "src", "id", "file", "path", "image", "img"]
     private static let unread: [mocra_html_element] = [
         MOCRA_HTML_HEAD, MOCRA_HTML_SCRIPT, MOCRA_HTML_STYLE, MOCRA_HTML_TEMPLATE, MOCRA_HTML_NOSCRIPT,
     ]
-    /// These children of a feed say when and how it was built.
+    /// The children of a feed that only say when and how it was built. They are skipped.
     private static let buildNames: Set<String> = [
         "lastbuilddate", "pubdate", "updated", "dc:date", "atom:updated", "generator",
     ]
@@ -167,7 +168,7 @@ private struct RegionReader {
         switch roles[Int(number)] {
         case .ignored: return true
         case .hidden where selected[Int(number)] != UInt8(MOCRA_CONTENT_KEEP_HIDDEN): return true
-        // A wrapper of the whole page can have any class.
+        // Selected main content stays, because its wrapper can have a class such as `sidebar`.
         case .surrounding where selected[Int(number)] == 0: return true
         default: break
         }
@@ -219,7 +220,7 @@ private struct RegionReader {
                 && ["video", "audio"].contains(HTMLNode(document: document, number: number).name)
     }
 
-    /// Notes what an element shows without text, as the writers of content read it.
+    /// Records an element's style, and adds a mark for an icon. Both are detected as in content conversion.
     private mutating func addState(of number: UInt32, _ node: mocra_html_node) {
         let element = mocra_html_element(UInt32(node.element))
         var style = styles[Int(node.parent)]
@@ -257,7 +258,7 @@ private struct RegionReader {
         code = lines
     }
 
-    /// In XML, names and attributes are data. The order of attributes is not.
+    /// Appends an XML start tag to the text. Attributes are sorted, so that reordering them is not a change.
     private mutating func addTag(_ number: UInt32) {
         var parts: [String] = []
         document.forEachAttribute(of: number) { [document] name, value in

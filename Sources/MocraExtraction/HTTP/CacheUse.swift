@@ -2,9 +2,9 @@
 
 /// What a `ResponseCache` may do for a request.
 public enum CacheUse: Sendable, Hashable {
-    /// Nothing: the request goes to the server, and its response is not cached.
+    /// The cache is bypassed: the request goes to the server, and its response is not cached.
     case never
-    /// What HTTP allows (RFC 9111).
+    /// Responses are stored and reused as their headers allow (RFC 9111).
     case asServed
     /// A response is reused for this long, whatever its headers say.
     case fixed(Duration)

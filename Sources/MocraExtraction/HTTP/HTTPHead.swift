@@ -158,7 +158,7 @@ package enum HTTPHead {
         line.firstIndex(of: UInt8(ascii: ":")).map { text(line[($0 + 1)...]) } ?? ""
     }
 
-    /// Without white space around it.
+    /// The bytes as a string, trimmed of white space.
     package static func text(_ bytes: ArraySlice<UInt8>) -> String {
         String(decoding: trimmed(bytes), as: UTF8.self)
     }

@@ -229,7 +229,7 @@ package struct RobotsParser {
         return digits == 0 ? nil : .milliseconds(seconds * 1000 + milliseconds)
     }
 
-    /// The field's name in any case; for the two that matter most also the misspellings seen in the wild.
+    /// The field's name in any case; common misspellings of `User-agent` and `Disallow` count too.
     private func field(_ line: Span<UInt8>, _ range: Range<Int>) -> Field? {
         guard range.count >= 5, range.count <= 14 else { return nil }
         var name = ""

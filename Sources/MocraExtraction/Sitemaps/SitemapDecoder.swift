@@ -11,7 +11,7 @@ struct SitemapDecoder: Sendable {
     /// character.
     private static let heldBytesMax = 1 << 20
 
-    /// Known once the head was seen.
+    /// Nil until `headBytesMax` bytes have arrived or the input ends.
     private var encoding: CharacterEncoding?
     private var held: [UInt8] = []
 

@@ -114,7 +114,7 @@ struct SitemapScanner: Sendable {
         feed(byte, found)
     }
 
-    /// `end`: the semicolon; nil where there was none, so that the ampersand stands for itself.
+    /// Emits the entity's character, or its literal text if it is unknown or `end`, the semicolon, is nil.
     private mutating func endEntity(_ found: (Event) -> Void, with end: UInt8?) {
         state = entityReturn
         let meant = end == nil ? nil : Self.character(entity)

@@ -118,7 +118,7 @@ struct StructuredDictionary {
 
     // MARK: Bytes
 
-    /// 0 at the end, which no rule accepts.
+    /// The current byte, or 0 at the end, which no rule accepts.
     private var next: UInt8 { position < bytes.count ? bytes[position] : 0 }
 
     private mutating func take(_ character: Unicode.Scalar) -> Bool {

@@ -52,7 +52,7 @@ package struct UsageRules: Sendable {
         rules = parser.usageRules
     }
 
-    /// Approximate memory.
+    /// The approximate size in memory.
     package var bytes: Int { rules.reduce(0) { $0 + $1.statement.bytes + $1.specificity } }
 
     /// The statements that apply to a path and query.

@@ -68,7 +68,7 @@ package struct UsageStatement: Sendable, Equatable {
         return "\(place) \"\(signal.rawValue): \(path.isEmpty ? "" : path + " ")\(value)\""
     }
 
-    /// Approximate memory.
+    /// The approximate size in memory.
     var bytes: Int { 256 + path.utf8.count + value.utf8.count + (policy?.utf8.count ?? 0) }
 
     // MARK: Values
@@ -90,7 +90,8 @@ package struct UsageStatement: Sendable, Equatable {
         return reading
     }
 
-    /// The signal has no grammar, so case, separators and quotes may vary. A conflict forbids.
+    /// Parses `Content-Signal`. It has no formal grammar, so case, separators and quotes may vary. A purpose
+    /// that is both allowed and forbidden is forbidden.
     private static func contentSignal(_ value: String) -> Reading {
         var reading: Reading = ([], [], false)
         let words = value.lowercased().utf8.split { " \t,;=:\"'".utf8.contains($0) }

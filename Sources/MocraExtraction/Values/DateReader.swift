@@ -2,7 +2,8 @@
 /// `2024年3月5日`, ISO 8601, RFC 822 or a Unix timestamp.
 package struct DateReader {
     private static let bytesMax = 256
-    /// In `10:00-12:00` the second time is not an offset, so a negative offset needs more evidence.
+    /// Matches a time of day and its UTC offset. A negative offset must follow seconds, GMT or UTC, or look
+    /// like `-0500` or ` -05`, because in `10:00-12:00` the second time is not an offset.
     private static let time = TextPattern(
         literal: #"""
             (?x) ^(?<before>.*?) (?:(?<leadinghalf>\bpm|上午|下午|中午|傍晚|晚上|午前|午後|오전|오후)\s?)?
@@ -17,7 +18,8 @@ package struct DateReader {
             (?<after>.*)$
             """#)
     private static let basicISO = TextPattern(literal: #"^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d.*)"#)
-    /// Times in words, zones named after a place, and years of other calendars: eras, Buddhist years.
+    /// Text that makes a date invalid because it would be misread: times in words, zones named after a place,
+    /// and years of other calendars (eras, Buddhist years).
     private static let unsupported = TextPattern(
         literal: #"\b(?:noon|midnight|(?:ist|[ecmp]t)(?=\)? \d+:))\b|晚上\s?12|中午\s?1[01]|夜"#
             + #"|(?:北京|当地|美东|香港|台北|日本|現地)[时時]|昭和|平成|令和|民[國国]|(?<![\d.,])25\d\d(?!\d)"#)

@@ -48,7 +48,7 @@ package struct NumberReader {
     ]
     /// Multipliers after an amount of money. Elsewhere they may be units: kelvin, metres, bytes.
     private static let moneyExponents = ["k": 3, "m": 6, "b": 9]
-    /// Words that may multiply the number. The value is reported instead of being read without them.
+    /// Words that may multiply the number. A number before one is invalid, since it could be read too small.
     private static let doubtfulWord = TextPattern(
         literal:
             "^(?:(?:[kmb]|mi|mn|mil|mila|md|mds|mld|cr|lacs?|bin|rb|ribu|jt|juta|tn|tr|tis|тис"
@@ -212,7 +212,7 @@ package struct NumberReader {
     private static func exponent(_ before: String, _ after: String) -> Int? {
         let rest = after.drop { $0 == " " || $0 == "+" }
         let word = rest.prefix(while: \.isLetter)
-        // A fraction or superscript: 1½.
+        // A fraction or superscript after the digits, as in 1½, makes the number unclear.
         if word.isEmpty { return rest.first?.isNumber == true ? nil : 0 }
         if rest[word.endIndex...].first?.isNumber == true { return 0 }
         let key = word.lowercased().filter { !"円元원人件".contains($0) }

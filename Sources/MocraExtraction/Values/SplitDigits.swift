@@ -11,7 +11,7 @@ package struct SplitDigits {
     /// The two runs as they appear in the element's text.
     package var joined: String { left + right }
 
-    /// The first such place near the start of an element; nil if there is none.
+    /// Finds the first split digits among an element's first `nodesMax` descendants; nil if there are none.
     package init?(in element: HTMLNode) {
         guard element.value == nil, element.computed == nil else { return nil }
         let document = element.document
