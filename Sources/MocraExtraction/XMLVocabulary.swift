@@ -11,7 +11,7 @@ struct XMLVocabulary {
         var assumesHTMLParser = false
     }
 
-    /// For prefixes that neither the expression nor the document binds.
+    /// The usual URIs of common prefixes, used if neither the expression nor the document binds the prefix.
     private static let customary = [
         "atom": "http://www.w3.org/2005/Atom", "content": "http://purl.org/rss/1.0/modules/content/",
         "dc": "http://purl.org/dc/elements/1.1/", "itunes": "http://www.itunes.com/dtds/podcast-1.0.dtd",
@@ -61,7 +61,7 @@ struct XMLVocabulary {
         return test.name.hasSuffix("*") ? "*[starts-with(name(),'\(prefix):')]" : Self.nodeTest([test.name])
     }
 
-    /// They differ from the expression's own name only in case, so they are safe to quote.
+    /// The document's spellings of `name`. They differ from it only in case, so they are safe to quote.
     private static func spellings(of name: String, in names: Set<String>) -> [String] {
         if names.contains(name) { return [name] }
         return Array(names.filter { $0.lowercased() == name }.sorted().prefix(spellingsMax))

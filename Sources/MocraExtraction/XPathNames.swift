@@ -1,7 +1,7 @@
 // Finds the functions and other names in an XPath expression, so that they can be checked early. libxml2
 // resolves a name only when evaluation reaches it, which may never happen on some pages.
 
-/// Reads an expression whose grammar is known to be right.
+/// The name tests and string literals of an XPath expression whose syntax has already been validated.
 struct XPathNames {
     /// The name of an element or attribute in a step.
     struct Test {

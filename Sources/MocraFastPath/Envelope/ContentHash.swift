@@ -72,7 +72,7 @@ extension ContentHash: CustomStringConvertible {
         unsafe piece.withUnsafeBytes { _ = unsafe EVP_DigestUpdate(context, $0.baseAddress, $0.count) }
     }
 
-    /// The hash of all pieces. Nothing is added after it.
+    /// Returns the hash of all pieces. The hasher must not be used afterwards.
     package mutating func finish() -> ContentHash {
         var digest = [UInt8](repeating: 0, count: 32)
         guard unsafe EVP_DigestFinal_ex(context, &digest, nil) == 1, let hash = ContentHash(stored: digest)

@@ -11,7 +11,7 @@ struct FieldReader: ~Escapable {
     private var text: JSONReader
     private var members = JSONMembers()
 
-    /// The map or object that fills `bytes`.
+    /// Starts reading the map or object that spans all of `bytes`.
     @_lifetime(copy bytes)
     init(_ bytes: Span<UInt8>) throws(EnvelopeError) {
         guard let codec = EnvelopeCodec(of: bytes) else { throw .unknownCodec }
@@ -199,7 +199,7 @@ struct FieldReader: ~Escapable {
         return Array(copying: text.input.extracting(start..<text.position))
     }
 
-    /// Whether the field is there. In JSON alone.
+    /// Whether the object has this field. JSON only.
     func has(_ name: String) -> Bool { members.contains(name) }
 
     // MARK: Finding a field

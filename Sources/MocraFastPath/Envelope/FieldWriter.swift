@@ -24,7 +24,7 @@ public enum EnvelopeCodec: Sendable, Hashable, CaseIterable {
     }
 }
 
-/// One map or object, its fields in ascending order of their numbers. What is empty is left out.
+/// Builds one map or object. Write fields in ascending numeric order. Empty values are omitted.
 struct FieldWriter {
     let codec: EnvelopeCodec
     private var bytes: [UInt8] = []

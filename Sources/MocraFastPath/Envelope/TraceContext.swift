@@ -44,7 +44,7 @@ public struct TraceContext: Sendable, Hashable {
             + (flags.count == 1 ? "0" : "") + flags
     }
 
-    /// Lower case only, as the recommendation has it.
+    /// Parses hexadecimal digits. Upper case gives nil, as W3C Trace Context requires.
     private static func number(_ digits: ArraySlice<UInt8>) -> UInt64? {
         var number: UInt64 = 0
         for byte in digits {

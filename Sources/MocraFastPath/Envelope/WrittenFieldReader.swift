@@ -1,6 +1,6 @@
 // The fast path of envelope decoding. It reports no errors; `MessagePackReader` handles whatever it declines.
 
-/// Reads fields in the order and the encodings in which they are written.
+/// Reads fields in exactly the order and the encodings in which `Envelope` writes them.
 ///
 /// Each function consumes a key and its value, or returns nil if the field is absent or encoded differently.
 /// The position is a local value that stays in a register. `MessagePackReader` keeps its position in memory,
@@ -24,7 +24,7 @@ struct WrittenFieldReader: ~Escapable {
         left = count
     }
 
-    /// Whether the key is followed by a value of one byte at least.
+    /// Whether the next key is `field`, and at least one byte of its value follows.
     @inline(__always)
     private func isNext(_ field: Int) -> Bool {
         guard left > 0, input.count - position >= 2 else { return false }
@@ -121,7 +121,7 @@ struct WrittenFieldReader: ~Escapable {
         return unsafe input.extracting(unchecked: first..<(first + count))
     }
 
-    /// The two words of an identifier.
+    /// Reads a UUID that is encoded as 16 binary bytes.
     @inline(__always)
     @_lifetime(self: copy self)
     mutating func identifier(_ field: Int) -> UUIDv7? {

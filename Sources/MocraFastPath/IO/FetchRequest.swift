@@ -86,12 +86,12 @@ public struct FetchRequest: Sendable {
     /// fetch. It must not use the loop. Streamed and batched fetches ignore it.
     package var maySend: (@Sendable () -> Bool)?
 
-    /// Set for the requests of a `FetchClient`.
+    /// The timeout and decoding options of a `FetchClient` request; nil for other requests.
     package var transfer: TransferOptions?
 
     /// Resolves the host without connecting.
     var isLookup = false
-    /// Set for a test of our own side of the network.
+    /// Set if the request only tests this machine's resolver or connectivity, and sends no HTTP request.
     var check: FetchCheck?
     /// Requests a protocol upgrade. After status 101, the request and response bodies carry that protocol.
     var upgrades = false

@@ -63,7 +63,7 @@ final class FetchTicket: @unchecked Sendable {
     }
 }
 
-/// Used on the loop's thread only.
+/// The awaited fetches of one loop, by tag. Used on the loop's thread only.
 struct FetchTable {
     @safe private struct Slot {
         var generation: UInt32 = 0

@@ -12,10 +12,10 @@
 /// SYNs are lost. On a full link, a transfer that makes progress may take up to 20 times its total timeout.
 /// All fetchers of a process share one window if they have the same bind address and `maxBytesPerS`.
 public struct FetchWindow: Sendable, Equatable {
-    /// The most to receive per second, including packet headers. Nil uses all of the link.
+    /// The maximum bytes to receive per second, including packet headers. Nil uses all of the link.
     public var maxBytesPerS: Int?
-    /// Memory for the bodies of the process's fetches, until their responses are released. Each loop may
-    /// exceed it by one body.
+    /// The memory limit for the bodies of all the process's fetches. A body counts until its response is
+    /// released. Each loop may exceed it by one body.
     public var bodyBytesMax: Int
 
     /// Creates the settings of a window.

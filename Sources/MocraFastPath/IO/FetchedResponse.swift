@@ -11,7 +11,7 @@ public struct FetchedResponse: Sendable, Equatable {
     public var body: [UInt8]
     /// How long its phases took.
     public var timing: FetchTiming
-    /// The body was cut at its limit, or its end was not authenticated by TLS.
+    /// The body was cut at its limit, or TLS or its content coding did not confirm its end.
     public var isTruncated: Bool
     /// Whether the response used HTTP/2.
     public var isHTTP2: Bool

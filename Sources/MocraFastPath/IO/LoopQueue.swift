@@ -23,7 +23,8 @@ final class LoopQueue: @unchecked Sendable {
 
     private let mailbox = Guarded(Mailbox())
     /// The loop's address, for wake-ups. Nil before it runs and after it ended. It has its own lock, because
-    /// a woken loop often preempts its waker, and would spin on that of the mailbox.
+    /// a woken loop often preempts its waker, and would otherwise spin on the mailbox's lock while the waker
+    /// holds it.
     private let address = Guarded<UInt?>(nil)
     /// The loop is about to wait and has not been woken since.
     private let isSleeping = Atomic<Bool>(false)
@@ -78,7 +79,7 @@ final class LoopQueue: @unchecked Sendable {
         guard isSleeping.load(ordering: .sequentiallyConsistent),
             isSleeping.exchange(false, ordering: .sequentiallyConsistent)
         else { return }
-        // Under the lock, so that the loop cannot be gone.
+        // Holding the lock keeps the loop from being destroyed during the call.
         address.withLock { if let loop = $0 { unsafe mocra_loop_wake(OpaquePointer(bitPattern: loop)) } }
     }
 

@@ -35,7 +35,7 @@ struct LoopTimers {
         return heap.first?.when
     }
 
-    /// The next action that is due.
+    /// Removes and returns the earliest action that is due; nil if none is.
     mutating func expire(at now: LoopInstant) -> (@Sendable () -> Void)? {
         while let first = heap.first, first.when <= now {
             removeFirst()

@@ -1,8 +1,9 @@
 /// Decides whether an idle loop spins briefly on its mailbox before it sleeps.
 ///
 /// When loops pass work to each other, spinning saves the sender a wake-up system call and the receiver its
-/// wake-up latency. Each costs more than a batch. A miss costs more than a hit saves, so misses cause
-/// exponential backoff, and a loop that waits only for sockets pays almost nothing.
+/// wake-up latency. Each of those costs more than running a batch of work. A miss (a spin that finds no mail)
+/// costs more than a hit saves, so misses cause exponential backoff, and a loop that waits only for sockets
+/// pays almost nothing.
 package struct MailboxSpin {
     /// The longest spin, roughly the cost of a wake-up to both threads.
     package static let nanosecondsMax: UInt64 = 20_000

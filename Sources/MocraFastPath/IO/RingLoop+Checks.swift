@@ -10,7 +10,8 @@ extension RingLoop {
     }
 
     /// Looks up a random name, which no cache can hold: a sibling of the URL's host, or a name in its
-    /// top-level domain. A resolver that works usually makes this throw `DNS_NAME`.
+    /// top-level domain. If the resolver works, this usually throws `DNS_NAME`, since the name does not
+    /// exist.
     ///
     /// Errors: `ARGUMENT` if the host resolves without DNS.
     package func checkResolver(near url: WebURL, isTopLevel: Bool) async throws(FetchError) {
@@ -42,7 +43,7 @@ private final class ConnectionOutcome: Sendable {
     let isConnected: Atomic<Bool> = Atomic(false)
 }
 
-/// As `mocra_check`.
+/// What a network check tests: DNS for a sibling of the host, DNS for its top-level domain, or a connection.
 enum FetchCheck: Sendable {
     case sibling, topLevel, connection
 }

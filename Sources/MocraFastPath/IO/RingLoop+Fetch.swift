@@ -45,7 +45,7 @@ extension RingLoop {
     }
 
     /// Applies the address policy to the first address of a request's host, without connecting. Does nothing
-    /// where a proxy stands between, because a lookup would bypass it.
+    /// if the request uses a proxy, because a lookup would bypass it.
     package func checkAddressPolicy(for request: FetchRequest) async throws(FetchError) {
         guard configuration.addressPolicy == .publicOnly, route(of: request) == nil else { return }
         var lookup = FetchRequest(request.url)
@@ -255,7 +255,7 @@ extension RingLoop {
         }
     }
 
-    /// A cancellation that came through the mailbox.
+    /// Cancels the awaited fetch with this tag, if it is still running.
     func cancelFetch(tag: UInt64) {
         guard let token = state.table.token(tag) else { return }
         unsafe mocra_fetch_cancel(state.loop, token)

@@ -2,9 +2,9 @@
 internal import CMocraIO
 
 extension RingLoop {
-    /// Pushes the content of a fetch that was just started.
+    /// Starts the task that sends the streamed body of a fetch that has just started.
     /// - Parameter endsWithLastByte: Holds the last chunk of a known length back until the content has ended.
-    ///   Otherwise a server's response could precede the end, and look like that to an unfinished upload.
+    ///   Otherwise the server could respond first, and a complete upload would be reported as unfinished.
     func startUpload(_ content: FetchContent, token: UInt64, endsWithLastByte: Bool) {
         let upload = Upload()
         state.uploads[token] = upload

@@ -1,8 +1,8 @@
 internal import CMocraIO
 
-/// What a scheduler needs to keep its work outside the loop until the window has a place for it.
+/// Queries that let a scheduler hold its fetches back until the `FetchWindow` has capacity for them.
 ///
-/// Isolation: the loop's thread. Once the loop has stopped, it reads like one without a window.
+/// Isolation: the loop's thread. A stopped loop reports the same as one without a window.
 extension RingLoop {
     package enum WindowLimit: Sendable {
         case link, bandwidth, connections, memory
@@ -13,11 +13,11 @@ extension RingLoop {
         package let share: Int
         /// What has held fetches back in the last seconds.
         package let limit: WindowLimit?
-        /// When this process's own load could last have made a fetch fail.
+        /// The last time at which this process's own load may have caused a fetch to fail.
         package let troubledAt: LoopInstant
     }
 
-    /// Nil without a window.
+    /// The window's current state. Nil if no window is configured, or if called off the loop's thread.
     package var windowState: WindowState? {
         guard configuration.window != nil, isCurrent, let loop = unsafe state.loop else { return nil }
         var read = mocra_window_state()

@@ -61,7 +61,8 @@ public final class RingLoop: @unchecked Sendable {
     /// Whether the caller runs on the loop's thread.
     public var isCurrent: Bool { queue.isCurrent }
 
-    /// Runs `job` on the loop, after what is queued already. Wakes a sleeping loop once a batch.
+    /// Runs `job` on the loop, after what is queued already. Several posts in a row wake a sleeping loop only
+    /// once.
     public func post(_ job: @escaping @Sendable () -> Void) {
         queue.push(.closure(job))
     }

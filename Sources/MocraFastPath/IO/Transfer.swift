@@ -2,13 +2,13 @@
 internal import CMocraIO
 
 /// Replaces a crawler's limits with a service's for one request. The request's `timeoutMs` is then its only
-/// limit after connecting, unless `idleMs` is set.
+/// timeout after connecting, unless `idleMs` is set.
 package struct TransferOptions: Sendable {
-    /// Whether to remove content codings. An unknown coding and that of a range always stay.
+    /// Whether to decode the body. A range response, or one with an unknown coding, is never decoded.
     package var decodes = true
     /// The longest pause within the response.
     package var idleMs: Int?
-    /// Whether `timeoutMs` ends with the response's head.
+    /// Whether `timeoutMs` applies only until the response's head arrives.
     package var timesOnlyHead = false
     /// The path of the socket to connect to. The request's `proxy` must be `.direct`.
     package var unixSocket: String?
@@ -34,7 +34,7 @@ package struct TransferOptions: Sendable {
 /// What is known once a response has ended.
 package struct TransferEnding: Sendable {
     package var trailers: [HeaderField] = []
-    /// The body was cut at its limit, or neither TLS nor its content coding confirmed its end.
+    /// The body was cut at its limit, or TLS or its content coding did not confirm its end.
     package var isTruncated = false
     /// The response was complete before the whole request was sent.
     package var isEarly = false

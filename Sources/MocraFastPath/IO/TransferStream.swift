@@ -45,7 +45,8 @@ package final class TransferStream: @unchecked Sendable {
     /// Ends the fetch. Any thread may call it.
     package func cancel() { stream.mailbox.cancel() }
 
-    /// The next non-empty chunk, or nil at the end. Chunks that were waiting precede a failure.
+    /// The next non-empty chunk, or nil at the end. If the fetch failed, buffered chunks are returned before
+    /// the error is thrown.
     package func next() async throws(FetchError) -> [UInt8]? {
         guard let decoder else { return try await received() }
         while !decoder.isFinished {
@@ -128,7 +129,7 @@ package final class TransferStream: @unchecked Sendable {
 
     var hasInput: Bool { !input.isEmpty }
 
-    /// Call it only without `hasInput`.
+    /// Replaces the input, so call it only when `hasInput` is false.
     func add(_ bytes: [UInt8]) { input = bytes[...] }
 
     func step() throws(FetchError) -> [UInt8] {

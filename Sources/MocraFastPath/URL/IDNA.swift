@@ -100,7 +100,8 @@ enum IDNA {
         if hasJoiner { try checkJoiners(label, tables) }
     }
 
-    /// RFC 5892, appendices A.1 and A.2. Linear, since each side's transparent code points end at a joiner.
+    /// Checks the context of each zero width joiner and non-joiner (RFC 5892, appendices A.1 and A.2). It
+    /// takes linear time, because each scan over transparent code points stops at the next joiner.
     private static func checkJoiners(_ label: ArraySlice<UInt32>, _ tables: IDNATables) throws(IDNAFault) {
         for index in label.indices {
             let code = label[index]
@@ -123,7 +124,7 @@ enum IDNA {
 
     // MARK: - The Bidi rule
 
-    /// RFC 5893 §2, for every label as soon as one has a right-to-left code point.
+    /// Applies the Bidi rule (RFC 5893 §2) to every label, if any label has a right-to-left code point.
     private static func checkDirections(_ text: [UInt32], _ tables: IDNATables) throws(IDNAFault) {
         let rightToLeft: IDNATables.BidiClasses = [.right, .arabicLetter, .arabicNumber]
         guard text.contains(where: { !tables.properties($0).bidirectional.isDisjoint(with: rightToLeft) })
