@@ -14,7 +14,7 @@ public import MocraFastPath
 /// A phase that did not happen is not recorded. Every dimension is bounded.
 ///
 /// Complexity: all counters and timers are made with this value; recording finds them by index, and allocates
-/// nothing of its own. Without a bootstrapped metrics system it does nothing at all.
+/// nothing of its own. Without a metrics backend, the values are discarded.
 public struct FetchMetrics: Sendable {
     private static let classes = ["2xx", "3xx", "4xx", "5xx", "other"]
     private static let protocols = ["http/1.1", "h2"]
@@ -112,7 +112,7 @@ public struct FetchMetrics: Sendable {
         return encodings.count - 1
     }
 
-    /// `known` is in lower case.
+    /// Compares ignoring case. `known` must be in lower case.
     private static func isSame(_ known: String, _ name: Substring) -> Bool {
         guard known.utf8.count == name.utf8.count else { return false }
         var (first, second) = (known.utf8.makeIterator(), name.utf8.makeIterator())

@@ -75,7 +75,7 @@ struct FetchObserver: Sendable {
         span.end()
     }
 
-    /// Without credentials, and with the word REDACTED in the place of a query.
+    /// The URL for logs and spans: without credentials or fragment, and with its query replaced by REDACTED.
     private static func shown(_ url: WebURL) -> String {
         "\(url.origin)\(url.path)\(url.query == nil ? "" : "?REDACTED")"
     }

@@ -40,7 +40,8 @@ struct MockChunks: Sendable {
         (self.chunks, self.interval, self.failure) = (chunks, interval, failure)
     }
 
-    /// Plays them from the start, within an idle timeout and the time that is left.
+    /// Returns a closure that yields the chunks in order. It throws a timeout if the interval exceeds `idle`,
+    /// or once the total wait exceeds `left`.
     func pull(clock: any Clock<Duration>, idle: Duration?, left: Duration?) -> MockBody.Pull {
         let position = Position()
         return { () throws(FetchError) in

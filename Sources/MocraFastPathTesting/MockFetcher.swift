@@ -113,7 +113,8 @@ public final class MockFetcher: HTTPFetching {
         try await whole(for: request).0
     }
 
-    /// The response with all of its body, and the source that a streamed body was read from.
+    /// Returns the response with its whole body. For a streamed body, also its source, which has the
+    /// trailers.
     func whole(for request: FetchRequest) async throws(FetchError) -> (FetchedResponse, MockBody?) {
         var (response, body) = try await head(for: request)
         while !response.isTruncated, let chunk = try await body?.next() {

@@ -15,7 +15,8 @@ public struct Cookie: Sendable, Hashable {
     public var isHTTPOnly = false
     /// The expiry time, or nil for a session cookie.
     public var expiresAt: WallClockInstant?
-    /// Only a browser enforces it. It is not part of equality, because a cookies.txt cannot hold it.
+    /// The SameSite attribute, which only a browser enforces. Equality ignores it, because a cookies.txt
+    /// cannot hold it.
     package var sameSite = SameSite.lax
 
     /// A cookie for one host, or with `includesSubdomains` for a domain.

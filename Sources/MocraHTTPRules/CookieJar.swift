@@ -12,8 +12,8 @@ public struct CookieJar: Sendable {
     public struct Limits: Sendable, Equatable {
         /// The maximum number of cookies per registrable domain, including its subdomains.
         public var cookiesPerSite = 180
-        /// Approximate memory for all cookies. Those of the least recently used sites are evicted first.
-        /// Units: bytes.
+        /// The approximate memory limit for all cookies. Those of the least recently used sites are evicted
+        /// first. Units: bytes.
         public var bytesMax = 64 << 20
 
         public init() {}
@@ -72,7 +72,7 @@ public struct CookieJar: Sendable {
 
     /// Adds a cookie. An expired one deletes the cookie that it would replace.
     ///
-    /// - Errors: as for one that a server sets.
+    /// - Errors: the reason for rejecting the cookie, such as an invalid name, domain or prefix.
     public mutating func set(_ cookie: Cookie, at now: WallClockInstant) throws(CookieFault) {
         if let fault = cookie.fault { throw fault }
         var changes: [Cookie.Identity] = []
@@ -131,7 +131,7 @@ public struct CookieJar: Sendable {
 
     /// The value of the Cookie field for a request; nil when no cookie goes there.
     ///
-    /// It marks the cookies as recently used. Complexity: the cookies of the URL's site.
+    /// It marks the cookies as recently used. Complexity: O(n log n) in the site's cookies.
     public mutating func field(for url: WebURL, at now: WallClockInstant) -> String? {
         field(for: url, site: Self.site(of: url), at: now)
     }

@@ -70,7 +70,7 @@ struct SetCookie: Sendable, Equatable {
         return String(Substring(rest))
     }
 
-    /// Digits with or without a minus sign before them; nil for anything else.
+    /// Parses a Max-Age value. A negative number gives 0, and non-numeric text gives nil.
     private static func seconds(_ text: String) -> Int64? {
         let isNegative = text.hasPrefix("-")
         let digits = isNegative ? text.dropFirst() : text[...]

@@ -140,7 +140,7 @@ extension IDNATables {
         return decomposedPairs[index]
     }
 
-    /// The primary composite of two code points. Without Hangul.
+    /// The primary composite of two code points, excluding Hangul; nil if they do not compose.
     func composition(_ first: UInt32, _ second: UInt32) -> UInt32? {
         compositions[Self.pair(first, second)]
     }

@@ -3,8 +3,9 @@
 
 /// The state of one parse.
 ///
-/// The Standard's states become functions on ranges of the input, since a special URL's parts can be cut
-/// out by their delimiters. Each returns the position at which the next state starts.
+/// The Standard's states become functions on ranges of the input, since a special URL's parts can be cut out
+/// by their delimiters. Those for the authority and the path return the position at which the next state
+/// starts.
 struct URLParser {
     var layout = WebURL.Layout()
     /// The extra output capacity that a non-ASCII host needs. If set, the parse restarts with more.
@@ -46,7 +47,7 @@ struct URLParser {
         guard let mark = text[..<end].firstIndex(of: UInt8(ascii: "?")) else { return text }
         let query = String(decoding: text[(mark + 1)..<end], as: UTF8.self)
         let encoded = URLQueryEncoder.encode(query, as: encoding)
-        // The URL would be longer still.
+        // The whole URL is longer than its query, so it would exceed the limit too.
         guard encoded.count <= WebURL.lengthBytesMax else { throw .tooLong }
         text.replaceSubrange((mark + 1)..<end, with: encoded)
         return text

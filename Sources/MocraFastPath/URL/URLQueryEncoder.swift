@@ -81,7 +81,7 @@ struct URLQueryEncoder {
 
     // MARK: Encoders with rules of their own
 
-    /// §10.2: two bytes, or four for all the rest of Unicode.
+    /// §10.2: two bytes for a character in the GBK index, and four for any other.
     private mutating func encodeGB18030(_ scalar: UInt32) {
         guard scalar != 0xE5E5 else { return fail(scalar) }
         guard !appendIndexed(scalar) else { return }

@@ -8,7 +8,7 @@ extension URLQueryIndex {
         switch kind {
         // glibc has box drawing where Belarusian has its short u.
         case .koi8U: [0xAE: 0x045E, 0xBE: 0x040E]
-        // Increment and Apple's logo.
+        // The increment sign (∆) and the Apple logo.
         case .macintosh: [0xC6: 0x2206, 0xF0: 0xF8FF]
         case .xMacCyrillic: [0xFF: 0x20AC]
         // A Hebrew point that came after Microsoft's table.
@@ -37,7 +37,8 @@ extension URLQueryIndex {
     /// Characters that the encoders of §10 to §12 special-case instead of using the first index entry.
     static func preferred(of kind: URLQueryEncoding.Kind) -> [(scalar: UInt32, entry: UInt16)] {
         switch kind {
-        // Yen and overline are where Roman has them; the minus is the full-width one.
+        // Yen and overline take their JIS-Roman bytes. The minus sign is encoded as the full-width
+        // hyphen-minus.
         case .shiftJIS: [(0xA5, 0x5C), (0x203E, 0x7E), (0x2212, 0x817C)]
         case .eucJP: [(0xA5, 0x5C), (0x203E, 0x7E), (0x2212, 0xA1DD)]
         // "Index Big5 pointer" uses the last pointer for these.

@@ -63,7 +63,7 @@ final class URLQueryIndex: Sendable {
         case .gbk: builder.addPairs(decoder, leads: 0x81...0xFE) { $0 >= 0x40 && $0 != 0x7F && $0 != 0xFF }
         case .gb18030: builder.addFourBytes(decoder)
         case .big5:
-            // Where the two differ outside the Hong Kong characters the Standard sides with plain Big5.
+            // In the symbol rows, where Big5 and Big5-HKSCS differ, the Standard follows plain Big5.
             guard let plain = CharsetDecoder("BIG5") else { return nil }
             let isTrail: (UInt8) -> Bool = { (0x40...0x7E).contains($0) || (0xA1...0xFE).contains($0) }
             builder.addPairs(plain, leads: 0xA1...0xA3, isTrail)
@@ -96,7 +96,7 @@ extension URLQueryIndex {
             }
         }
 
-        /// Characters whose bytes do not follow from the order of pointers.
+        /// Overrides the entries of characters whose bytes do not follow from the order of pointers.
         mutating func addPreferred(_ pairs: [(scalar: UInt32, entry: UInt16)]) {
             for pair in pairs { entries[Int(pair.scalar)] = pair.entry }
         }
@@ -169,7 +169,7 @@ extension URLQueryIndex {
 @safe private struct CharsetDecoder: ~Copyable {
     private let descriptor: iconv_t
 
-    /// UCS-4LE is a part of the C library itself, not a module.
+    /// Nil if iconv lacks the charset. It decodes to UCS-4LE, which is built into glibc and needs no module.
     init?(_ charset: String) {
         guard let descriptor = unsafe iconv_open("UCS-4LE", charset), Int(bitPattern: descriptor) != -1 else {
             return nil

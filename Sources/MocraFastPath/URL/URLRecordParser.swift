@@ -106,7 +106,7 @@ struct URLRecordParser {
         byte == UInt8(ascii: "/") || (url.isSpecial && byte == UInt8(ascii: "\\"))
     }
 
-    /// The end, or what ends an authority.
+    /// Whether `byte` ends an authority: a slash, `?`, `#`, or nil for the end of the input.
     private func endsAuthority(_ byte: UInt8?) -> Bool {
         byte == nil || isSlash(byte) || byte == UInt8(ascii: "?") || byte == UInt8(ascii: "#")
     }
@@ -380,7 +380,7 @@ extension URLRecordParser {
         }
         pointer -= 1
         if override == nil, Self.isDriveLetter(buffer[...]) {
-            // It stays in the buffer, as the start of the path.
+            // The drive letter stays in the buffer, as the start of the path.
             state = .path
             return .goOn
         }

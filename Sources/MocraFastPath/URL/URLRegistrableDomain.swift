@@ -23,7 +23,7 @@ extension WebURL {
         return host.suffix(length)
     }
 
-    /// RFC 1035 §2.3.4, as text without the dot at the end.
+    /// The maximum length of a DNS name as text, without a trailing dot (RFC 1035 §2.3.4).
     private static let nameBytesMax = 253
 
     private static func hasEmptyLabel(_ host: Substring) -> Bool {

@@ -157,7 +157,7 @@ extension WebURL {
     /// `scheme://host` or `scheme://host:port`: without credentials.
     public var origin: String { (isSecure ? "https://" : "http://") + authority }
 
-    /// Whether this is its `origin`. It allocates nothing for a URL without credentials.
+    /// Whether `other` equals `origin`. It allocates nothing for a URL without credentials.
     package func hasOrigin(_ other: String) -> Bool {
         guard !hasCredentials else { return origin == other }
         return other.utf8.count == layout.pathStart && href.hasPrefix(other)

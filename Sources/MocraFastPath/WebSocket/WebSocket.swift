@@ -10,7 +10,7 @@ internal import Synchronization
 /// try socket.send(.text("subscribe"))
 /// while let message = try await socket.next() { print(message) }
 /// ```
-/// `http` and `https` URLs stand for `ws` and `wss`. While one task waits in `next`, others send by `sender`.
+/// `http` and `https` URLs stand for `ws` and `wss`. While one task waits in `next`, others can use `sender`.
 /// - Ownership: dropping it ends the connection.
 /// - Isolation: any task; one reader at a time.
 public struct WebSocket: ~Copyable, Sendable {
@@ -70,7 +70,7 @@ public struct WebSocket: ~Copyable, Sendable {
         return nil
     }
 
-    /// Sends messages, also while another task waits for one.
+    /// A handle for sending, which can be used while another task waits in `next`.
     public var sender: WebSocketSender { WebSocketSender(outbox: outbox) }
 
     /// As `WebSocketSender.send`.
@@ -192,7 +192,7 @@ final class WebSocketOutbox: Sendable {
         }
     }
 
-    /// Returns when there may be something, or when it is time for a ping.
+    /// Waits until there may be bytes to send, a ping is due, the outbox closes or the task is cancelled.
     private func waitForNews() async {
         let waitMs = state.withLock { $0.pingAt }.map { LoopInstant.now().milliseconds(to: $0) + 1 } ?? pingMs
         let clock = Task {
