@@ -50,7 +50,8 @@ extension Date {
 }
 
 extension MessagePackTimestamp {
-    /// Foundation's parser accepts 31 February, and uses the Julian calendar before 1582.
+    /// Parses an RFC 3339 date and time. Foundation's parser is not used, because it accepts 31 February and
+    /// uses the Julian calendar before 1582.
     fileprivate init?(rfc3339 text: String) {
         var rest = text.utf8[...]
         func number(_ digits: Int, in range: ClosedRange<Int>, then separators: String = "") -> Int? {

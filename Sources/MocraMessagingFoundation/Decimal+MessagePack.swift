@@ -17,7 +17,8 @@ extension Decimal {
         }
     }
 
-    /// `Decimal(string:)` would ignore trailing text, and round digits that do not fit.
+    /// Parses a decimal number exactly, or throws. `Decimal(string:)` would ignore trailing text, and round
+    /// digits that do not fit.
     private static func parse(_ text: Span<UInt8>) throws(MessagePackValueError) -> Decimal {
         if text.count == 3, text[0] | 0x20 == 0x6e, text[1] | 0x20 == 0x61, text[2] | 0x20 == 0x6e {
             return .nan

@@ -28,7 +28,7 @@ package struct ArchivedFacts: Sendable, Equatable {
     package var wireBytes: Int?
     package var isTruncated = false
     package var failure: FetchFailure?
-    /// It is only written. A replay detects the language again.
+    /// The detected language. It is written but never read back, because a replay detects it again.
     package var language: String?
 
     package init() {}

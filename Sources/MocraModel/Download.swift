@@ -103,7 +103,7 @@ public struct Download: ~Copyable, Sendable {
         content = .lease(response)
     }
 
-    /// A response made of bytes.
+    /// Wraps a response that owns its bytes.
     public init(_ answer: OwnedAnswer) {
         status = answer.status
         timing = answer.timing
@@ -115,7 +115,7 @@ public struct Download: ~Copyable, Sendable {
         content = .owned(answer)
     }
 
-    /// Also false for a response that did not come from the fetch client.
+    /// Whether the response arrived over HTTP/2. Always false for an `OwnedAnswer`.
     var isHTTP2: Bool {
         switch content {
         case .lease(let response): return response.isHTTP2

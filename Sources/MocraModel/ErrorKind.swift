@@ -71,7 +71,8 @@ public enum ErrorKind: String, Sendable, Hashable, CaseIterable {
             }
     }
 
-    /// Whether a URL that ended with this kind may work later. `FetchFailure.isTransient` knows more.
+    /// Whether a URL that ended with this kind may work later. `FetchFailure.isTransient` refines this for
+    /// DNS, TLS and robots.txt failures.
     package var isTransient: Bool {
         switch self {
         case .dns, .connect, .reset, .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow,

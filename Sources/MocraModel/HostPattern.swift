@@ -104,7 +104,7 @@ public struct CrawlScope: Sendable, Equatable {
         seedHosts = Set(seeds.lazy.map { String($0.host)[...] })
     }
 
-    /// The hosts that the scope names, sorted. A wildcard stands for the name below which it matches.
+    /// The hosts that the scope names, sorted. `*.example.org` is listed as `example.org`.
     package var listedHosts: [Substring] {
         seedHosts.union(hosts).union(wildcards.map { $0.name.dropFirst() }).sorted()
     }

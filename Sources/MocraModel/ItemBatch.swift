@@ -41,7 +41,7 @@ public struct ItemBatch: Sendable {
         self.count = count
     }
 
-    /// The lines.
+    /// The encoded items, each followed by a line feed.
     public var lines: [UInt8] { writer.bytes }
 
     public var isEmpty: Bool { count == 0 }

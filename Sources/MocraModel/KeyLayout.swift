@@ -9,7 +9,7 @@ package enum KeyLayout: Sendable {
     /// The links from one page to one host share a frontier row (`FrontierSegment`).
     case sharded
 
-    /// What the rows of a host begin with. Two hosts that share it merely lie together.
+    /// The prefix of a host's row keys. A collision only puts two hosts' rows in the same key range.
     package func hostKey(_ host: Substring) -> UInt64 {
         guard self == .sharded else { return Self.hash(host) }
         var host = host

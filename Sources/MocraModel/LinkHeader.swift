@@ -9,7 +9,7 @@ package enum LinkHeader {
         }?.target
     }
 
-    /// If a parameter is repeated, its first value is used.
+    /// Parses a field into its links. If a parameter is repeated, its first value is used.
     static func links(in field: String) -> [(target: String, parameters: [String: String])] {
         var links: [(target: String, parameters: [String: String])] = []
         var rest = field.utf8[...]

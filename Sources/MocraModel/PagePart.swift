@@ -10,7 +10,7 @@ package enum PagePart: Sendable {
     /// A header field's value, or a link's URL.
     case text(String)
 
-    /// Empty for the page.
+    /// The part's text. Empty for `.page`.
     package var text: String {
         switch self {
         case .page: ""
@@ -21,7 +21,7 @@ package enum PagePart: Sendable {
         }
     }
 
-    /// The text with its white space intact if it is a script's.
+    /// Like `text`, but a `script` element keeps its white space.
     fileprivate var source: String {
         if case .element(let node) = self, node.isElement, node.name == "script" {
             node.writtenText
@@ -66,7 +66,7 @@ extension Response {
     private func apply(_ step: PageExpression, to parts: [PagePart], isChained: Bool, wantsFirst: Bool)
         -> [PagePart]
     {
-        // The blocks of one selection are judged together: a broken one is skipped if another is valid.
+        // The parts are parsed as JSON together, so that an invalid one is skipped if another is valid.
         if isChained, case .json(let path) = step, let found = json(path, inAll: parts) {
             return found.nodes.map(PagePart.value)
         }
@@ -143,7 +143,8 @@ extension Response {
         }
     }
 
-    /// Nil if the parts are JSON values other than strings, which need no parsing.
+    /// Parses all parts as JSON and applies `path`. Returns nil if a part is a JSON value other than a
+    /// string, which needs no parsing.
     private func json(_ path: JSONPath, inAll parts: [PagePart]) -> JSONSelection? {
         let nodes = parts.compactMap { part -> HTMLNode? in
             if case .element(let node) = part { node } else { nil }

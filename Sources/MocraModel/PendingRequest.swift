@@ -40,7 +40,8 @@ package struct PendingRequest: Sendable {
     /// A refetch of this page for one step only. Its other results are already known.
     package func askedAgain(for node: Int) -> PendingRequest {
         var again = self
-        // The page keeps its identity.
+        // Setting `dontFilter` makes the lineage count. It must be the root, so that the page keeps its
+        // identity.
         if !request.dontFilter { again.lineage = .root }
         again.request.dontFilter = true
         again.fallsBackFor = UInt16(clamping: node + 1)

@@ -168,7 +168,7 @@ extension ConcurrencyLimitMachine {
         let ratio = round.latency / base.value
         let rose = round.latency > reference.latency * (1.03 + 2 * round.error)
         if ratio > 1 + Rounds.jump + 3 * round.error, rose || !isSteady, rises < Rounds.risesMax {
-            // The result is already clear.
+            // Latency is far above the base despite the lower limit, so the round can end early.
             return checkAgain(round, ratio)
         }
         guard round.isLast || abs(round.latency - middle) >= Rounds.sure * round.error * round.latency else {

@@ -55,7 +55,7 @@ public struct ConcurrencyLimitMachine: Sendable {
 
     /// Identifies an admitted request. Pass it to `finished` exactly once.
     public struct Ticket: Sendable, Hashable {
-        /// In flight when it started, itself included.
+        /// The number of requests in flight when this one started, including itself.
         let load: Int32
         /// How often the limit had been lowered because of overload.
         let decreases: UInt32
@@ -75,9 +75,9 @@ public struct ConcurrencyLimitMachine: Sendable {
 
     /// What a round is for.
     enum Mode: Sendable, Equatable {
-        /// At or above the knee: is there a queue?
+        /// Runs at or above the knee, to find out whether requests queue at the target.
         case probe
-        /// Below what was tried before: did the latency follow?
+        /// Runs at a lower limit than the previous round, to find out whether the latency falls too.
         case check
     }
 
@@ -177,7 +177,8 @@ public struct ConcurrencyLimitMachine: Sendable {
         }
     }
 
-    /// A request from before the limit changed ended without a response, so there is one fewer to skip.
+    /// Called when a request ends without a latency sample. If it started before the limit changed, there is
+    /// one response fewer to skip.
     private mutating func skipNoAnswer(of ticket: Ticket) {
         if ticket.changes != changes { toSkip = max(0, toSkip - 1) }
     }

@@ -10,7 +10,7 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
     /// A rate and a burst size.
     public struct Limit: Sendable, Equatable {
         let intervalNs: UInt64
-        /// How far ahead of its time a request may be.
+        /// How long before its key's `due` time a request may proceed. This is what allows bursts.
         let toleranceNs: UInt64
 
         /// `perSecond` is above 0; `burst` is 1 or more, and 1 spaces requests evenly.
@@ -35,7 +35,7 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
     /// The limit for keys that have none of their own. Nil leaves them unlimited.
     public var defaultLimit: Limit?
     private var limits: [Key: Limit] = [:]
-    /// When the next request would be on time.
+    /// When each key's bucket will be full again, in nanoseconds.
     private var due: [Key: UInt64] = [:]
     private var sweepAt = 64
 

@@ -106,7 +106,7 @@ struct UnkeyedDecoder: UnkeyedDecodingContainer {
     }
 
     mutating func decodeNil() throws -> Bool {
-        // Moves on for nil only.
+        // Codable requires that the element is consumed only if it is nil.
         if !isAtEnd, !decoder.source.isNil(place) { return false }
         return try next(Bool.self) { _, _, _ in true }
     }

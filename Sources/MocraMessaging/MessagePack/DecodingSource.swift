@@ -11,7 +11,7 @@ final class DecodingSource {
     let settings: MessagePackDecoder
     /// Every value in input order, so a container's contents follow it.
     let values: [Value]
-    /// The error of a call that cannot throw.
+    /// An error from `allKeys`, which cannot throw. It is thrown when the type's initializer returns.
     var failure: DecodingError?
 
     /// Checks that `bytes` is exactly one complete value.
@@ -45,7 +45,7 @@ final class DecodingSource {
     func kind(_ index: Int) -> MessagePackKind { MessagePackKind(marker: marker(index)) }
     func isNil(_ index: Int) -> Bool { marker(index) == MessagePackMarker.nil }
 
-    /// Runs `body` on a reader that stands at a value.
+    /// Runs `body` on a reader positioned at the value with this index.
     @inline(__always)
     func read<Result, Failure>(
         _ index: Int, _ body: (inout MessagePackReader) throws(Failure) -> Result

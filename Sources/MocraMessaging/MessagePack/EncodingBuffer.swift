@@ -22,7 +22,7 @@ final class EncodingBuffer {
 
     let settings: MessagePackEncoder
     var pieces: [Piece] = []
-    /// The first error of a call that cannot throw.
+    /// The first error from a container method that cannot throw. `encode` throws it at the end.
     var failure: EncodingError?
     private var bytes = [UInt8](repeating: 0, count: 448)
     private var used = 0
@@ -41,7 +41,7 @@ final class EncodingBuffer {
         return pieces.count - 1
     }
 
-    /// Writes at most `countMax` bytes after the piece `tail`, which becomes the piece that ends with them.
+    /// Writes at most `countMax` bytes after the piece `tail`, and sets `tail` to the piece that holds them.
     @inline(__always)
     func put(after tail: inout Int, countMax: Int = 16, _ write: (inout MessagePackWriter) -> Void) {
         if pieces[tail].end != used || bytes.count - used < countMax { prepare(&tail, countMax) }

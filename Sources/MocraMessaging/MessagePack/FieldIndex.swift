@@ -82,7 +82,7 @@ final class FieldIndex {
         return nil
     }
 
-    /// Whether the string at `index`, which another value follows, is `name`.
+    /// Whether the string key at `index` equals `name`. The key ends where its value starts.
     @inline(__always)
     private func isKey(_ index: Int, _ name: Span<UInt8>) -> Bool {
         let offset = source.values[index].offset

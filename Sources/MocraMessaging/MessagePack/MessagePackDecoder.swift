@@ -115,7 +115,8 @@ final class ValueDecoder: Decoder {
         return try (key().map { inner(index, $0) } ?? self).make(type)
     }
 
-    /// A failed attempt leaves nothing behind, because the caller may try another type.
+    /// Calls the type's `init(from:)`. On failure it restores the decoder's state, because the caller may try
+    /// another type.
     private func make<Value: Decodable>(_ type: Value.Type) throws -> Value {
         let (outerType, outerKeys, outerFailure) = (valueType, fieldKeys, source.failure.take())
         defer { (valueType, source.failure) = (outerType, outerFailure) }

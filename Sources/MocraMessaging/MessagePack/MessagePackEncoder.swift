@@ -122,7 +122,8 @@ final class ValueEncoder: Encoder {
 
     var isPositional: Bool { fieldKeys != nil }
 
-    /// An enum starts with a nested container, and a struct may have passed its encoder on to one.
+    /// Turns a struct's array back into a map if nothing has been written yet. Called before a nested keyed
+    /// container: the struct may have passed its encoder to an enum, which starts with one and needs a map.
     func keepMapIfEmpty() {
         guard isPositional, count == 0 else { return }
         fieldKeys = nil
@@ -175,7 +176,8 @@ final class ValueEncoder: Encoder {
         do {
             if try putScalar(value) { return }
         } catch {
-            // The element is counted, and the caller may catch the error and continue.
+            // The element is already counted, so nil takes its place in case the caller catches the error and
+            // continues.
             putNil()
             throw EncodingError.invalidValue(
                 Value.self, .init(codingPath: codingPath + [key()], debugDescription: error.reason))

@@ -38,7 +38,8 @@ package protocol MessagePackBytes {
     func append(to writer: inout MessagePackWriter)
 }
 
-/// A value that the other side cannot represent. The encoder or decoder adds the coding path.
+/// A value that cannot be converted between its Swift type and MessagePack. The encoder or decoder adds the
+/// coding path.
 package struct MessagePackValueError: Error {
     let reason: String
 

@@ -70,7 +70,7 @@ extension MessagePackReader {
         return count
     }
 
-    /// A string that is not known to be UTF-8.
+    /// Reads a string's bytes without validating them as UTF-8.
     @inlinable
     @_lifetime(copy self)
     @_lifetime(self: copy self)

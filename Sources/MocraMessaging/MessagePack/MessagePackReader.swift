@@ -14,7 +14,7 @@
 ///
 /// Ownership: borrows the input; so does every span that it gives out.
 ///
-/// Errors: any input ends in values or in a `MessagePackError`, in time linear in its length.
+/// Errors: malformed input throws `MessagePackError`. Reading any input takes time linear in its length.
 ///
 /// Source: msgpack/spec.md.
 public struct MessagePackReader: ~Escapable {
@@ -248,7 +248,7 @@ public struct MessagePackReader: ~Escapable {
     @_lifetime(self: copy self)
     public mutating func skip() throws(MessagePackError) {
         let start = position
-        // Each value to come takes a byte at least, so that this stays below the length of the input.
+        // The number of values left to skip. Each takes at least a byte, so the input's length bounds it.
         var left = 1
         do throws(MessagePackError) {
             while left > 0 {

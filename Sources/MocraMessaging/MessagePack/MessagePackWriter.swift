@@ -46,14 +46,14 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
 
     // MARK: Scalars
 
-    /// Nil, one byte.
+    /// Writes nil, which takes one byte.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func writeNil() {
         put(MessagePackMarker.nil)
     }
 
-    /// True or false, one byte.
+    /// Writes a Boolean, which takes one byte.
     @inlinable
     @_lifetime(self: copy self)
     public mutating func write(_ value: Bool) {
@@ -88,7 +88,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
 
     // MARK: Bytes
 
-    /// A string with its header.
+    /// Writes a string with its header.
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func write(_ value: String) {
@@ -101,7 +101,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         value.withUTF8 { unsafe writeString(Span(_unsafeElements: $0)) }
     }
 
-    /// A string that is UTF-8 already, which is not checked.
+    /// Writes bytes as a string. They must be UTF-8, which is not checked.
     /// - Precondition: less than 4 GiB.
     @inlinable @inline(__always)
     @_lifetime(self: copy self)
@@ -119,7 +119,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
         append(bytes)
     }
 
-    /// Application data with its type; negative types are the format's own.
+    /// Writes an extension value. MessagePack reserves the negative types.
     /// - Precondition: less than 4 GiB.
     @inlinable
     @_lifetime(self: copy self)

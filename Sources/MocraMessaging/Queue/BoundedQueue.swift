@@ -135,7 +135,8 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         }
     }
 
-    /// Moves the element out of `slot` and into the queue; what could not be sent is in `slot` again.
+    /// Moves the element from `slot` into the queue, waiting for space. If it is refused, returns the reason
+    /// and leaves the element in `slot`.
     @inlinable
     func deliver(_ slot: inout Element?, bytes: Int, lane: Int) async -> QueueRefusal? {
         var refusal: QueueRefusal?

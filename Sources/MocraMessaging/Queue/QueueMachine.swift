@@ -85,7 +85,7 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
 
     /// Moves elements from the front of `ring` into a lane, until one is refused or none is left.
     ///
-    /// - Parameter size: The bytes of an element; nil: they have none.
+    /// - Parameter size: Returns an element's size in bytes. If nil, all sizes are 0.
     @inlinable
     package mutating func add(
         from ring: inout RingBuffer<Element>, lane: Int, size: (@Sendable (borrowing Element) -> Int)?

@@ -34,7 +34,7 @@ final class QueueWaiter<Element: ~Copyable & Sendable>: @unchecked Sendable {
     @usableFromInline var phase = Phase.starting
     /// A generation counter, which keeps a late cancellation from ending the object's next wait.
     @usableFromInline var ticket = 0
-    /// What a sender brings or a receiver of one element gets.
+    /// A sender's unsent element, or the element delivered to a receiver that has no `batch`.
     @usableFromInline var element: Element?
     @usableFromInline var bytes = 0
     @usableFromInline var lane = 0
@@ -57,7 +57,7 @@ final class QueueWaiter<Element: ~Copyable & Sendable>: @unchecked Sendable {
     }
 }
 
-/// A wait that is about to begin.
+/// Identifies one wait: the reusable waiter object, and its ticket when the wait began.
 @usableFromInline
 struct QueueWait<Element: ~Copyable & Sendable>: Sendable {
     @usableFromInline let waiter: QueueWaiter<Element>

@@ -71,7 +71,8 @@ extension Response {
         let type = pressed?["formenctype"] ?? form.node["enctype"] ?? ""
         var request = Self.post(
             fields, files: form.names(ofType: "file"), to: action, in: encoding, type: type.lowercased())
-        // CSRF checks look at both. Another origin learns only this page's origin, as in a browser.
+        // CSRF checks read Origin and Referer. As in a browser, a cross-origin Referer has only this page's
+        // origin.
         let referrer = action.origin == url.origin ? url.href : url.origin + "/"
         request.headers += [HeaderField("Origin", url.origin), HeaderField("Referer", referrer)]
         let passwords = form.names(ofType: "password")

@@ -131,7 +131,7 @@ public final class ProxyPool: Sendable {
 
     package func failed(_ turn: Turn, _ error: FetchError) {
         switch error.kind {
-        // A proxy also refuses if the site is down.
+        // A healthy proxy also refuses a connection if the site is down, so it may not be at fault.
         case .proxy where error.code == "PROXY_REFUSED": ended(turn, .doubtful)
         case .proxy, .connect, .timeoutConnect: ended(turn, .failed)
         case .reset, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow, .protocol, .tls:

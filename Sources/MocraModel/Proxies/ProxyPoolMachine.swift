@@ -33,7 +33,8 @@ struct ProxyPoolMachine: Sendable {
         /// No longer listed. It is removed when its last fetch ends.
         var isGone = false
 
-        /// A proxy that fails at once is never busy, so its recent doubts count as fetches too.
+        /// Fetches in flight plus recent doubtful ones. Otherwise a proxy that fails at once would always
+        /// look the least busy.
         func load(at now: LoopInstant) -> Int {
             active + (doubtedAt.milliseconds(to: now) < ProxyPoolMachine.doubtMs ? doubts : 0)
         }
@@ -153,7 +154,8 @@ struct ProxyPoolMachine: Sendable {
         return URLFingerprint(Array(text.utf8).span).low
     }
 
-    /// A fetch has ended. Its response counts against the proxies through which its host had failed.
+    /// Records a fetch's outcome. A response shows that the host works, so its earlier doubtful fetches then
+    /// count as failures of their proxies.
     mutating func ended(_ number: Int, for host: Substring, _ report: Report, at now: LoopInstant) {
         guard var member = members[number] else { preconditionFailure("a proxy that was not taken") }
         member.active -= 1
@@ -172,7 +174,7 @@ struct ProxyPoolMachine: Sendable {
         switch report {
         case .answered:
             guard !suspects.isEmpty, let failed = suspects.removeValue(forKey: String(host)) else { return }
-            // One that has responded since has no doubts left.
+            // A proxy that has delivered a response since then has `doubts == 0`, and is not blamed.
             for suspect in failed where !suspect.isCounted && members[suspect.number]?.doubts ?? 0 > 0 {
                 countFailure(suspect.number, at: now)
             }
@@ -208,7 +210,7 @@ struct ProxyPoolMachine: Sendable {
         members.values.allSatisfy { $0.isGone || max($0.nextAt, $0.restsUntil ?? now) > now }
     }
 
-    /// The share of proxies that do not rest; 0 without any.
+    /// The fraction of proxies that are not paused, or 0 if the pool is empty.
     func wellShare(at now: LoopInstant) -> Double {
         let listed = members.values.filter { !$0.isGone }
         guard !listed.isEmpty else { return 0 }
