@@ -1,6 +1,7 @@
 import MocraFastPath
 
-/// How a request belongs to the work that led to it. Only the engine sets it, and plain links have none.
+/// The engine's own metadata for a request: its role, such as a login or a next page, and the salt for its
+/// identity. Only the engine sets it, and plain links have none.
 package struct RequestWork: Sendable, Equatable {
     package struct Traits: OptionSet, Sendable {
         package let rawValue: UInt16
@@ -23,7 +24,8 @@ package struct RequestWork: Sendable, Equatable {
         package static let loginProbe: Traits = Traits(rawValue: 64)
         /// Its output is dropped, because another request fetches the same page for the step.
         package static let duplicate: Traits = Traits(rawValue: 128)
-        /// A step has just made it. Without this, a step's request has only copied its page's work.
+        /// A step set this work for a new request. Without this trait, the work was merely copied from the
+        /// request of the step's page.
         package static let proposed: Traits = Traits(rawValue: 256)
         /// It is a GET form, a seed or an item's request, and so may be a search.
         package static let search: Traits = Traits(rawValue: 512)
@@ -56,7 +58,7 @@ package struct RequestWork: Sendable, Equatable {
         (self.salt, listSalt, self.traits) = (salt, salt, traits)
     }
 
-    /// Nil for a text that `text` did not write.
+    /// Decodes the stored form that the `text` property produces. Returns nil for any other string.
     init?(text: String) {
         let parts = text.split(separator: " ", omittingEmptySubsequences: false)
         guard parts.count == 5, let salt = UInt64(parts[0], radix: 36),

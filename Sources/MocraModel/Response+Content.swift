@@ -95,7 +95,8 @@ extension Response {
         withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
     }
 
-    /// Nil for HTML, plain text and files that are no documents.
+    /// The format of a document that needs conversion, such as a PDF. Nil for HTML, plain text and other
+    /// files.
     package var documentFormat: DocumentFormat? {
         if let saved = facts.searched.withLock({ $0.savedFormat }) { return saved }
         let (type, name) = (contentType, download.savedFile?.path ?? String(url.path))

@@ -126,7 +126,7 @@ extension Response {
         }
     }
 
-    /// `extractionFault`, for whoever deals with it: from now on the page has none.
+    /// Returns `extractionFault` and clears it, so that the caller becomes responsible for the error.
     package func takeExtractionFault() -> ExtractionError? { facts.searched.withLock { $0.faults }?.take() }
 
     /// Like `json(_:)`, for a query that is already parsed.
@@ -144,7 +144,7 @@ extension Response {
     package var isUndeclaredJSON: Bool {
         let isBracketed = firstByte == UInt8(ascii: "{") || firstByte == UInt8(ascii: "[")
         guard isBracketed || contentType?.isText ?? true, !startsWithTag else { return false }
-        // What is wrong with it is of no interest.
+        // A parse error only means that the body is not JSON.
         return [.object, .array].contains((try? jsonDocument())?.root.kind)
     }
 

@@ -213,7 +213,7 @@ package final class FactsMemory: Sendable {
         var json: Result<JSONDocument, ExtractionError>?
         var text: [UInt8]?
         var contents: [String: PageContent] = [:]
-        /// What the bytes of a saved body have shown.
+        /// The document format detected in a body that was saved to a file.
         var savedFormat: DocumentFormat?
         var converted: Result<ConvertedDocument, ContentError>?
         var faults: ExtractionFaults?
@@ -225,7 +225,8 @@ package final class FactsMemory: Sendable {
     private let scanned = Mutex<PageScan?>(nil)
     let searched = Mutex(Searched())
 
-    /// Computes outside the lock, so concurrent callers may compute the same value twice.
+    /// Returns the cached facts, computing them on first use. `compute` runs outside the lock, so concurrent
+    /// callers may compute the same value twice.
     func value(_ compute: () -> PageFacts) -> PageFacts {
         if let known = memory.withLock({ $0 }) { return known }
         let fresh = compute()

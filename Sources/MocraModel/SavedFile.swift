@@ -8,7 +8,7 @@ package final class SavedFile: Sendable {
     package let path: String
     package let size: Int
     package let hash: ContentHash
-    /// Whether another file had the name that this one asked for.
+    /// Whether the file was saved under another name, because its own was taken.
     package let isRenamed: Bool
 
     package init(directory: String, path: String, size: Int, hash: ContentHash, isRenamed: Bool) {

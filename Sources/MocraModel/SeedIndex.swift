@@ -79,7 +79,7 @@ package struct SeedIndex: Sendable, Equatable {
 
     private struct Origin {
         let hostHash: UInt64
-        /// Without the root bit.
+        /// The origin's value in `origins`, without the root bit.
         let entry: UInt64
         /// Where the path starts.
         let length: Int
@@ -106,7 +106,7 @@ package struct SeedIndex: Sendable, Equatable {
         return Origin(hostHash: hash, entry: entry, length: end)
     }
 
-    /// Never zero.
+    /// The host's bits of an `origins` entry. They are never zero, because zero marks a free slot.
     private static func hostBits(_ hash: UInt64) -> UInt64 { max(hash << hostShift, 1 << hostShift) }
 
     private func slot(of origin: Origin) -> Int {

@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Divides the hosts of a cluster among its shards, as seen from one shard of one run.
 package struct ShardMap: Sendable, Equatable {
-    /// A host key has one byte for its domain.
+    /// The maximum number of shards, since one byte of a host key selects the shard.
     package static let countMax: Int = 256
 
     package let count: Int

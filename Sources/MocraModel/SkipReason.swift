@@ -19,9 +19,9 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     case withdrawn
     /// A link on a page with a `nofollow` directive. It is counted per link, and is not part of the ledger.
     case nofollow
-    /// A part that came for a join which had started. It is not part of the ledger.
+    /// A join part that arrived after its join had started. It is not part of the ledger.
     case late
-    /// Work that came back to a node more often than its `lapsMax` allows. It is not part of the ledger.
+    /// Work that returned to a step more often than its `lapsMax` allows. It is not part of the ledger.
     case laps
     /// A page that asks not to be indexed: it was fetched, and the site module made no item of it. It is not
     /// part of the ledger.

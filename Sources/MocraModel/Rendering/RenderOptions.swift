@@ -46,7 +46,7 @@ extension RenderOptions {
     /// The key in stored `meta`. Versions without rendering pass it along unread.
     static let metaKey: String = "mocra_render"
 
-    /// Nil for a text that `text` did not write.
+    /// Decodes the stored form that the `text` property produces. Returns nil for any other string.
     init?(text: String) {
         guard let bytes = Base64.decode(text),
             let options = try? MessagePackDecoder().decode(Self.self, from: bytes)
@@ -59,7 +59,8 @@ extension RenderOptions {
         Base64.encode((try? MessagePackEncoder().encode(self)) ?? [])
     }
 
-    /// Keeps apart requests that do different things on one page. Nil without actions.
+    /// A hash of the actions, so that requests for one URL with different actions are not duplicates. Nil
+    /// without actions.
     var actionsFingerprint: URLFingerprint? {
         guard !actions.isEmpty else { return nil }
         let parts = actions.flatMap { action in

@@ -29,7 +29,7 @@ package struct ErrorPolicyRow: Sendable, Equatable {
     package var heedsRetryAfter = false
     package var ending: Ending
 
-    /// The line for `kind`.
+    /// The default policy for `kind`.
     package static func standard(_ kind: ErrorKind) -> ErrorPolicyRow {
         switch kind {
         case .dns:

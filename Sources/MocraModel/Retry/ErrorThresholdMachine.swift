@@ -40,7 +40,7 @@ package struct ErrorThresholdMachine: Sendable, Equatable {
         inARowByModule = Array(repeating: 0, count: moduleMaxErrors.count)
     }
 
-    /// A page was fetched and its module dealt with it.
+    /// Records that a module processed a page, which resets the run's count and that module's.
     package mutating func succeeded(module: Int) {
         inARow = 0
         inARowByModule[module] = 0

@@ -120,7 +120,8 @@ package struct ResponseClassifier: Sendable {
             switch decision.step {
             case .retry(let afterMs, let holdsHost): .retry(afterMs: afterMs, blocksHost: holdsHost)
             case .end(let ending): end(ending == .deadLetter)
-            // Only node components are waited for, and no fetch fails with their kinds.
+            // Not expected: the policy waits only for components such as sinks and the store, and a fetch
+            // never fails with their error kinds.
             case .wait(let ms): .retryLocally(afterMs: ms)
             }
         return Verdict(step: step, isAlert: decision.alert)

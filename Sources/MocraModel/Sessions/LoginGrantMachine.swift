@@ -32,7 +32,8 @@ package struct LoginGrantMachine {
         case use(Session)
     }
 
-    /// Sites lock accounts that sign in too often.
+    /// At this rate, shards get the current session even if it was refused, because sites lock accounts that
+    /// sign in too often.
     package static let loginsPerMinuteMax: Int = 10
 
     private let grantMs: Int
@@ -43,7 +44,8 @@ package struct LoginGrantMachine {
     /// - Parameter grantMs: How long others wait for a shard that neither finishes nor asks again.
     package init(grantMs: Int) { self.grantMs = grantMs }
 
-    /// A shard needs a login. If its last engine held the grant, it gets it again.
+    /// Decides whether a shard that needs a login signs in, waits or uses the current session. A shard that
+    /// already holds the grant, as after an engine restart, gets it again.
     ///
     /// - Parameter expired: The session that the site has refused.
     package mutating func requested(by shard: Int, expired: UInt64?, at now: LoopInstant) -> Decision {
@@ -56,7 +58,7 @@ package struct LoginGrantMachine {
         return .signIn
     }
 
-    /// The call may be repeated.
+    /// Records a finished sign-in and releases the grant. Repeating it with the same session does nothing.
     package mutating func signedIn(_ session: Session, at now: LoopInstant) {
         guard session != current else { return }
         (current, grant) = (session, nil)

@@ -58,7 +58,7 @@ private final class GzipDecompressor: Decompressor {
     init(_ file: FileBytes) throws(TextFileError) {
         self.file = file
         do {
-            // `TextReader` has the limits.
+            // These limits are effectively off, because `TextReader` enforces its own.
             inflater = try GzipInflater(decodedBytesMax: 1 << 50, ratioMax: 2_000)
         } catch {
             throw TextFileError(path: file.name, reason: "there is no memory to decompress it")

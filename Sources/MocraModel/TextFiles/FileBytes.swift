@@ -48,7 +48,7 @@ package final class FileBytes {
         return bytes
     }
 
-    /// Whether `next` can return, after waiting for at most this long.
+    /// Waits up to `waitMs` for input, and returns whether `next` can be called without blocking.
     func isReady(waitMs: Int) -> Bool {
         var request = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard peeked.isEmpty, !hasEnded else { return true }

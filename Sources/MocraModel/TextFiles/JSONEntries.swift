@@ -2,10 +2,10 @@
 /// as in JSON Lines. It only matches brackets and quotes, and leaves validation to `JSONDocument`.
 struct JSONEntries {
     struct Entry {
-        /// Where it starts. Nil for an element of an array, which may have them all on one line.
+        /// The line on which the entry starts. Nil for an array element, since all elements may share a line.
         let line: Int?
         let bytes: ArraySlice<UInt8>
-        /// Why it has no bytes.
+        /// Why the entry could not be read. If it is set, `bytes` is empty.
         var problem: String?
     }
 
@@ -58,7 +58,7 @@ struct JSONEntries {
             let isAddress = inner.contains(UInt8(ascii: ":")) && inner.first.map(ASCII.isDigit) == true
             return !isAddress && second.map("\"{[]0123456789".utf8.contains) ?? false
                 || inner.drop(while: isSpace).starts(with: "null".utf8)
-        // A quoted cell of a table looks the same.
+        // A CSV file can also start with a quote, so the file name decides.
         case UInt8(ascii: "\""):
             return [".json", ".jsonl", ".ndjson"].contains(where: name.lowercased().hasSuffix)
         default: return false

@@ -50,7 +50,8 @@ struct JSONSeedLayout {
         return (value.text, path.count == 1 ? path[0] : nil)
     }
 
-    /// For an entry without the usual member. Its logo or its feed must not stand in for its page.
+    /// The path of the URL in an entry that has no member at `path`, or nil. If the list has a `path`, only a
+    /// name such as `url` or `link` qualifies, so that a logo or feed is not taken for the page.
     private func otherPath(in entry: JSONNode) -> Path? {
         guard let other = JSONSeedLayout([entry]).path else { return nil }
         return path == nil || Self.isURLName(other[other.count - 1]) ? other : nil

@@ -53,7 +53,7 @@ package struct ListInput: Sendable, Equatable {
         (self.line, textJSON, columnsJSON) = (line, Self.json(text), columns)
     }
 
-    /// Nil for a text that `encoded` did not write.
+    /// Decodes the stored form that the `encoded` property produces. Returns nil for any other string.
     package init?(encoded: String) {
         let parts = encoded.utf8.split(separator: 0x09, omittingEmptySubsequences: false)
             .map { String(Substring($0)) }
@@ -81,7 +81,8 @@ package struct ListInput: Sendable, Equatable {
     /// The names of the other cells.
     package var columnNames: [String] { (try? JSONDocument(columnsJSON).root.names) ?? [] }
 
-    /// Makes a request for `url` this input's own, so that it is no duplicate of another input's.
+    /// Stores this input in the request and salts the request's identity, so that two inputs with the same
+    /// URL are not duplicates.
     package func attach(to request: inout Request) {
         request.meta[Self.metaKey] = encoded
         let salt = URLFingerprint(Array("\(line) \(attempt) \(textJSON)".utf8).span).low | 1

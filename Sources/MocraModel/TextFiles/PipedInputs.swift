@@ -32,7 +32,7 @@ package final class PipedInputs: @unchecked Sendable {
     private var quoteWaits: Int = 0
     private let state: Mutex<Progress> = Mutex(Progress())
 
-    /// Stands for the pipe of an earlier process.
+    /// Creates an empty source, for a crawl that is resumed without its pipe.
     package init() {}
 
     /// Waits until a row with a URL has come, or the pipe has ended.
@@ -54,7 +54,7 @@ package final class PipedInputs: @unchecked Sendable {
     /// Makes the next `read` return these inputs again.
     package func putBack(_ inputs: [ListInput]) { returned = inputs + returned }
 
-    /// The inputs that have come, which are none after a short wait. Nil at the end.
+    /// Returns up to `countMax` inputs, or an empty array if none arrives within `waitMs`. Nil at the end.
     package func read(countMax: Int) throws(TextFileError) -> [ListInput]? {
         var inputs = Array(returned.prefix(countMax))
         returned.removeFirst(inputs.count)
@@ -88,7 +88,7 @@ package final class PipedInputs: @unchecked Sendable {
         return inputs
     }
 
-    /// The inputs that `next` has returned are stored.
+    /// Called once the crawl has stored the inputs that `next` returned. Advances `progress.line`.
     package func confirm() { state.withLock { [lastLine] in $0.line = lastLine } }
 
     private func parse(

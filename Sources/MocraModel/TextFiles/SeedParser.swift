@@ -59,7 +59,8 @@ struct SeedParser: SeedRows {
             columns: isTable ? otherCells(of: row, except: column) : nil)
     }
 
-    /// A column without a name of its own goes by its number.
+    /// The row's cells other than the URL, with their column names. An unnamed column is named by its number,
+    /// and a repeated name gets the number as a suffix.
     private func otherCells(of row: DelimitedRows.Row, except column: Int) -> [(name: String, cell: String)] {
         var names: Set<String> = []
         return (0..<max(row.cells.count, layout.header.count)).filter { $0 != column }.map { index in

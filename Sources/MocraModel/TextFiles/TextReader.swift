@@ -1,6 +1,7 @@
 /// Reads a text file or pipe in blocks of whole lines.
 package final class TextReader {
-    /// Beyond its first bytes, no real list expands further. One that does is refused before it costs time.
+    /// The maximum decompression ratio, which applies after the first `freeBytes`. No real list exceeds it,
+    /// so a decompression bomb is refused early.
     private static let expansion: (ratioMax: Int, freeBytes: Int) = (500, 4 << 20)
 
     private(set) var isAtEnd = false

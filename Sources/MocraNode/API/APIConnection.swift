@@ -99,7 +99,7 @@ private final class APIConnection: ChannelDuplexHandler {
         server.disconnects.closed(channel)
     }
 
-    /// Hummingbird keeps a connection open when its client has closed it.
+    /// Reports a client's half-close as a disconnect, because Hummingbird keeps such a connection open.
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if case .inputClosed? = event as? ChannelEvent { server.disconnects.closed(channel) }
         context.fireUserInboundEventTriggered(event)
@@ -123,7 +123,8 @@ private final class APIConnection: ChannelDuplexHandler {
             if !isRefused { context.fireChannelRead(data) }
             return
         }
-        // This request would get no response, so the connection would never count as idle.
+        // Discards a request that follows the connection's last one. It would get no response, so counting it
+        // in `unanswered` would keep the connection from ever being idle.
         if isLast {
             isRefused = true
             return

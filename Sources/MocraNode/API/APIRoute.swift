@@ -13,9 +13,9 @@ struct APICall: Sendable {
     var caller: APICaller
     /// Another cluster member forwarded the request, and wants only this node's part of the response.
     var isFromPeer = false
-    /// The scheme and authority that the caller used. Only the scrape API's routes get it, and the next two.
+    /// The scheme and authority that the caller used. It and `disconnect` are set only for the scrape API.
     var origin: String?
-    /// The body, which such a route parses itself.
+    /// The raw body, for a route that parses it itself: one with `parsesBody`, or one of the scrape API.
     var upload: [UInt8] = []
     var disconnect: APIDisconnect?
 }
@@ -57,7 +57,7 @@ struct APIError: Error, Sendable {
     var retryAfterS: Int?
     /// The Allow header.
     var allow: [String] = []
-    /// The API address at which the same request belongs.
+    /// The base URL of the API to redirect to. The Location header is this plus the request's path.
     var redirectBase: String?
 
     init(_ status: Int, _ code: String, _ message: String, hint: String = "", retryAfterS: Int? = nil) {

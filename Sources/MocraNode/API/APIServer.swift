@@ -16,7 +16,8 @@ final class APIServer: Sendable {
     /// A client that reads nothing for this long is disconnected. Units: seconds.
     private static let writeS: Int64 = 30
 
-    /// Limits by error code. The others are counted where they are applied.
+    /// The limit that the metrics count for each error code. Other limits are counted where they are
+    /// enforced.
     private static let limits: [String: APIMeter.Limit] = [
         "rate": .rate, "body_size": .bodySize, "body_late": .bodyTimeout,
     ]

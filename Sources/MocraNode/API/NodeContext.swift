@@ -68,7 +68,8 @@ struct NodeContext: Sendable {
             counts.states[group.state, default: 0] += usage.runs[group.state.rawValue] ?? 0
             counts.deadLetters[group.modules.joined(separator: "+"), default: 0] += usage.deadLetters
         }
-        // A count that appears with its first letters is no rise to Prometheus.
+        // Every module starts at 0, because Prometheus sees no increase in a series that first appears above
+        // 0.
         counts.deadLetters.merge(manager.setup.modules.map { ($0.name, 0) }, uniquingKeysWith: +)
         return counts
     }

@@ -34,7 +34,7 @@ enum NodeResources {
             ? "available memory is below limits.memory_reserve" : nil
     }
 
-    /// The least that the machine and the process's cgroups have left.
+    /// The available memory of the machine or of the process's cgroups, whichever is least.
     private static var availableMemoryBytes: Int {
         let machine = number("MemAvailable:", in: text("/proc/meminfo")).map { $0 * 1_024 }
         // A container sees its own cgroup as the root, and a systemd service has one below it.

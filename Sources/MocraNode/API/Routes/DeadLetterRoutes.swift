@@ -47,7 +47,7 @@ struct DeadLetterRoutes: RouteGroup {
             attempts = Int(message.attempts)
             firstFailed = time(message.firstFailed)
             lastFailed = time(message.lastFailed)
-            // Only the letter of a page has a request.
+            // `work()` fails unless the dead letter is a page's, and only a page has a task tag.
             if let tag = (try? letter.work()).flatMap({ TaskTag($0.request) }) {
                 (taskId, taskMeta) = (tag.id, tag.metaJSON.isEmpty ? nil : tag.metaJSON)
             }
