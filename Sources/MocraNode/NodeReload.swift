@@ -61,7 +61,8 @@ public struct NodeReload: Sendable, Equatable {
         }
     }
 
-    /// The Raft member, the shared cache and the task consumer are set up once.
+    /// Restores the sections that are read only at startup, and lists those that changed in `needsRestart`:
+    /// Raft, the shared cache, encryption, backups and the broker.
     private mutating func keepClusterSections(of old: EngineConfiguration, in new: inout EngineConfiguration)
     {
         if old.raft != new.raft { needsRestart.append("raft") }

@@ -31,7 +31,7 @@ struct AccountEraser: Sendable {
     private static let stopMs: Int = 20_000
     /// Run ids per Raft command.
     private static let batchMax: Int = 1_000
-    /// Directories that an error names.
+    /// The most directories that an error message lists.
     private static let namedMax: Int = 20
     private static let incompletePrefix = "the account's data is not fully erased: "
 
@@ -66,7 +66,7 @@ struct AccountEraser: Sendable {
         return try .json(Result(runs: count, taskDeadLetters: taskDeadLetters))
     }
 
-    /// Returns the ids of all of the account's runs, once they have ended.
+    /// Cancels the account's unfinished runs, waits for them to end, and returns the ids of all its runs.
     private func cancelRuns() async throws -> [String] {
         let deadline = LoopInstant.now().advanced(byMs: Self.stopMs)
         var cancelled: Set<String> = []

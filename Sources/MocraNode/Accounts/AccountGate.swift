@@ -60,7 +60,8 @@ final class AccountGate: Sendable {
         return try await dispatcher.dispatch(order)
     }
 
-    /// Not a 429, since the runs may take weeks to expire. A broker task would hold up the queue that long.
+    /// Throws 403 if the account's retained runs have `most` bytes or more. A 429 would be retried, and a
+    /// broker task could then hold up the queue for the weeks that runs take to expire.
     private func checkRetainedBytes(of account: String, most: Int) async throws(APIError) {
         let bytes = Usage(await runIndex.usage(in: AccountScope(names: [account])).values).bytes
         guard bytes >= most else { return }

@@ -19,7 +19,8 @@ struct AccountGuard: Sendable {
         return protected
     }
 
-    /// Another account's run looks like one that does not exist.
+    /// Throws `noRun` unless the run belongs to one of the key's accounts, so that another account's run
+    /// looks like one that does not exist.
     private func checkRun(_ call: APICall) async throws {
         let id = try call.runID()
         var account = await node.runIndex.account(of: id)

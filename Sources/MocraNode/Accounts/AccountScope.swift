@@ -25,7 +25,7 @@ struct AccountScope: Sendable, Equatable {
             if names.count == 1 { return names[0] }
             throw APIError(400, "account", "account is required", hint: hint)
         }
-        // The key's own spelling, since strings with different bytes can compare as equal.
+        // Returns the name as the API key spells it, since strings with different bytes can compare as equal.
         guard let name = names.first(where: { $0 == requested }) else {
             throw APIError(403, "key_account", "the API key is not bound to this account", hint: hint)
         }
@@ -39,7 +39,7 @@ extension APIRoute.Parameter {
     )
 }
 
-/// The key under which a run is found again. Equal idempotency keys of different accounts differ in it.
+/// Prefixes an idempotency key with its account, so that equal keys of different accounts do not collide.
 private func scopedIdempotencyKey(_ key: String?, account: String) -> String? {
     key.map { account.isEmpty ? $0 : "account \(account.utf8.count):\(account) \($0)" }
 }

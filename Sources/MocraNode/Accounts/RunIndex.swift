@@ -68,7 +68,8 @@ final class RunIndex: Sendable {
             .filter { accounts.includes($0.account) }
     }
 
-    /// Of archived runs, the filter knows only those in `others`.
+    /// A filter for the runs of these accounts. For a bound key, an archived run passes only if its id is in
+    /// `others`.
     func filter(for accounts: AccountScope, including others: [String] = []) async -> Filter {
         guard accounts.isBound else { return Filter(ids: nil) }
         var ids = Set(await recentRuns(in: accounts).map(\.id))
@@ -103,7 +104,7 @@ final class RunIndex: Sendable {
         return all
     }
 
-    /// An active run has the figures of the latest sample.
+    /// The matching runs in the node's table. An active run gets its figures from the latest progress sample.
     private static func runs(in manager: isolated RunManager, where isWanted: @Sendable (RunRecord) -> Bool)
         -> [Run]
     {

@@ -73,7 +73,7 @@ package final class NodeBackups: Sendable {
                 state.withLock { $0.newest = began }
                 log.info("backup \(line)")
                 if exchange(&lastWarning, with: warning) != warning, let warning { log.warning("\(warning)") }
-                // Backups are named by their second.
+                // Wait at least a second, because a backup's name is its time in whole seconds.
                 waitMs = max(1_000, intervalMs - Self.elapsedMs(since: began))
             } catch {
                 if Task.isCancelled { return }
@@ -88,7 +88,7 @@ package final class NodeBackups: Sendable {
         max(0, Int(WallClockInstant.now().milliseconds - time.milliseconds))
     }
 
-    /// The families have no samples on a node without a schedule.
+    /// Writes the backup metrics. If `backups` is nil, the families are declared without samples.
     static func writeMetrics(of backups: NodeBackups?, _ writer: inout MetricsWriter) {
         let state = backups?.state.withLock { (newest: $0.newest, failures: $0.failures) }
         writer.family(

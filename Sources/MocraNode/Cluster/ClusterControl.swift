@@ -20,7 +20,8 @@ struct ClusterControl: RunDispatcher {
 
     var isReplicated: Bool { true }
 
-    /// A sharded cluster knows that its name is its own once it has written to every journal.
+    /// Whether the node may consume broker tasks. A sharded cluster must first have written to every shard's
+    /// journal, which shows that no other cluster uses its name.
     var mayTakeTasks: Bool {
         client.replica.read { $0.shards?.shards.allSatisfy { $0.sequence > 0 } }
             ?? (manager.setup.configuration.raft.shards == 0)
@@ -171,7 +172,7 @@ struct ClusterControl: RunDispatcher {
             guard next.document.utf8.count <= max(Self.settingsBytesMax, current.document.utf8.count) else {
                 throw NodeError.state("the entries under /config would exceed 1 MiB: delete unused ones")
             }
-            // Otherwise another change came first, and the version is checked again.
+            // The command fails if another change came first. The loop then checks the version again.
             guard try await send(.replaceSettings(revision: current.revision, with: next)) == .done else {
                 continue
             }

@@ -58,7 +58,8 @@ struct ClusterLink: Sendable {
 }
 
 extension NodeError {
-    /// Stands in a `store` error for a cluster without a quorum; the released enum cannot gain a case.
+    /// The path that marks a `store` error as "the cluster is unavailable". `NodeError` is public API, so it
+    /// cannot gain a case for that.
     static let clusterPath = "cluster"
 
     init(_ error: ClusterError) {

@@ -5,7 +5,7 @@ import Synchronization
 
 /// The parts that make a node a member of a cluster, and the order in which they start and stop.
 final class ClusterMember: Sendable {
-    /// How often the loops look at their clocks.
+    /// The interval of the cluster's polling loops.
     static let tick = Duration.milliseconds(100)
 
     let control: ClusterControl

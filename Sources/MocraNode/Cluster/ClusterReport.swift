@@ -46,7 +46,7 @@ struct ClusterReport: Sendable {
     private let status: RaftStatus
     private let setup: NodeSetup
     private let hasLease: Bool
-    /// This node's own, which the control state may not have yet.
+    /// This node's current fault, which the control state may not have yet.
     private let fault: ControlNode.Fault?
     private let unsuitable: [MemberID: String]
     private let commandVersion: UInt8
@@ -115,7 +115,8 @@ struct ClusterReport: Sendable {
         return nodes[member.id].flatMap { $0.isLive ? $0.fault : nil }
     }
 
-    /// Members that the cluster's command version may have locked out, or whose limit came too late.
+    /// Warnings about members that may not understand the cluster's command version: unreachable ones that
+    /// never reported a version, and those that report a lower one.
     private var versionWarnings: [String] {
         let uses = "the cluster uses command version \(commandVersion)"
         return status.members.sorted { $0.name < $1.name }.compactMap { member in
@@ -128,7 +129,8 @@ struct ClusterReport: Sendable {
         }
     }
 
-    /// Public, so it names no node or address.
+    /// Why the cluster makes this node unready, or nil. `/ready` shows it without an API key, so it names no
+    /// node or address.
     var notReadyReason: String? {
         // The disk has its own check.
         membershipProblem ?? fault.flatMap { $0 == .broker ? "this node \($0.effect)" : nil }

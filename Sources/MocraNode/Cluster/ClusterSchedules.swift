@@ -20,7 +20,8 @@ final class ClusterSchedules: Sendable {
 
     private let control: ClusterControl
     private let misses = Mutex<[String: Int]>([:])
-    /// Parsing reads the time zone file. Nil for an expression that this node cannot parse.
+    /// Caches parsed cron expressions, because parsing reads the time zone file. The value is nil for an
+    /// expression that this node cannot parse.
     private let expressions = Mutex<[String: CronExpression?]>([:])
 
     init(_ control: ClusterControl) { self.control = control }

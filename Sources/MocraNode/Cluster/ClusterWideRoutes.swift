@@ -74,7 +74,7 @@ struct ClusterWideRoutes: Sendable {
                 if let name = HTTPField.Name("Mocra-Stale") { answer.headers[name] = "true" }
                 return answer
             } catch {
-                // What this replica lacks may well exist.
+                // A stale replica cannot prove that something does not exist, so a 404 becomes a 503.
                 guard fault(error).status == 404 else { throw error }
                 throw ClusterError.unavailable("the cluster has no leader, or this node cannot reach it")
             }
@@ -117,7 +117,8 @@ struct ClusterWideRoutes: Sendable {
             .map { "shard \($0.shard)" }
     }
 
-    /// For a dead letter, which exists on one node at most.
+    /// Handles a request for one dead letter, which exists on one node at most. Tries this node first, and
+    /// then the others.
     private func askUntilFound(_ route: APIRoute, _ call: APICall) async throws -> APIResponse {
         let own = await ownAnswer(route, call)
         func lacksIt(_ answer: APIResponse) -> Bool { answer.status == 404 || answer.errorCode == "gone" }

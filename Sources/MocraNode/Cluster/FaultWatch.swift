@@ -53,13 +53,15 @@ final class FaultWatch: Sendable {
         _ = try? await client.send(command)
     }
 
-    /// A run that moves may have to begin again, so a short outage is cheaper to wait for.
+    /// Whether a network outage has lasted `outageMaxMs`. A shorter one is cheaper to wait out, because a run
+    /// that moves may have to begin again.
     private var hasLongOutage: Bool {
         let limitMs = manager.setup.configuration.crawler.outageMaxMs
         return limitMs > 0 && manager.runtime.outage?.durationMs ?? 0 >= limitMs
     }
 
-    /// A node needs a tenth more than its reserve to recover, or it would fail again at once.
+    /// Whether the disk is unwritable or below its reserve. After a fault (`didBefore`), it needs a tenth
+    /// more than the reserve, or it would fail again at once.
     private func lacksDisk(_ didBefore: Bool) -> Bool {
         let reserve = UInt64(manager.setup.configuration.store.diskReserveBytes)
         return DiskGuard.freeBytes(of: manager.files.path) ?? .max < reserve + (didBefore ? reserve / 10 : 0)
@@ -68,7 +70,7 @@ final class FaultWatch: Sendable {
 }
 
 extension ControlNode.Fault {
-    /// Completes "this node". It names no path or server.
+    /// The fault as a phrase that follows "this node" in messages. It names no path or server.
     var effect: String {
         switch self {
         case .broker: "cannot reach the broker"

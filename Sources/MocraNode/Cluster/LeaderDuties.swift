@@ -10,7 +10,8 @@ actor LeaderDuties {
     /// How long a new leader waits before it hands over because of its clock. The members' clock offsets are
     /// outdated until each has renewed its lease.
     private static let settleMs = 10_000
-    /// A busy cluster evicts a run for each one that ends.
+    /// The minimum interval between eviction warnings, since a busy cluster evicts a run for each one that
+    /// ends.
     private static let evictionWarningMs = 600_000
 
     private let client: ControlClient

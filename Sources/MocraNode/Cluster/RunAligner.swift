@@ -121,8 +121,9 @@ struct RunAligner {
         }
     }
 
-    /// The cluster forgets only runs that have ended. So an unfinished run that it granted and has forgotten
-    /// was cancelled or finished elsewhere, unless an operator has just reopened it.
+    /// Handles a local run that the control state does not have. The cluster forgets only runs that have
+    /// ended. So an unfinished run that it granted and has forgotten was cancelled or finished elsewhere,
+    /// unless an operator has just reopened it.
     private func followUnknown(_ id: String, on manager: isolated RunManager) {
         guard let local = manager.table.runs[id] else { return }
         revoke(id, on: manager)

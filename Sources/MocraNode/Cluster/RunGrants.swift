@@ -14,10 +14,12 @@ struct RunGrants: Sendable {
     /// Cluster-wide pauses.
     var pauses: Set<PauseScope> = []
     var settingsRevision = 0
-    /// Starts true, because a node that has not had a lease yet has lost none.
+    /// Whether the loss of the lease has been logged. It starts true, because a node that has not had a lease
+    /// yet has lost none.
     var isLapseLogged = true
     private var validUntil = LoopInstant(nanoseconds: 0)
-    /// One per engine, so that a renewal never revives a run that has moved.
+    /// The lease deadline of each running engine, by run id. Each has its own, so that a renewal never
+    /// revives a run that has moved.
     private var leases: [String: LeaseDeadline] = [:]
     private var changed: Set<String> = []
     private let onChange: @Sendable () -> Void

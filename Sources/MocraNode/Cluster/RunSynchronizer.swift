@@ -5,7 +5,7 @@ import MocraRaft
 
 /// Keeps the node's runs and the control state in step, one round at a time.
 actor RunSynchronizer {
-    /// Commands in flight, and runs per `adopt` command.
+    /// The most commands in flight, and the most runs per `adopt` command.
     private static let batchMax = 64
     private static let adoptBytesMax = 512 << 10
 

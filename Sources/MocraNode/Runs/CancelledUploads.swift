@@ -7,7 +7,7 @@ import MocraEngine
 /// `ShardOutputs` does this for sharded runs.
 struct CancelledUploads {
     private static let interval: Duration = .seconds(3)
-    /// In the directory of a run that has nothing left to upload.
+    /// The name of an empty file that marks a run's directory once everything is uploaded.
     private static let markerName: String = "uploaded"
 
     private let manager: RunManager
@@ -38,13 +38,14 @@ struct CancelledUploads {
             }
             let waiting = cancelled.filter { !settled.contains($0) }
             problems = problems.filter { waiting.contains($0.key) }
-            // An attempt holds its run, so it should not have to wait for the store.
+            // An upload attempt locks its run, so none starts until an object store is available.
             guard !waiting.isEmpty, await isAnyStoreAvailable() else { continue }
             for id in waiting.sorted() where !Task.isCancelled { await upload(id) }
         }
     }
 
-    /// Such a run is not archived.
+    /// Whether a run's directory has spool files and no marker of a finished upload. Such a run is not
+    /// archived.
     static func mayHaveLeftovers(in directory: String) -> Bool {
         // A run that never opened its sinks may have no directory.
         let names =

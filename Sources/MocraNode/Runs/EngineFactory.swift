@@ -13,7 +13,8 @@ final class EngineFactory: Sendable {
         let modules: [String: NodeModule]
         /// One pool for all runs, so that they share what is known about each proxy. Nil until its first use.
         let proxies = Mutex<ProxyPool??>(nil)
-        /// By module, an engine that never runs. It checks tasks, so that none compiles its module for that.
+        /// By module, an engine that never runs. It validates tasks, so that a module is not compiled again
+        /// for each one.
         let checkers = Mutex<[String: Engine]>([:])
 
         init(_ setup: NodeSetup) { (self.setup, modules) = (setup, setup.modulesByName) }
@@ -28,7 +29,8 @@ final class EngineFactory: Sendable {
         fileprivate let middleware: [String: NodeSettings.Entry]
     }
 
-    /// No host is owed a longer delay from an earlier process.
+    /// The longest politeness delay that can carry over from an earlier process. Runs that ended longer ago
+    /// do not count as a restart.
     private static let owedMsMax: Int64 = 3_600_000
 
     let cache: NodeCache
@@ -117,7 +119,7 @@ final class EngineFactory: Sendable {
         return !middleware.isEmpty || record.modules.contains { modules[$0]?.isDeclared != true }
     }
 
-    /// The options have no lease.
+    /// The options for a run's engine. They have no lease, which the caller sets in a cluster.
     func options(for record: RunRecord) -> RunOptions {
         var options = RunOptions()
         options.runtime = runtime
@@ -154,7 +156,7 @@ final class EngineFactory: Sendable {
         return options
     }
 
-    /// The dead letters of a run that has no engine.
+    /// Counts the dead letters in the store of a run that has no engine.
     @concurrent func deadLetterCount(of id: String) async -> Int {
         do throws(StoreError) {
             let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
@@ -223,7 +225,8 @@ final class EngineFactory: Sendable {
         }
         try engine.allowIdleSinks(zip(setup.sinks.names, setup.sinks).filter { !$1.isEnabled }.map(\.0))
         if let sinks {
-            // A share has its sink's configured name. An archive is not shared, and has only its path.
+            // The given sinks carry their configured names, except that a WARC sink is named by its path. Its
+            // configured name is therefore allowed to have no sink.
             try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.format == "warc" }.map(\.name))
             for sink in sinks { try engine.add(sink, named: sink.name) }
         } else {
@@ -299,7 +302,8 @@ final class EngineFactory: Sendable {
         }
     }
 
-    /// Without its module's `stream`, a standing run waits, since its tasks would end without their results.
+    /// The name of the sink for a standing run's task results. Throws if the module no longer has `stream`,
+    /// so that the run waits instead of ending its tasks without results.
     private func resultSink(of modules: [NodeModule], onlyUploads: Bool) throws(NodeError) -> String? {
         if let module = modules.first, module.traits.stream == nil, !onlyUploads {
             throw .state("module \(module.name) no longer takes a stream: restore stream, or cancel this run")
@@ -309,7 +313,8 @@ final class EngineFactory: Sendable {
 }
 
 extension NodeSetup {
-    /// A sink for a stream's results is not on the default route of other modules.
+    /// Whether the sink is a stream's result sink that no module names for its items. Such a sink is left out
+    /// of the default route for items.
     fileprivate func takesOnlyResults(_ sink: String) -> Bool {
         modules.contains { $0.traits.stream?.resultSink == sink }
             && !modules.contains { module in

@@ -23,7 +23,8 @@ struct ModuleQueueLimits: Sendable, Equatable {
 
 /// What happened to runs that met a full queue.
 struct QueueOverflow: Sendable {
-    /// By policy. The run table counts what it sheds itself.
+    /// The number of such runs, by the policy that was applied. It omits runs that the run table shed, which
+    /// the table counts.
     fileprivate(set) var enforced: [String: Int] = ["queue": 0, "reject": 0, "shed": 0]
     /// The part of these that a module's own limit caused, by module and policy.
     private(set) var byModule: [String: [OverflowPolicy: Int]] = [:]
@@ -128,7 +129,7 @@ extension ClusterControl {
         do throws(NodeError) {
             try await cancel(last.id)
         } catch .state {
-            // Another node has dropped the same run, and takes its place.
+            // Another node has already shed this run, and uses the freed space for its own submission.
             return full
         }
         await manager.count(.shed, of: full)

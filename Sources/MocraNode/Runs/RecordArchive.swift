@@ -95,8 +95,8 @@ struct RecordArchive {
 
     // MARK: Changes
 
-    /// Returns the runs that it has archived, which are those whose stored record is up to date. No write of
-    /// their records may be pending.
+    /// Archives the candidates whose stored record is up to date, and returns them. No write of their records
+    /// may be pending.
     mutating func add(_ candidates: [RunRecord], isStandalone: Bool) throws(NodeError) -> [RunRecord] {
         var (batch, records) = (StoreBatch(), [RunRecord]())
         for record in candidates {
@@ -251,7 +251,7 @@ extension RunRecord {
 }
 
 extension RunGroup {
-    /// No group's name begins with that of another.
+    /// The group's part of a row key. No name is a prefix of another, so a prefix scan finds one group.
     fileprivate var name: String {
         let texts = ([account] + modules).map(\.comparedBytes).map { "\($0.utf8.count):\($0)" }
         return "\(state.rawValue)/\(hasStarted ? 1 : 0)\(hasDeadLetters ? 1 : 0)/\(texts.joined())."

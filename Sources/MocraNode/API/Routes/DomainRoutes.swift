@@ -91,7 +91,7 @@ struct DomainRoutes: RouteGroup {
         return try .json(Page(urls: page, next: page.count == query.limit ? page.last?.position : nil))
     }
 
-    /// Reads this node's part of the run. A large run takes seconds, so it has a thread of the disk's pool.
+    /// Reads this node's part of the run. A large run takes seconds, so `body` runs on `BlockingPool.disk`.
     private func read<Value: Sendable>(
         _ call: APICall, _ body: @escaping @Sendable (StoredRun) throws -> [Value]
     )

@@ -16,7 +16,8 @@ struct IdentityRoutes: RouteGroup {
         ]
     }
 
-    /// It is signed for the identity's own authority, so no caller can get a proof for another.
+    /// Returns the key directory. Its signature covers the identity's own authority, never the request's, so
+    /// that no caller can get a proof for another host.
     private func directory() throws(APIError) -> APIResponse {
         let signer: RequestSigner?
         do throws(IdentityError) {

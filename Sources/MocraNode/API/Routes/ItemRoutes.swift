@@ -28,7 +28,8 @@ struct ItemRoutes: RouteGroup {
         return try .json(["items": lines.suffix(limit).map { String(decoding: $0, as: UTF8.self) }])
     }
 
-    /// Empty if the run has not started, or writes to other sinks.
+    /// The complete lines in the file's last `windowBytes`. Empty if the file is missing, because the run has
+    /// not started or writes to other sinks.
     private static func lastLines(of path: String) throws(StoreError) -> [ArraySlice<UInt8>] {
         do throws(FileDescriptor.Failure) {
             let file = try FileDescriptor(path, flags: O_RDONLY)

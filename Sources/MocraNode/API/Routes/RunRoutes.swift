@@ -17,7 +17,7 @@ struct RunRoutes: RouteGroup {
 
         func encode(to encoder: any Encoder) throws {
             var record = record
-            // Its headers and actions may have secrets.
+            // The scrape job is left out, because its headers and browser actions may contain secrets.
             record.scrapeJob = nil
             try record.encode(to: encoder)
             var container = encoder.container(keyedBy: Keys.self)
@@ -239,7 +239,8 @@ struct RunRoutes: RouteGroup {
         return APIResponse(content: .bytes(writer.bytes))
     }
 
-    /// Each searched run opens a store. Older runs must be named in the query.
+    /// How many of the newest runs `/why` searches, since each opens a store. The parameter `run` reaches an
+    /// older one.
     private static let runsSearchedMax = 20
 
     private func why(_ call: APICall) async throws -> APIResponse {
@@ -257,7 +258,8 @@ struct RunRoutes: RouteGroup {
         var runs: [String: [URLHistory]] = [:]
         let rules = manager.setup.configuration.frontier.canonicalization
         @Sendable func search(_ run: StoredRun) throws -> [URLHistory] {
-            // As a link, or else as the target of a redirect.
+            // Links are stored under the canonicalization rules. A redirect's target is not, so the URL is
+            // also tried as given.
             let found = try run.history(of: url.canonicalized(rules))
             return try found.isEmpty ? run.history(of: url) : found
         }

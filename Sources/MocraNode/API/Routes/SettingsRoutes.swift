@@ -180,7 +180,7 @@ struct SettingsRoutes: RouteGroup {
         return texts
     }
 
-    /// Nil for a value of another type.
+    /// The value in the text form that the configuration parses. Nil if it does not fit the key's `form`.
     private static func text(of value: APIValue, _ form: ConfigurationKey.Form) -> String? {
         switch (form, value) {
         case (.integer, .number(let number)):
@@ -193,6 +193,7 @@ struct SettingsRoutes: RouteGroup {
         }
     }
 
+    /// Writes an entry, or deletes it if `entry` is nil, provided that If-Match has its current version.
     /// Returns the new version.
     private func change(
         _ kind: NodeSettings.Kind, _ name: String, _ call: APICall, to entry: NodeSettings.Entry?
