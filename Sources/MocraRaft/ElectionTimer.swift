@@ -11,7 +11,8 @@ struct ElectionTimer {
         deadlineMs = nowMs
     }
 
-    /// Waits 1 to 1.4 timeouts. Raft's usual 1 to 2 would leave no time for a split vote within two.
+    /// Waits 1 to 1.4 timeouts. Raft's usual 1 to 2 would leave no time to resolve a split vote within two
+    /// timeouts.
     mutating func reset(nowMs: Int64) {
         attempts = 0
         deadlineMs = nowMs + timeoutMs + jitter(below: timeoutMs * 2 / 5)

@@ -107,7 +107,7 @@ struct Progress {
             previousIndex: previous, previousTerm: previousTerm, entries: entries, commit: log.commitIndex)
     }
 
-    /// Whether the peer was sent entries that have committed since. Assumes that it is then told.
+    /// Whether the peer must be told that entries it was sent have committed. If so, the caller must tell it.
     mutating func takeCommitNotice(_ commitIndex: UInt64) -> Bool {
         guard mode == .replicate, sentCommit < min(commitIndex, sentIndex) else { return false }
         sentCommit = min(commitIndex, sentIndex)

@@ -202,7 +202,7 @@ package struct RaftCore: Sendable {
         if message.term < term {
             switch message.body {
             case .append, .heartbeat, .snapshot:
-                // Pre-vote keeps this member from winning, so the stale leader must learn the term this way.
+                // The response tells the stale leader the newer term. With pre-vote, no election would do so.
                 outbox.send(.heartbeatResponse(round: 0), to: message.from, term: term)
             case .preVote: outbox.send(.preVoteResponse(granted: false), to: message.from, term: term)
             default: break

@@ -172,7 +172,7 @@ struct RaftLog {
         forgetWrites(after: index)
     }
 
-    /// What is or will be on disk after `index` is no longer this log.
+    /// Marks the entries after `index` as unwritten, because the stored ones no longer match this log.
     private mutating func forgetWrites(after index: UInt64) {
         writtenIndex = min(writtenIndex, index)
         durableIndex = min(durableIndex, index)

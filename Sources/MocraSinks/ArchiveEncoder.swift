@@ -21,7 +21,7 @@ package struct EncodedPage: Sendable {
 package final class ArchiveEncoder: Sendable {
     private let isCompressed: Bool
     private let ids: UUIDv7Generator = UUIDv7Generator()
-    /// It has only bodies that were appended, so that a revisit never precedes its original in the file.
+    /// Holds only bodies that were appended, so that a revisit never precedes its original in the file.
     private let bodies: Mutex<ArchivedBodies> = Mutex(ArchivedBodies())
 
     package init(isCompressed: Bool) { self.isCompressed = isCompressed }
@@ -47,7 +47,8 @@ package final class ArchiveEncoder: Sendable {
 
     func nextID() -> UUIDv7 { ids.next() }
 
-    /// The record as it is stored. Nil if compression runs out of memory.
+    /// The record as it is stored. Nil if compression runs out of memory. With `isPacked`, the body is
+    /// already compressed, so the gzip member only stores it.
     func bytes(of record: WARCRecord, isPacked: Bool = false) -> [UInt8]? {
         guard isCompressed else { return record.bytes }
         return (isPacked ? FramePackers.storedGzip : FramePackers.fastGzip).pack(record.bytes)
@@ -79,7 +80,7 @@ package final class ArchiveQueue: Sendable {
 
     package let encoder: ArchiveEncoder
     private let jobs: OrderedJobs<Page> = OrderedJobs()
-    /// The finished jobs that have not been taken. It may lag, until their `onEncoded`.
+    /// The number of finished jobs that have not been taken. A job is counted just before its `onEncoded`.
     private let encodedCount: Atomic<Int> = Atomic(0)
 
     package init(isCompressed: Bool) { encoder = ArchiveEncoder(isCompressed: isCompressed) }

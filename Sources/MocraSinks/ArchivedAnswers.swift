@@ -15,7 +15,7 @@ package struct ArchivedAnswers: ~Copyable {
     package struct Place: Sendable, Hashable {
         var path: String
         package var offset: Int
-        /// Among the answers that share a gzip member.
+        /// The position among the responses that share a gzip member.
         var index = 0
     }
 
@@ -27,7 +27,7 @@ package struct ArchivedAnswers: ~Copyable {
     private var lastPlace: Place?
     /// Set once the file is found to be truncated. Earlier records remain valid.
     package private(set) var truncation: WARCError?
-    /// The first of the damaged sections that were skipped, and how many there were.
+    /// The first ten damaged sections that were skipped, and the number of all of them.
     package private(set) var damage: [WARCError] = []
     package private(set) var damageCount = 0
 

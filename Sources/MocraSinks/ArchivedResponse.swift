@@ -44,7 +44,8 @@ package enum ArchivedResponse {
         return .read(url, answer)
     }
 
-    /// Some writers store the decoded body under the original headers, so neither coding is taken on trust.
+    /// Decodes the body. Some writers store it already decoded under the original headers, so the transfer
+    /// and content codings may not apply.
     private static func body(in block: [UInt8], after head: HTTPHead.Parsed) -> (
         bytes: [UInt8], isComplete: Bool
     )? {

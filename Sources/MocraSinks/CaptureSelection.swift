@@ -38,7 +38,7 @@ package struct CaptureSelection {
         return chosen[page]?.number == number || replaced[page]?.number == number
     }
 
-    /// An unreadable record is a page of its own, so that it is reported.
+    /// The key under which captures compete. An unreadable record gets its own key, so that it is reported.
     private static func page(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
         let (record, facts) = (answer.record, answer.facts)
         let isReadable = facts != nil || record.kind != .response || record.httpHead != nil

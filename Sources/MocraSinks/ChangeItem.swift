@@ -144,7 +144,7 @@ package struct ChangeID: Sendable {
         text.split(separator: ".").dropFirst().first.flatMap { Int64($0, radix: 36) }
     }
 
-    /// The id of any other item is its own key.
+    /// Wraps any item's id. For an item that is not a change, `key` is the whole id.
     init(_ text: String) { self.text = text }
 
     var key: Substring { text.prefix { $0 != "." } }
@@ -152,7 +152,7 @@ package struct ChangeID: Sendable {
 }
 
 extension ItemBatch.Source {
-    /// Stands in for the page of change items, which end with their own `_mocra_id`.
+    /// The placeholder for `page` in a batch of change items, each of which ends with its own `_mocra_id`.
     package static let changes = URLFingerprint(high: 0, low: 0)
 }
 

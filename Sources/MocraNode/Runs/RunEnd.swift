@@ -21,12 +21,13 @@ extension RunTableMachine.End {
 }
 
 extension RunProgress {
-    /// Without any, the run has added no dead letter.
+    /// Whether the run has had errors or dead URLs. If not, it has added no dead letter.
     var hasFailures: Bool { ledger.dead > 0 || !counters.errors.isEmpty }
 }
 
 extension RunTableMachine.End {
-    /// Why an engine has ended by itself, unless that was an error of this machine.
+    /// Why the engine ended early by itself. Nil for any other end, and for a temporary error of this
+    /// machine.
     func failure(wasStopped: Bool) -> String? {
         switch self {
         case .failed(let reason): reason

@@ -15,7 +15,7 @@ extension Logger {
 
     /// Logs how a run's engine has ended.
     ///
-    /// - Parameter record: As the end has left it.
+    /// - Parameter record: The run's record, already updated with `end`.
     func report(_ end: RunTableMachine.End, of record: RunRecord) {
         let (log, id) = (about(record), record.id)
         switch end {

@@ -105,7 +105,7 @@ actor RunManager: RunDispatcher {
     /// Cheaper than reading `table`: while a caller holds that, the next change copies every record.
     var counts: (running: Int, waiting: Int) { (table.runningCount, table.waitingCount) }
 
-    /// Reads the table without such a copy.
+    /// Passes the table to `body`. Unlike reading `table`, this never causes the records to be copied.
     func read<Value: Sendable>(_ body: @Sendable (RunTableMachine) -> Value) -> Value { body(table) }
 
     /// The setup of the runs that start now.
@@ -233,7 +233,7 @@ actor RunManager: RunDispatcher {
         waitersMade += 1
         let number = waitersMade
         let limit = Task {
-            // The sleep fails when the queue has space.
+            // The sleep is cancelled if the wait ends before the deadline.
             guard (try? await Task.sleep(for: .milliseconds(leftMs))) != nil else { return false }
             roomWaiters.removeValue(forKey: number)?.resume()
             return true
@@ -256,7 +256,7 @@ actor RunManager: RunDispatcher {
     func beginNext() {
         guard isOpen, !isStopping else { return }
         let now = WallClockInstant.now()
-        // Many queued runs have the same subject.
+        // Caches `holdUp`, because many queued runs have the same subject.
         var heldBack: [NodeSettings.Subject: Bool] = [:]
         let isHeldBack: (RunRecord) -> Bool = { [self] record in
             if grants?.allows(record.id) == false { return true }
@@ -291,7 +291,7 @@ actor RunManager: RunDispatcher {
         return holdUp(of: NodeSettings.Subject(record), at: now) ?? table.holdUp(of: record, at: now)
     }
 
-    /// Settings or gates have changed, or a module is known to work again.
+    /// Tries to start runs after a change of settings or gates. Also closes the circuit breakers of `module`.
     func reconsider(wellAgain module: String? = nil) {
         if let module { table.closeBreakers(of: module) }
         beginNext()
@@ -313,14 +313,15 @@ actor RunManager: RunDispatcher {
         waking = (at, task)
     }
 
-    /// A task keeps the memory of its deepest call until it ends, so this one starts the run in another.
+    /// Runs an engine to its end. The start has a task of its own, because a task keeps the stack memory of
+    /// its deepest call until it ends.
     private func execute(_ run: ActiveRun) async {
         guard let engine = await Task(operation: { await start(run) }).value else { return }
         await engine.waitForEnd()
         await finish(run, engine)
     }
 
-    /// Returns nil if the run has ended already.
+    /// Creates and starts the run's engine. If that fails, it records the run's end and returns nil.
     @inline(never) private func start(_ run: ActiveRun) async -> Engine? {
         let record = run.record
         publishLater(record.id)
@@ -471,7 +472,7 @@ actor RunManager: RunDispatcher {
         beginNext()
     }
 
-    /// The cancellation is durable after the next `records.flush()`. With `reportsTasks`, a stream's run
+    /// Cancels a run, which is durable after the next `records.flush()`. With `reportsTasks`, a stream's run
     /// first gives each unfinished task a result.
     func cancel(_ id: String, reportsTasks: Bool = false) throws(NodeError) {
         guard let before = try record(id) else { throw .noRun(id) }
@@ -487,7 +488,7 @@ actor RunManager: RunDispatcher {
         switch table.cancel(id, at: .now()) {
         case .none: throw .state("run \(id) has already ended")
         case .breakOff:
-            // A second copy could overwrite the run's last record.
+            // Saved only once, because a second write could overwrite the run's final record.
             if before.isCancelled != true { save(id) }
             engines[id]?.cancelPermanently()
         case .done:
@@ -499,7 +500,7 @@ actor RunManager: RunDispatcher {
         log.info("run \(id) cancelled")
     }
 
-    /// A run was left out of a response about all runs, because its store cannot be read.
+    /// Logs, once per run, that a response about all runs omits it because its store cannot be read.
     func leftOut(_ id: String, _ error: StoreError) {
         if unreadable.insert(id).inserted { log.error("run \(id) cannot be read: \(error)") }
     }
@@ -508,7 +509,8 @@ actor RunManager: RunDispatcher {
     func engine(of id: String) -> Engine? { engines[id] }
 
     /// Passes the directory of a run that is not running to `body`. The run does not start meanwhile.
-    /// `body` returns whether it has added work. `goesOn`: it may add some, so the run must not be cancelled.
+    /// `body` returns whether it has added work. Set `goesOn` if it may add any: this throws for a cancelled
+    /// run.
     func withDirectory<Value: Sendable>(
         of id: String, goesOn: Bool, _ body: @Sendable (String) async throws -> (Value, hasMore: Bool)
     ) async throws -> Value {

@@ -12,13 +12,14 @@ struct RunRetention {
 
     /// While runs are being archived, those whose records have been written again meanwhile.
     private var rewritten: Set<String>?
-    /// Finished runs that the cluster's control state needs to hear no more about.
+    /// Finished runs whose end the cluster's control state has recorded. In a cluster, only these are
+    /// archived.
     private var reported: Set<String> = []
     /// Finished runs that stay in memory, because they have their own store.
     private var pinned: Set<String> = []
     private var isRemoving: Bool = false
 
-    /// A run's record is about to be written, or the run is gone.
+    /// Call it when a run's record changes, or when the run is removed.
     mutating func recordChanged(_ id: String) {
         rewritten?.insert(id)
         reported.remove(id)
@@ -37,7 +38,7 @@ struct RunRetention {
         return (archive, unadopted + left)
     }
 
-    /// Does a bounded amount of work, and continues in a task of its own if there is more.
+    /// Removes one batch of expired runs and starts archiving. The remaining work continues in other tasks.
     static func apply(on manager: isolated RunManager) {
         do throws(NodeError) {
             try removeExpired(on: manager)
@@ -105,7 +106,7 @@ struct RunRetention {
                 let record = manager.table.runs[id]
             else { continue }
             let directory = manager.files.directory(of: id)
-            // Version 0.1.0 can still change such a run, which each start has to check.
+            // Version 0.1.0 can still change a run with its own store, so the node checks it at each start.
             if RunDirectory(directory).hasOwnStore {
                 manager.retention.pinned.insert(id)
             } else if record.state != .cancelled || !CancelledUploads.mayHaveLeftovers(in: directory) {

@@ -65,7 +65,7 @@ struct RunTableMachine: Sendable {
     private var queuedByAccount: [String: Int] = [:]
     private var runningByAccount: [String: Int] = [:]
     private var idsByKey: [String: String] = [:]
-    /// A cancelled run is no longer its stream's.
+    /// The id of each stream's standing run. Cancelled runs are left out.
     private var standingIDs: [NodeStreams.Name: String] = [:]
     /// No run that retention may drop ended before this; nil if there is none.
     private var oldestEnd: String?
@@ -84,7 +84,7 @@ struct RunTableMachine: Sendable {
     /// Until when each standing run that has failed waits, before it resumes.
     private var standingRests: [String: WallClockInstant] = [:]
     private var streamSlots: StreamSlotMachine = StreamSlotMachine()
-    /// Runs that must not start, because another caller has their store open.
+    /// Runs that must not start, because their first record is being written or their store is in use.
     private var held: Set<String> = []
     var limits: RunTableLimits
 
@@ -130,7 +130,7 @@ struct RunTableMachine: Sendable {
 
     func standingRun(_ name: NodeStreams.Name) -> RunRecord? { standingIDs[name].flatMap { runs[$0] } }
 
-    /// By the modules of a run, joined with +. Of several accounts' breakers, the last to open.
+    /// The circuit breakers by their run's modules, joined with +. Of several accounts', the last to open.
     var breakers: [String: RunBreakerMachine] {
         Dictionary(groupBreakers.map { ($0.key.modules, $0.value) }) {
             ($0.openUntil ?? .min) < ($1.openUntil ?? .min) ? $1 : $0
@@ -142,7 +142,7 @@ struct RunTableMachine: Sendable {
 
     /// The first pause that affects a run, if any.
     func pause(of record: RunRecord) -> PauseScope? {
-        // It fetches nothing, and must write its results.
+        // A stream that is being cancelled ignores pauses: it fetches nothing, and must write its results.
         if record.isCancelling == true { return nil }
         if paused.contains(.node) { return .node }
         return record.modules.map(PauseScope.module).first { paused.contains($0) }
@@ -218,7 +218,7 @@ struct RunTableMachine: Sendable {
         return next
     }
 
-    /// The queued standing runs that lack at most a slot.
+    /// The queued standing runs that could start now, given a free slot.
     func readyStreams(at now: WallClockInstant, _ isHeldBack: (RunRecord) -> Bool) -> [String] {
         guard !standingIDs.isEmpty else { return [] }
         let (counts, locked) = (runningByLimit, heldLocks)
@@ -417,7 +417,8 @@ struct RunTableMachine: Sendable {
         return told
     }
 
-    /// Returns the standing runs that are to stop now. Each resumes at once.
+    /// Ends the backoff of failed standing runs. Returns the running ones, which the caller must stop and
+    /// which are then queued again.
     mutating func restartStandingRuns() -> [String] {
         standingRests = [:]
         let told = standingIDs.values.filter(running.contains)
@@ -476,7 +477,7 @@ struct RunTableMachine: Sendable {
         put(record)
     }
 
-    /// Undoes the admission of a run whose record could not be stored, and restores the run shed for it.
+    /// Removes a run from the table. If its admission shed the run `other`, that run is restored.
     mutating func forget(_ id: String, dropped other: String?) {
         held.remove(id)
         replace(id, with: nil)
@@ -485,7 +486,7 @@ struct RunTableMachine: Sendable {
         shedCount -= 1
     }
 
-    /// Adds or replaces a run on the cluster's authority. It must not be running.
+    /// Adds or replaces a run, bypassing the queue's limits. Outside callers must not replace a running run.
     mutating func put(_ record: RunRecord) { replace(record.id, with: record) }
 
     mutating func note(_ id: String, deadLetters: Int) { runs[id]?.deadLetters = deadLetters }
@@ -498,7 +499,7 @@ struct RunTableMachine: Sendable {
         guard let end = oldestEnd, end < limit else { return [] }
         var old: [String] = []
         oldestEnd = nil
-        // `release` counts a held run again.
+        // A held run is skipped. `release` adds its end to `oldestEnd` again.
         for record in runs.values where !held.contains(record.id) {
             guard let end = Self.droppableEnd(of: record) else { continue }
             if end < limit { old.append(record.id) } else { oldestEnd = min(oldestEnd ?? end, end) }

@@ -124,9 +124,9 @@ final class DirectScrapes: Sendable {
         return (summary, await timer.value)
     }
 
-    /// Why a run gave nothing.
+    /// The error response for a run that produced no result.
     ///
-    /// - Parameter refusal: The status that has made it wait.
+    /// - Parameter refusal: Describes the HTTP status or host delay that made the run wait, if any.
     private static func cause(of summary: RunSummary, timeoutMs: Int, _ refusal: String?) -> APIError {
         if let reserved = summary.warnings.first(where: { $0.code == CrawlWarning.usageReservedCode }) {
             return APIError(403, reserved.code, reserved.example)

@@ -49,7 +49,8 @@ enum DocumentMetadata {
         writer.endObject()
     }
 
-    /// Names with a prefix, such as `og:title`, also appear as they are. No other member has such a name.
+    /// The members for the page's favicon and `meta` elements. Tag names with a colon, such as `og:title`,
+    /// are also added unchanged, since they cannot collide with other members.
     private static func declared(in document: HTMLDocument) -> [(name: String, value: String?)] {
         var values: [String: String] = [:]
         for tag in document.css(tags).prefix(tagsMax) {

@@ -9,12 +9,13 @@ struct DocumentOptions: Sendable {
 
     static let listMax = 100
 
-    /// Some releases of the Python client always send `skipTlsVerification`, so only a TLS error names it.
+    /// Options that are refused. `skipTlsVerification` is missing because some releases of the Python client
+    /// always send it. The hint of a TLS error says that it is unsupported.
     private static let unsupported = [
         "mobile", "location", "useMock", "lockdown", "checkPromptInjection", "redactPII", "threatProtection",
         "profile", "domainTools",
     ]
-    /// They concern the connection, which the node owns.
+    /// Headers that a caller cannot set, because the node manages the connection.
     private static let reservedHeaders: Set = [
         "host", "content-length", "transfer-encoding", "connection", "upgrade", "expect", "te",
         "proxy-authorization",
@@ -73,7 +74,7 @@ struct DocumentOptions: Sendable {
         return formats
     }
 
-    /// A PDF always gives its plain text.
+    /// Refuses every parser option except plain-text extraction from a PDF.
     private static func checkParsers(_ fields: RequestFields) throws(APIError) {
         for element in try fields.elements("parsers", max: listMax) {
             let name = (element["type"] ?? element).text

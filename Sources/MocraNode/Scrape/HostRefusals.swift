@@ -11,7 +11,7 @@ final class HostRefusals: Sendable {
 
     @Sendable func add(_ url: WebURL, status: Int, retryAfterMs: Int?) {
         let wait = retryAfterMs.map { " and asked for a wait of \(($0 + 999) / 1_000) s" } ?? ""
-        // The path may be another account's.
+        // The message omits the path, which may come from another account's request.
         let subject = url.path == "/robots.txt" ? "the robots.txt of \(url.host)" : String(url.host)
         let now = LoopInstant.now()
         entries.withLock { entries in

@@ -5,7 +5,7 @@ import MocraFastPath
 struct JobStatus {
     static let names = ["scraping", "completed", "failed", "cancelled"]
 
-    /// Any crawl looks for a sitemap by default, and meets links to other sites.
+    /// Warnings that are not reported, since most crawls look for a sitemap and meet links to other sites.
     static let expectedWarnings = ["sitemap_missing", "out_of_scope"]
     static let nothingListed = "sitemap is \"only\", and no sitemap lists another page below the URL"
 
@@ -51,7 +51,8 @@ struct JobStatus {
         return warnings.first ?? "no page could be fetched"
     }
 
-    /// The run's figures can lag behind its file.
+    /// Raises a running job's item count to the documents read from its file, which the figures can lag
+    /// behind.
     mutating func note(documents: Int) {
         if isRunning { record.figures.items = max(record.figures.items, documents) }
     }

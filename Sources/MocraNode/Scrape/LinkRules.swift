@@ -50,7 +50,7 @@ struct LinkRules: Sendable {
         return CrawlScope(seeds: [seed], allowing: subdomains.map { [$0] } ?? [])
     }
 
-    /// Whether `scope` alone decides.
+    /// Whether the rules accept every URL in `scope` unchanged, so that links need no further filtering.
     func acceptsWholeScope(from root: WebURL) -> Bool {
         included.isEmpty && excluded.isEmpty && !dropsQueries && !allowsExternal && directory(of: root) == "/"
     }
@@ -101,7 +101,7 @@ struct LinkRules: Sendable {
         return accepted
     }
 
-    /// Nil if the search took too long.
+    /// Whether the include and exclude patterns allow the URL. Nil if the search took too long.
     private func matchesPatterns(_ url: WebURL, _ faults: ExtractionFaults, until deadline: LoopInstant)
         -> Bool?
     {

@@ -11,7 +11,7 @@ struct ScrapeJob: Codable, Sendable, Equatable {
     let limit: Int
     /// The domains of the job's URLs, by which a cluster places the run.
     let domains: [String]
-    /// Nil for false.
+    /// True if the request's `sitemap` is `only`, and otherwise nil.
     let isSitemapOnly: Bool?
 
     init(_ request: ScrapeRequest, json: String) {

@@ -120,7 +120,7 @@ struct ScrapeJobs: Sendable {
     private static func failures(in run: StoredRun) throws -> Failures {
         var (rows, bytes) = ([LogRow](), 0)
         try run.forEachFetch(failedOnly: true) { row in
-            // Step 0 is that of the pages; the others look for sitemaps.
+            // Step 0 fetches the pages. The other steps look for sitemaps.
             guard row.node == 0, row.end != .retried, row.end == .dead || row.status < 400 else {
                 return true
             }

@@ -14,7 +14,7 @@ struct ScrapeModule: Module {
     }
 
     static let name = "scrape-api"
-    /// A map keeps its frontier in memory.
+    /// The most pages that a map fetches, since its frontier is in memory.
     private static let mapPagesMax = 10_000
 
     let request: ScrapeRequest
@@ -24,7 +24,7 @@ struct ScrapeModule: Module {
     /// Set for a job.
     var results: JobResults?
     private var fetchTimeout: Duration?
-    /// Set if a caller waits.
+    /// Set for a scrape or a map, whose timeout error names the status that made it wait.
     private let refusals: HostRefusals?
     private let createdAt = LoopInstant.now()
 
@@ -70,7 +70,7 @@ struct ScrapeModule: Module {
         if request.kind == .map {
             configuration.frontier.maxPages = min(Self.mapPagesMax, configuration.frontier.maxPages ?? .max)
         }
-        // It is for links, and would leave out similar pages that the caller has listed.
+        // The trap guard is meant for links, and would drop similar URLs that the caller has listed.
         if request.kind == .batch { configuration.frontier.trapGuard = false }
         if results == nil {
             configuration.channel.backend = .memory
@@ -81,7 +81,8 @@ struct ScrapeModule: Module {
         }
     }
 
-    /// The count may lack documents that the sink has yet to write. `JobResults` hides any excess.
+    /// Restores a resumed crawl's document count from its item file. The count may lack documents that the
+    /// sink has yet to write, so the crawl can exceed its limit. Status responses leave out the excess.
     func preProcess(_ context: ModuleContext) async throws {
         guard request.kind == .crawl, let results else { return }
         tally.documents.store(try await results.count(), ordering: .relaxed)
@@ -117,7 +118,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
         } else if response.parent == nil {
             emit(response, to: &output)
         } else if !response.redirectChain.isEmpty, !request.links.accepts(redirect: response.url) {
-            // A script has led there.
+            // A script has redirected to a URL that the path patterns exclude.
             output.skip(for: .filter)
             return output
         } else if response.robots.forbidsIndexing(at: response.fetchedAt) {
@@ -144,7 +145,7 @@ private struct ScrapeStep: Node, SitemapReadingNode {
         return output
     }
 
-    /// Takes the pages of a sitemap.
+    /// Follows the accepted pages of a sitemap, or adds them to the map.
     func listed(_ pages: [Request], root: WebURL) -> NodeOutput {
         var output = NodeOutput()
         let accepted = request.links.select(pages, root: root, &output)

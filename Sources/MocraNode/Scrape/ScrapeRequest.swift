@@ -66,7 +66,8 @@ struct ScrapeRequest: Sendable {
 
     var seeds: [Seed] { zip(urls, sources).map { Seed($0, writtenAs: $1) } }
 
-    /// Keeps the caller's headers on its sites. A bare domain that falls back to HTTP gets none.
+    /// Sends the caller's headers only to the sites of its URLs, and never when a bare domain falls back to
+    /// HTTP.
     var headerFilter: CallerHeaders? {
         guard !document.headers.isEmpty else { return nil }
         let sites = Set(urls.map(LinkRules.site))

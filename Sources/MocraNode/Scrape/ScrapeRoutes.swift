@@ -18,7 +18,7 @@ struct ScrapeRoutes: RouteGroup {
         (422, "An option is invalid, or the page is unreachable, too large or unreadable."),
     ]
 
-    /// Clients stop when their credits are low, so they get the largest number that any of them can read.
+    /// A fixed credit balance. Clients stop when it is low, so it is the largest number that all can read.
     private static var credits: APIResponse {
         .scrapeAPI { writer in
             writer.key("data")
@@ -28,7 +28,7 @@ struct ScrapeRoutes: RouteGroup {
         }
     }
 
-    /// A request that fetches acts as an account.
+    /// The routes. Each POST route also takes an account, and may redirect to another region.
     var routes: [APIRoute] {
         table.map { route in
             guard route.method == .post else { return route }

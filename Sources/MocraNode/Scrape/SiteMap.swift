@@ -7,7 +7,7 @@ import Synchronization
 final class SiteMap: Sendable {
     private struct State {
         var urls: [String] = []
-        /// A page that was not fetched has an empty title.
+        /// Has an entry for each of `urls`. A page that was not fetched has an empty title.
         var titles: [String: String] = [:]
         var bytes = 0
         var hasSeed = false

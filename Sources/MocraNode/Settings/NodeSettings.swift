@@ -53,7 +53,7 @@ final class NodeSettings: Sendable {
         /// The first disabled entry, which keeps the run from starting.
         var disabledBy: String?
 
-        /// The versions of the strongest profile and module entry. 0 without one.
+        /// The versions of the profile and the module entry with the highest precedence. 0 without one.
         var versions: (profile: UInt32, configuration: UInt32) {
             func version(of kind: Kind) -> UInt32 {
                 let entry = entries.last { $0.hasPrefix(kind.rawValue + "/") }

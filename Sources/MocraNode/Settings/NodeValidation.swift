@@ -139,7 +139,7 @@ package enum NodeValidation {
         }
     }
 
-    /// Returns warnings.
+    /// Checks that the identity file is usable and outside the data directory. Returns warnings.
     static func checkIdentity(_ configuration: EngineConfiguration) throws(NodeError) -> [String] {
         guard let file = configuration.identity.file.map(IdentityFile.init) else { return [] }
         do throws(IdentityError) {
@@ -184,7 +184,7 @@ package enum NodeValidation {
         }
     }
 
-    /// Makes the task broker's client, which reads its secrets and properties.
+    /// Creates and closes the task broker's client, to check its secrets and properties.
     private static func checkBroker(_ channel: ChannelConfiguration) async throws(NodeError) {
         var kafka = channel.kafka
         // librdkafka would connect at once.
@@ -208,7 +208,7 @@ package enum NodeValidation {
             ? directoryFault(parent) : unsafe String(cString: strerror(code))
     }
 
-    /// `127.0.0.1:9100`, or `[::1]:9100`.
+    /// Parses a host and port, such as `127.0.0.1:9100` or `[::1]:9100`.
     static func address(_ text: String) throws(NodeError) -> (String, Int) {
         guard let colon = text.lastIndex(of: ":"), let port = Int(text[text.index(after: colon)...]),
             0...65_535 ~= port, colon > text.startIndex

@@ -5,7 +5,7 @@ import Synchronization
 
 /// Finds out whether this node has lost the journals' broker, also while it commits nothing.
 ///
-/// It asks about each shard in turn. A broker that has lost one server still responds about most of them.
+/// It probes the shards in turn, because a broker that has lost one server still serves most of them.
 /// A shard whose commits have failed is tested with a write, until one succeeds.
 final class BrokerProbe: Sendable {
     private struct State {
@@ -19,7 +19,7 @@ final class BrokerProbe: Sendable {
         var isWriting: Bool = false
     }
 
-    /// A request that gets no response takes 5 s.
+    /// Limits concurrent probes, since one that gets no response blocks for 5 s.
     private static let inFlightMax: Int = 4
 
     private let broker: JournalBroker
@@ -31,7 +31,8 @@ final class BrokerProbe: Sendable {
         (self.broker, self.shards, self.leaseMs) = (broker, shards, leaseMs)
     }
 
-    /// One shard gets more time than the whole broker, since it may only be electing a leader.
+    /// Whether the broker has been silent, or a shard has refused writes, for too long. A shard gets more
+    /// time, since it may only be electing a leader.
     var isCutOff: Bool {
         let now = LoopInstant.now()
         return state.withLock { state in

@@ -12,7 +12,8 @@ struct JournalRepair: Sendable {
     let index: Int
     let context: ShardContext
 
-    /// Nil also if the cache cannot be read, which the next replay reports.
+    /// This node's copy of the shard. Nil if there is none, or if the cache cannot be read, which the next
+    /// replay reports.
     var copy: ShardCopy? { try? context.table?.copy(of: index, in: context.cache) }
 
     /// Takes the shard from an owner that has not opened it. This node's copy must be intact.
@@ -54,7 +55,7 @@ struct JournalRepair: Sendable {
         return true
     }
 
-    /// For a copy that had commits which the shard's later owners never saw.
+    /// Logs and records that this node's copy had commits which the shard's later owners never saw.
     func reportLoss() async {
         context.log.error(
             """

@@ -3,8 +3,8 @@ import MocraEngine
 import MocraFastPath
 import MocraRaft
 
-/// Divides rate limits among the nodes that have work for them. A node says in the control state which runs
-/// those are, and uses no share until it has done so.
+/// Divides rate limits among the nodes that have work for them. Each node announces its busy runs in the
+/// control state, and gets no share until it has done so.
 actor LimitShares {
     /// How long a node keeps its share after its work has run out, since more links may arrive.
     private static let lingerMs: Int = 2_000

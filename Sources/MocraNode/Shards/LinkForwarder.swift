@@ -67,7 +67,7 @@ final class LinkForwarder: Sendable {
         return byOwner
     }
 
-    /// Returns whether more should follow at once.
+    /// Sends one request with batches from `routes`. Returns whether another should follow at once.
     private func send(to member: MemberID, _ routes: [Route]) async -> Bool {
         var taken: [(outbox: ShardOutbox, batch: LinkBatch)] = []
         var bytes = 0

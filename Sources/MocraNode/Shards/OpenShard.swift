@@ -14,7 +14,7 @@ actor OpenShard {
         var isClosed: Bool = false
         /// Operators' changes in progress, which keep the engine open.
         var holds: Int = 0
-        /// Both are of the latest engine.
+        /// The activity and the totals of the latest engine.
         var activity: RunPart.Activity?
         var totals: PartTotals?
         /// Counts its dead letters if no engine has. Nil once they have changed.
@@ -49,7 +49,7 @@ actor OpenShard {
     nonisolated let hosts: SharedHosts
     private let context: ShardContext
     private let writers: OutputWriters
-    /// The time after which runs without an engine have sent no request.
+    /// Since this time, the runs that have no engine here have sent no request.
     private var idleSince: LoopInstant
     /// Each run's handed-over robots.txt state, held until its engine starts.
     private var robots: [String: RobotsHandover]
@@ -268,8 +268,8 @@ actor OpenShard {
         return .unavailable(changing)
     }
 
-    /// Lets the engines of streams finish their fetches. Returns their tasks. None starts again until
-    /// `resumeStreams`.
+    /// Stops the engines of streams after their fetches in flight, and returns the Swift tasks that run them.
+    /// None starts again until `resumeStreams`.
     func suspendStreams() -> [Task<Void, Never>] {
         var tasks: [Task<Void, Never>] = []
         for (id, part) in parts {
@@ -281,12 +281,13 @@ actor OpenShard {
         return tasks
     }
 
-    /// Also closes their circuit breakers.
+    /// Lets engines start again at once, including those whose circuit breaker is open.
     func resumeStreams() {
         for id in parts.keys { parts[id]?.retryAt = .now() }
     }
 
-    /// By the position of their poll. Runs that have no rows here are left out, except in their home shard.
+    /// Returns each run's report, keyed by the position of its poll. Runs that have no rows here are left
+    /// out, except in their home shard or during a sweep.
     func report(on polls: [ShardPoll]) async -> [Int: ShardReport.Part] {
         var found: [Int: ShardReport.Part] = [:]
         for (position, poll) in polls.enumerated() {
@@ -350,7 +351,8 @@ actor OpenShard {
         parts[id]?.engine?.setPageCeiling(budget.ceilings[index])
     }
 
-    /// Only an engine that runs, or that was closed on request, vouches for being idle.
+    /// The part's state for termination detection. It can be idle only if its engine is running, or was
+    /// closed at the coordinator's request.
     private func observe(_ part: Part) -> PartObservation {
         let session = part.session?.value
         let activity = session == nil ? part.activity : session?.part.activity
@@ -399,7 +401,8 @@ actor OpenShard {
         throw NodeError.state("run \(id) is waiting in shard \(index): try again once it runs")
     }
 
-    /// The caller holds the part, so a coordinator that polls it from now on finds it busy.
+    /// Whether the run has ended or may be ending, and so must be reopened. The caller holds the part, so a
+    /// coordinator that polls it from now on finds it busy.
     private func mayBeEnding(_ run: ControlRun) async throws -> Bool {
         guard run.phase == .active else { return !run.isUnfinished || parts[run.id]?.shouldClose == true }
         let deadline = LoopInstant.now().advanced(byMs: Self.pollMs)

@@ -41,7 +41,7 @@ final class PartSession: Sendable {
     /// Nil while the engine starts or stops.
     var engine: Engine? { part.activity == nil ? nil : state.withLock { $0.stop == nil ? $0.engine : nil } }
 
-    /// As of the node's last sample.
+    /// The part's totals at the node's last metrics sample. Nil before the first.
     var totals: PartTotals? {
         guard let run = context.manager.pulse.sample(key), run.progress.elapsedMs > 0 else { return nil }
         return totals(run.progress, deadLetters: run.deadLetters)

@@ -37,7 +37,7 @@ final class ShardContext: Sendable {
     private let plans: Mutex<[String: SharedRunPlan]> = Mutex([:])
     private let hasWarned: Atomic<Bool> = Atomic(false)
 
-    /// Nil without `raft.shards`.
+    /// Returns nil if `raft.shards` is 0 or no broker is configured for the journals.
     init?(
         name: String, _ client: ControlClient, _ manager: RunManager, _ lease: NodeLease,
         onFailure: @escaping @Sendable (NodeError) -> Void
@@ -114,7 +114,7 @@ final class ShardContext: Sendable {
         try await client.send(.journal(.advance(progress)))
     }
 
-    /// Work cannot be added to a paused run, because it has no engines.
+    /// Throws if the run is paused, because it then has no engines through which work could be added.
     func checkNotPaused(_ id: String) async throws {
         func pause() -> String? {
             client.replica.read { state in
@@ -144,7 +144,7 @@ final class ShardContext: Sendable {
 
     func takeChangedHosts() -> Set<String> { changedHosts.withLock { exchange(&$0, with: []) } }
 
-    /// Nil if the run has no plan yet and `record` returns nil.
+    /// Returns the run's plan, creating it from `record` at first use. Nil if `record` then returns nil.
     func plan(of run: String, _ record: () -> RunRecord?) -> SharedRunPlan? {
         plans.withLock { all in
             if all[run] == nil { all[run] = record().map(SharedRunPlan.init) }
@@ -152,7 +152,7 @@ final class ShardContext: Sendable {
         }
     }
 
-    /// The modules of these runs are prepared again if the runs resume.
+    /// Drops the plans of runs that are over. If such a run resumes, its modules are prepared again.
     func forgetPlans(where isOver: (String) -> Bool) {
         plans.withLock { $0 = $0.filter { !isOver($0.key) } }
     }

@@ -60,7 +60,8 @@ extension ShardHost {
         }
     }
 
-    /// Adds those of the URLs that belong to this node's shards. Nil as for `Engine.add`.
+    /// Adds those of the URLs that belong to this node's shards. Nil if the run is not active, or if
+    /// `Engine.add` returns nil.
     nonisolated func add(_ request: AddedRequest, to id: String) async throws -> AddedURLs? {
         guard context.client.replica.read({ $0.runs[id]?.phase }) == .active else { return nil }
         var total = AddedURLs()

@@ -146,7 +146,8 @@ actor ShardHost {
         return Set(shards.indices.filter { shards[$0].owner == member })
     }
 
-    /// Creates the cluster's shards if it has none, and ends the node if their number is another.
+    /// Whether the cluster's shard table is ready. Creates it if there is none, and ends the node if its size
+    /// differs from `raft.shards`.
     private func hasTable() async -> Bool {
         guard let count = context.client.replica.read({ $0.shards?.shards.count }) else {
             let key = (0..<32).map { _ in UInt8.random(in: 0...255) }
@@ -307,7 +308,8 @@ actor ShardHost {
         }
     }
 
-    /// Concurrently, so that the batches of one shard share a commit.
+    /// Commits batches concurrently, so that those of one shard share a commit. Returns 1 for each batch that
+    /// is committed, and 0 for the others.
     private nonisolated func receive(_ batches: [LinkBatch]) async -> [UInt8] {
         await withTaskGroup(of: Int?.self) { group in
             for (index, batch) in batches.enumerated() {

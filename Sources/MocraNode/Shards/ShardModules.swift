@@ -3,8 +3,8 @@ import MocraEngine
 
 /// Whether a node's modules can crawl a shard of a run.
 extension NodeSetup {
-    /// Why this node cannot crawl a shard of a run. Another version of a module counts once no node that
-    /// takes shards has the run's own.
+    /// Why this node cannot crawl a shard of a run, or nil if it can. Another version of a module is accepted
+    /// only if no node that takes shards has the run's original version.
     func missingModule(for run: ControlRun, in state: ControlMachine) -> String? {
         let candidates = ShardCandidates(state)
         for (name, wanted) in run.versions.sorted(by: { $0.key < $1.key }) {
@@ -29,7 +29,8 @@ extension NodeSetup {
         return Dictionary(uniqueKeysWithValues: changed.map { ($0.name, $0.version) })
     }
 
-    /// Each node derives a module's scope from its own seed URLs, so one with other seeds would drop links.
+    /// Describes another node with a different definition of the same module version, if any. Each node
+    /// derives a module's scope from its own seed URLs, so one with other seeds would drop links.
     private func conflict(in name: String, among candidates: ShardCandidates) -> String? {
         guard let own = modules.first(where: { $0.name == name }) else { return nil }
         let others = candidates.nodes.values.filter { node in
@@ -62,7 +63,7 @@ extension EngineFactory {
 }
 
 extension RunRecord {
-    /// As an engine reports it, to which a failed run is a cancelled one.
+    /// The run's state as an engine's outcome. A failed run counts as cancelled.
     fileprivate var outcome: RunOutcome {
         switch state {
         case .completed: .completed

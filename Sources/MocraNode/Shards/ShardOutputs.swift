@@ -40,7 +40,9 @@ actor ShardOutputs {
         return handle
     }
 
-    /// - Parameter hasFailed: A sink stays failed, so the next user needs new ones.
+    /// Gives up a handle. The sinks close when their last user has released them.
+    ///
+    /// - Parameter hasFailed: Closes them at once, because a failed sink stays failed.
     func release(_ handle: Handle, of id: String, hasFailed: Bool) async -> Closing {
         guard let entry = open[id], entry.handle == handle else { return Closing() }
         open[id] = entry.users > 1 && !hasFailed ? (handle, entry.users - 1) : nil
@@ -48,7 +50,7 @@ actor ShardOutputs {
         let task = Task {
             guard case .success(let sinks) = await handle.result else { return Closing() }
             let error = await sinks.close()
-            // The next start then only closes the sinks once more.
+            // If this fails, the next process only closes the sinks once more.
             try? markUsed(id, isClosed: error == nil)
             return Closing(error: error, warnings: sinks.warnings)
         }
@@ -79,7 +81,7 @@ actor ShardOutputs {
         var closed: Set<String> = []
         var problems: [String: String] = [:]
         while true {
-            // The engines of any other run open its sinks again.
+            // Only cancelled runs need this. The engines of other runs reopen the sinks themselves.
             for id in exchange(&failedToClose, with: []) where isCancelled(id) {
                 pending.insert(id)
                 closed.remove(id)
@@ -92,7 +94,7 @@ actor ShardOutputs {
                     if !FileManager.default.fileExists(atPath: markerPath(of: id)) { pending.remove(id) }
                     continue
                 }
-                // Until its record says so, opening the sinks would discard the waiting items.
+                // Until the record shows the cancellation, opening the sinks would discard the waiting items.
                 if run.cancellation != nil, run.phase != .ended { continue }
                 // The coordinator may have listed the parts before this node had uploaded its own.
                 let hasCompleted = record.state == .completed

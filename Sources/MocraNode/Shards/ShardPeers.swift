@@ -32,7 +32,7 @@ struct ShardPeers: Sendable {
 
     private static let linksTimeoutMs: Int = 5_000
     private static let pollTimeoutMs: Int = 2_000
-    /// A node that forwards an API request waits 5 s.
+    /// Below the 5 s for which a node waits after forwarding an API request.
     private static let referrersTimeoutMs: Int = 3_000
 
     let client: ControlClient
@@ -102,7 +102,8 @@ struct ShardPeers: Sendable {
         return found
     }
 
-    /// Completes the histories of each run concurrently, so that a slow shard holds up only its own.
+    /// Extends the referrer chain of each history. The chains are followed concurrently, so that a slow shard
+    /// delays only those that pass through it.
     func followReferrers(_ runs: [String: [URLHistory]]) async -> [String: [URLHistory]] {
         await withTaskGroup(of: (run: String, index: Int, chain: ReferrerChain).self) { group in
             for (run, histories) in runs {

@@ -15,7 +15,7 @@ final class ShardPoller: Sendable {
     private static let periodsMs: ClosedRange<Int> = 16...1_024
     /// Rounds slow down by this much for each waiting run, which bounds their cost.
     private static let msPerRun: Int = 8
-    /// A node must respond to a request within its timeout.
+    /// The most polls in one request, so that a node can respond within the timeout.
     private static let batchMax: Int = 256
 
     private let peers: ShardPeers

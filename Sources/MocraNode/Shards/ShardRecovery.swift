@@ -20,7 +20,7 @@ struct ShardRecovery: Encodable, Sendable {
     /// Whether the recovery has begun.
     let recovered: Bool
 
-    /// Without `isForced` it only finds out what a recovery would do.
+    /// Starts the recovery if `isForced`. Otherwise it only finds out what a recovery would do.
     init(shard: Int, isForced: Bool, _ client: ControlClient) async throws(ClusterError) {
         try await client.raft.readBarrier()
         let (table, nodes, open) = client.replica.read { ($0.shards, $0.nodes, $0.runs.open) }

@@ -33,7 +33,7 @@ struct ShardReport: Codable, Sendable {
         var totals: PartTotals?
         /// The dead letters in its store. Set only without `totals`, as in a shard that moved during a pause.
         var storedLetters: Int?
-        /// Nil unless its engine runs, or it has no rows.
+        /// Set while its engine runs, and zero if it has no rows. Otherwise nil.
         var spending: RunPart.Spending?
         var end: PartEnd?
         var problem: String?
@@ -83,7 +83,8 @@ struct PartTotals: Codable, Sendable, Equatable {
     var figures: RunFigures = RunFigures()
     var deadLetters: Int = 0
 
-    /// Adds the figures. A coordinator sums dead letters apart, since a shard without totals has them too.
+    /// Adds the figures but not `deadLetters`. The coordinator sums those separately, because a shard without
+    /// totals can have dead letters too.
     mutating func add(_ other: PartTotals) {
         for counter in Self.counters { figures[keyPath: counter] += other.figures[keyPath: counter] }
         figures.ledger.inTransit = (figures.ledger.inTransit ?? 0) + (other.figures.ledger.inTransit ?? 0)

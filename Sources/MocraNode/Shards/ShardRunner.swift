@@ -13,7 +13,8 @@ actor ShardRunner {
     private static let drainMs: Int = 800
     /// How long the `HandoverWindow` outlasts the release, while the successor resumes.
     private static let windowMs: Int = 1_500
-    /// How long the window is extended. An owner that is lost or still replaying releases much later.
+    /// For how long after a successor is ready the window is still renewed. This is bounded because an owner
+    /// that is lost or still replaying releases much later.
     private static let windowExtensionMs: Int = 3_000
     /// A successor is ready once a replay of the newest records is this short, or after `passesMax` replays.
     private static let shortPassMs: Int = 1_000
@@ -108,17 +109,17 @@ actor ShardRunner {
         return report
     }
 
-    /// Never waits for the broker or for other nodes.
+    /// Starts the step that the control state asks for. It never waits for the broker or for other nodes.
     ///
     /// - Parameter isHeir: The owner seems lost, and this node would get the shard.
     func tick(as member: MemberID, activeRuns: [String], isHeir: Bool) async {
-        // In this order: the replica then has everything up to the renewal behind the deadline.
+        // Read before the table, so that the table is at least as new as the renewal that set this deadline.
         let deadline = context.lease.validUntil
         guard !isStopped, let table = context.table else { return }
         let state = table.shards[index]
         let isOwner = state.owner == member
         let isFollower = state.successor == member || isHeir
-        // A successor needs the whole journal.
+        // A successor needs the whole journal, so check it for truncation now.
         if state.successor != nil, followedSince == nil { upkeepAt = .now() }
         (wasFollower, followedSince) = (isFollower, state.successor == nil ? nil : followedSince ?? .now())
         readySince = state.isSuccessorReady ? readySince ?? .now() : nil
@@ -134,7 +135,7 @@ actor ShardRunner {
             robots = [:]
         }
         if exchange(&wasOwner, with: isOwner) != isOwner {
-            // Hosts count as rested for at most as long as this machine's clock has run.
+            // Backdate by the idle time that the last owner reported, but not past the clock's zero.
             let (now, restedNs) = (LoopInstant.now(), UInt64(clamping: state.restedMs) * 1_000_000)
             (retryAt, ownedAt) = (now, now)
             idleSince = LoopInstant(nanoseconds: now.nanoseconds - min(now.nanoseconds, restedNs))
@@ -191,7 +192,8 @@ actor ShardRunner {
         }
     }
 
-    /// An append that still arrives is either read by the successor, or fenced by its marker.
+    /// Releases the shard without waiting for the broker. An append that still arrives is either read by the
+    /// successor, or fenced by its marker.
     private func abandon(as member: MemberID, epoch: FencingToken?) {
         guard abandoning == nil else { return }
         isAbandoned = true
@@ -232,7 +234,7 @@ actor ShardRunner {
 
     private func failed(_ error: any Error) {
         if case .store(let cause)? = error as? JournalError { context.fail(.store(cause)) }
-        // This cluster came second. Its nodes would hold partitions of the first one's task topic.
+        // Another cluster with this name was there first. This node would take partitions of its task topic.
         if error as? JournalError == .foreign, context.table?.shards[index].sequence == 0 {
             context.fail(.configuration("shard \(index): \(error)"))
         }
@@ -271,7 +273,8 @@ actor ShardRunner {
         if isStopped { journal.cancel() }
     }
 
-    /// While the new owner has not opened the shard, this node's copy may have what the journal has lost.
+    /// Replays the journal of a shard that its new owner has not opened. If the journal has lost records,
+    /// this node claims the shard in order to repair it from its copy.
     private func checkJournal(as member: MemberID, _ table: ShardTable, activeRuns: [String]) async throws {
         isChecking = true
         defer { isChecking = false }
@@ -284,7 +287,8 @@ actor ShardRunner {
         }
     }
 
-    /// A journal that is missing altogether is not repaired, since the node may be using another broker.
+    /// Replays the journal, or rewrites a damaged one from this node's copy. A journal that is missing
+    /// altogether is not repaired, since the node may be using another broker.
     private func catchUpOrRepair(as member: MemberID, _ table: ShardTable) async throws -> ShardJournal? {
         if table.shards[index].isRecoveryForced != true {
             do throws(JournalError) {

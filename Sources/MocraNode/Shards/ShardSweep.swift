@@ -10,7 +10,7 @@ struct ShardSweep {
 
     init(tracksChanges: Bool) { stages = tracksChanges ? [.recheck, .inspect] : [] }
 
-    /// The run is idle. Returns whether a stage begins, instead of its end.
+    /// Starts the next stage when the run is idle. Returns false if none is left, so that the run can end.
     mutating func begin() -> Bool {
         order = stages.popFirst().map { SweepOrder($0) }
         return order != nil

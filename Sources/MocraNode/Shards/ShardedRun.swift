@@ -92,7 +92,8 @@ struct ShardedRun {
         log.info("run \(id) \(end.state)\(reason): \(pages), \(items)")
     }
 
-    /// A node that is back with its disk has lost nothing, and finishes its output by itself.
+    /// Adds a warning for each lost node whose disk has output of the run. A node that is back with its disk
+    /// has lost nothing, and finishes its output by itself.
     private mutating func warnAboutMissingOutput() async {
         let disks = await ShardPeers(client: context.client)
             .missingDisks(among: Set(interruptedWriters.map(\.disk)))
@@ -138,7 +139,8 @@ struct ShardedRun {
         return true
     }
 
-    /// Idle shards have queued URLs only for a module that reached its error limit.
+    /// How the run ends once all shards are idle. URLs are then still queued only if a module has reached its
+    /// error limit.
     private var completion: PartEnd {
         if context.client.replica.read({ [id = record.id] in $0.runs[id]?.isCancelling }) == true {
             return PartEnd(state: .cancelled)
@@ -149,7 +151,7 @@ struct ShardedRun {
         return PartEnd(state: record.figures.suspended > 0 ? .suspended : .completed)
     }
 
-    /// One round.
+    /// Polls the shards once, in about `waitMs`, and updates the record. Returns whether the run is over.
     private mutating func isOver(afterMs waitMs: Int) async -> Bool {
         let id = record.id
         if let cancellation = context.client.replica.read({ $0.runs[id]?.cancellation }), cancelledAt == nil {

@@ -42,8 +42,10 @@ final class ShardedRunCounts: Sendable {
 
     func runFailed() { failures.add(1, ordering: .relaxed) }
 
-    /// A run counts on its coordinator, or on the leader if that node is down. It counts as running on each
-    /// node that has work for it. An idle coordinator would look stalled, so it adds only blocked runs.
+    /// The counts for this node. A run counts on its coordinator, or on the leader if that node is down.
+    ///
+    /// The running count is that of the runs with work on this node. A coordinator without work adds only its
+    /// blocked runs, because it would otherwise look stalled.
     func read() -> Reading {
         let status = client.raft.status
         let own = client.replica.read { state in

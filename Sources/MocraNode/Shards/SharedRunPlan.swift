@@ -14,8 +14,8 @@ final class SharedRunPlan: Sendable {
 
     init(_ record: RunRecord) { self.record = record }
 
-    /// The handle for one shard, whose options must have no task. The plan is made again after a reload, or a
-    /// change of the run's settings.
+    /// Returns an engine for one shard, copied from a template that already has the run's task, so its
+    /// options must have none. The template is rebuilt after a reload or a change of the run's settings.
     func attach(sinks: [any Sink], _ factory: EngineFactory) throws -> Engine {
         let revision = factory.revision(for: record)
         let engine = try template.withLock { template in

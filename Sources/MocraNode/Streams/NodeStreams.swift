@@ -17,7 +17,7 @@ struct NodeStreams: Sendable {
         }
     }
 
-    /// What a stream has made of a batch.
+    /// The result of adding a batch to a stream.
     struct Receipt: Sendable {
         let run: String
         /// Nil for a task that its shard has not taken.
@@ -54,7 +54,7 @@ struct NodeStreams: Sendable {
 
     private var sharded: ShardedStreams? { shards.map { ShardedStreams(context: $0.context, gate: gate) } }
 
-    /// Whether every node that shares the topic can read a batch of tasks. Standalone nodes cannot know.
+    /// Whether every node that shares the topic can read a batch of tasks. A standalone node assumes so.
     var readsBatches: Bool { sharded?.schedulesTasks ?? true }
 
     /// Errors: `noModule`, and `state` for a module that takes no stream.

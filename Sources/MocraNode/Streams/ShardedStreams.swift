@@ -9,7 +9,7 @@ import Synchronization
 /// its state and result. Only the start of that run goes through Raft.
 struct ShardedStreams: Sendable {
     private static let waitMs: Int = 10_000
-    /// A call between nodes carries 16 MiB.
+    /// The task bytes per round, well below the 16 MiB limit of a call between nodes.
     private static let requestBytesMax: Int = 4 << 20
 
     let context: ShardContext
@@ -137,14 +137,15 @@ struct ShardedStreams: Sendable {
         }
     }
 
-    /// Reopening a run that another node has just reopened would restart its engines.
+    /// Reopens the run if it is still over after a read barrier. Reopening a run that another node has just
+    /// reopened would restart its engines.
     private func reopen(_ id: String) async throws {
         try await context.client.raft.readBarrier()
         guard replica.read({ $0.runs[id]?.isUnfinished }) == false else { return }
         try await context.client.send(.reopen(run: id))
     }
 
-    /// The control state forgets a cancellation once the run's record has it.
+    /// Also checks the run's record, because the control state forgets a cancellation once the record has it.
     private static func isCancelled(_ run: ControlRun) -> Bool {
         run.cancellation != nil
             || !run.isUnfinished && (run.isCancelling == true || RunRecord(run)?.state == .cancelled)

@@ -8,7 +8,7 @@ struct StreamRoutes: RouteGroup {
     private static let identifiers: UUIDv7Generator = UUIDv7Generator()
     private static let batch: APISchema = .object([
         .init("module", .string), .init("account", .text(APIBody.textMax), isRequired: false),
-        // Each element gets a verdict of its own, whatever it is.
+        // The schema accepts any element, because an invalid one gets its own verdict.
         .init("tasks", .array(.anything)),
     ])
     private static let receipt: APISchema = .object([
@@ -63,7 +63,7 @@ struct StreamRoutes: RouteGroup {
         if let reason = await health.refusal(of: [name.module]) {
             throw APIError(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        // The others get their verdicts below.
+        // Only valid tasks are added. Invalid ones get their verdicts below.
         let receipt = try await streams.add(
             read.compactMap { try? $0.get() }, to: name, reportsRefusals: false)
         if let fault = receipt.fault { throw fault }

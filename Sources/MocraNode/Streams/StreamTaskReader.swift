@@ -26,7 +26,7 @@ enum StreamTaskReader {
 
     /// A task from an object that `object` or `check` has accepted.
     ///
-    /// - Parameter id: For a task that has none.
+    /// - Parameter id: Generates an id if the object has none.
     static func task(_ object: JSONNode, id: () -> String) throws(Invalid) -> StreamTask {
         guard let url = try text("url", in: object) else { throw Invalid(reason: "url is required") }
         let meta = object["meta"].flatMap { $0.isNull ? nil : $0 }
@@ -59,7 +59,7 @@ enum StreamTaskReader {
         guard zoneStart >= 19, bytes[19..<zoneStart].allSatisfy({ ASCII.isDigit($0) || $0 == 0x2E }),
             let local = WallClockInstant(
                 archived: String(decoding: bytes[..<zoneStart], as: UTF8.self) + "Z"),
-            // A day that the month lacks has become one of the next month.
+            // Rejects dates such as 30 February, which parsing moves into the next month.
             local.description.utf8.starts(with: bytes[..<10])
         else { return nil }
         let zone = String(decoding: bytes[zoneStart...], as: UTF8.self)
@@ -72,7 +72,7 @@ enum StreamTaskReader {
         return WallClockInstant(milliseconds: local.milliseconds - offsetMs)
     }
 
-    /// A number counts as its digits.
+    /// The object's `id` as text, if it is a string or a number.
     static func id(in object: JSONNode) -> String? {
         object["id"].flatMap { $0.kind == .string || $0.kind == .number ? $0.text : nil }
     }

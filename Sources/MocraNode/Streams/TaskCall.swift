@@ -20,7 +20,7 @@ struct TaskCall: Sendable {
     let reportsRefusals: Bool
     /// By shard.
     var groups: [Int: [StreamTask]]
-    /// Needs `CommandVersion.scheduledTasks`.
+    /// Whether tasks carry their priority, start time and problem. Needs `CommandVersion.scheduledTasks`.
     var hasDetails: Bool
 
     var bytes: [UInt8] {

@@ -9,7 +9,7 @@ actor TaskConsumer {
 
     /// How often backoffs and pauses are checked.
     private static let tickMs = 100
-    /// A persistent overload is logged this often.
+    /// How far ahead a task's `not_before` may be.
     private static let delayMsMax: UInt64 = 86_400_000
     private static let overloadLogMs = 30_000
 
@@ -165,7 +165,7 @@ actor TaskConsumer {
                 fail(ticket, .decode, "not_before is more than 24 hours away; its unit is milliseconds")
                 return .invalid
             }
-            // In steps, since the wall clock may be adjusted.
+            // Waits at most a minute at a time, since the wall clock may be adjusted.
             return .postponed(ms: Int(min(notBefore &- Self.nowMs, 60_000)))
         }
         if let kind = delivery.unretriedError {
@@ -206,7 +206,7 @@ actor TaskConsumer {
         handle(.finished(ticket))
     }
 
-    /// Producers choose module names, which must not make a metric's labels unbounded.
+    /// The task's module, or `unknown`. Producers choose the names, which must not make labels unbounded.
     private func label(of order: RunOrder) -> String {
         let known = runs.manager.setup.modules.map(\.name)
         return order.modules.first.flatMap { known.contains($0) ? $0 : nil } ?? "unknown"

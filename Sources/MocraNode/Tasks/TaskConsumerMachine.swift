@@ -74,7 +74,8 @@ struct TaskConsumerMachine: ~Copyable {
         var phase = Phase.prefetched
         var failures = 0
         var overloads = 0
-        /// False once another member may have the message. Its run continues, but decides nothing.
+        /// False once another member may have the message. Its run continues, but is neither retried nor
+        /// acknowledged.
         var isOwned = true
 
         var holdsSlot: Bool {
@@ -100,7 +101,7 @@ struct TaskConsumerMachine: ~Copyable {
     private var isAccepting = false
     /// The partitions that are being revoked.
     private var leaving: [Int32] = []
-    /// The consumer has to start paused.
+    /// Starts as true, so the driver must pause the consumer before the first event.
     private(set) var isPaused = true
     private(set) var bytes = 0
 
@@ -145,7 +146,7 @@ struct TaskConsumerMachine: ~Copyable {
         var actions: [Action] = []
         switch event {
         case .received(let ticket, let position, let size):
-            // The position of a recreated topic must not be acknowledged for its old message.
+            // A position can repeat if the topic is recreated. The old message must then not acknowledge it.
             actions = disown { $0.position == position }
             deliveries[ticket] = Delivery(position: position, bytes: size)
             bytes += size

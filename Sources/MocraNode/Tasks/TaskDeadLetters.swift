@@ -201,7 +201,8 @@ actor TaskDeadLetters {
         } while index.rewind()
     }
 
-    /// A recreated topic may already have grown past the index.
+    /// Detects a recreated topic that has already grown past the index, by the timestamp of the last message
+    /// read.
     private func dropIndexIfRecreated(_ stored: Range<Int64>) async {
         guard let newest, stored.contains(newest.offset), index.next < stored.upperBound else { return }
         let found = try? await broker.read(topic, partition: 0, from: newest.offset, limit: 1).first
@@ -216,7 +217,8 @@ actor TaskDeadLetters {
         if let failure = failures.values.first { throw failure }
     }
 
-    /// Failure is harmless: the tombstones alone decide which dead letters are open.
+    /// Trims the topic up to its oldest open dead letter. Failure is harmless, because the tombstones alone
+    /// decide which are open.
     private func trim() async {
         do throws(BrokerError) {
             let before = index.trimOffset
@@ -260,7 +262,8 @@ actor TaskDeadLetters {
             return .tombstone(id)
         }
         guard let letter = letter(message) else { return .unknown }
-        // Field by field, since any program can publish to the topic.
+        // Copies and clips only what a summary needs, since any program can publish large records to the
+        // topic.
         let (full, clipped) = (letter.carrier, TaskDelivery.clipped)
         var carrier = Envelope(
             .deadLetter, namespace: "", module: clipped(full.module), node: clipped(full.node), id: full.id,

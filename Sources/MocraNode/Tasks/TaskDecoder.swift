@@ -53,7 +53,7 @@ struct TaskDecoder: Sendable {
         return task
     }
 
-    /// Empty if the message cannot be read that far.
+    /// The account that a message names. Empty if it has none or cannot be parsed.
     static func account(in bytes: [UInt8]) -> String {
         guard bytes.count <= bytesMax,
             let json = EnvelopeCodec(of: bytes.span) == .messagePack ? try? json(from: bytes) : bytes,
@@ -142,7 +142,7 @@ struct TaskDecoder: Sendable {
         try RunOrder(APIBody(json, known: RunOrder.fields))
     }
 
-    /// The same on every node and in every delivery.
+    /// The id of the task's run, which is the same on every node and in every delivery.
     private func runID(of message: BrokerMessage, _ envelope: Envelope?) -> UUIDv7 {
         if let id = message.record.headers[Self.runHeader].flatMap({ UUIDv7($0) }), id.isVersion7 {
             return id

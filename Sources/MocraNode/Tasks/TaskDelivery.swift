@@ -2,7 +2,7 @@ import MocraBrokers
 import MocraEngine
 import MocraFastPath
 
-/// One delivery of a task, with what its dead letter would have to say.
+/// One delivery of a task, with the failure history for its dead letter.
 struct TaskDelivery: Sendable {
     /// In Unicode scalars. These limits keep a dead letter within the broker's record size.
     static let textMax = 512
@@ -24,7 +24,7 @@ struct TaskDelivery: Sendable {
         self.init(message, decoder.decode(message))
     }
 
-    /// A message of the stream topic.
+    /// A message of the stream topic that is about to be dead-lettered.
     init(_ message: BrokerMessage, invalidBecause reason: String) {
         self.init(
             message, DecodedTask(error: reason, claimedAccount: TaskDecoder.account(in: message.record.value))
@@ -34,7 +34,7 @@ struct TaskDelivery: Sendable {
     private init(_ message: BrokerMessage, _ task: DecodedTask) {
         var message = message
         self.task = task
-        // What remains is still over the limit, so a requeued copy is rejected for the same reason.
+        // Truncates to one byte over the limit, so that a requeued copy is rejected for the same reason.
         if message.record.value.count > TaskDecoder.bytesMax {
             message.record.value = Array(message.record.value.prefix(TaskDecoder.bytesMax + 1))
         }
@@ -88,7 +88,7 @@ struct TaskDelivery: Sendable {
         return DeadLetter(carrier: carrier, message: letter)
     }
 
-    /// The version of the strongest `/config/KIND` entry that the run used, from `KIND/NAME@VERSION`.
+    /// The version of the run's highest-precedence `/config/KIND` entry, from `KIND/NAME@VERSION`.
     private func version(of kind: String) -> UInt32? {
         let entry = run?.settings?.last { $0.hasPrefix(kind + "/") }
         return entry?.split(separator: "@").last.flatMap { UInt32($0) }

@@ -133,12 +133,12 @@ final class TaskQueue: Sendable {
         await consuming
     }
 
-    /// Reads the stream topic from when the node has a stream module, which a reload can add.
+    /// Reads the stream topic once the node has a stream module, which a reload can add.
     private func consumeStreams() async {
         var options = Brokers.groupOptions(configuration, name: name)
         options.group += ".stream"
         options.inFlightPerPartitionMax = StreamConsumer.inFlightPerPartitionMax
-        // By `connect`.
+        // If the node has stream modules from the start, `connect` prepares their topic.
         let isPrepared = hasStreams
         while (try? await Task.sleep(for: .milliseconds(Self.streamCheckMs))) != nil {
             guard isConnected, hasStreams else { continue }

@@ -44,7 +44,7 @@ struct TaskQueueFigures: Sendable {
     var bytes = 0
     var isPaused = false
     var pauses = 0
-    // A counter that first appears with a value above zero is no increase to Prometheus.
+    // These start at zero, because Prometheus counts no increase for a counter's first sample.
     var operations = ["publish": 0, "receive": 0, "ack": 0, "nack": 0, "redeliver": 0]
     var deadLettered = [
         ErrorKind.decode.rawValue: 0, ErrorKind.config.rawValue: 0, ErrorKind.internal.rawValue: 0,

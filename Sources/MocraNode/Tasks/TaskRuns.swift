@@ -40,7 +40,8 @@ struct TaskRuns: Sendable {
         var order = order
         var record = try await gate.dispatch(order)
         if dispatcher.isReplicated { return record }
-        // A cancelled run cannot resume. This one never started, so no item has its id yet.
+        // A shed run cannot resume, so the task gets a new run id. That is safe because the shed run never
+        // started, and no item has its id.
         while record.wasShed {
             order.id = UUIDv7(hashing: "after \(record.id)", milliseconds: order.id?.milliseconds ?? 0)
             order.idempotencyKey = nil

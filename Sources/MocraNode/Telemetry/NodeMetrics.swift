@@ -33,7 +33,7 @@ struct NodeMetrics {
     var tasks: TaskQueueFigures?
     var unavailableShards: Int = 0
     var certificates: [CertificateExpiry] = []
-    /// 1 or 0, by sink.
+    /// By sink, 1 if it is up and 0 if not.
     var sinksUp: [String: Int] = [:]
     var moduleQueues: [ModuleQueue] = []
     var backups: NodeBackups?

@@ -107,7 +107,7 @@ final class NodePulse: Sendable {
         var totals: NodeTotals
     }
 
-    /// By run. A sharded run has the sum of its shards on this node.
+    /// The latest snapshot. In it, a sharded run is the sum of its shards on this node.
     var last: Look {
         state.withLock { state in
             let runs = Dictionary(state.runs.map { (Self.run(ofKey: $0.key), $0.value.run) }) {
@@ -165,7 +165,7 @@ final class NodePulse: Sendable {
             guard let watched = state.runs.removeValue(forKey: key) else { return }
             state.troubled.remove(key)
             if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
-            // The engine of a shard never has a successor with its key.
+            // A shard's engine needs no baseline in `before`, because its key is never reused.
             let id = Self.run(ofKey: key)
             guard key == id else {
                 state.parts[id]?.remove(key)
@@ -253,7 +253,7 @@ final class NodePulse: Sendable {
         await sampleLoops()
         let (engines, countsDeadLetters) = state.withLock { state in
             state.looks += 1
-            // With more runs than that, they take turns.
+            // If there are more than `runsPerLook` runs, those sampled longest ago go first.
             let oldest = state.runs.map { ($0.value.lookedAt, $0.key, $0.value.engine) }.sorted {
                 $0.0 < $1.0
             }

@@ -3,7 +3,7 @@ import MocraFastPath
 
 /// A node's counters since its process started. They are sums of the differences between samples of its runs.
 struct NodeTotals: Sendable {
-    /// The loops that have the same number in their sets.
+    /// The histograms of all loops that have the same index in their loop sets.
     struct Loop: Sendable {
         var turnUs = TurnHistogram()
         var turnEvents = TurnHistogram()
@@ -36,7 +36,7 @@ struct NodeTotals: Sendable {
     /// The DNS lookups that failed since the last response, and when the latest failure was seen.
     private(set) var failedLookups: (count: Int, at: LoopInstant)?
 
-    /// Counts what a set of loops did between two looks.
+    /// Adds what a set of loops did between two samples.
     mutating func add(_ all: [LoopStatistics], since earlier: [LoopStatistics]) {
         for (index, now) in all.enumerated() {
             let before = index < earlier.count ? earlier[index] : LoopStatistics()

@@ -29,7 +29,7 @@ struct NodeTraces {
         sending = Task { await exporter.run() }
     }
 
-    /// What the environment says. Nil if it says nothing.
+    /// Whether `OTEL_SDK_DISABLED` or `OTEL_ENABLED` turns tracing off or on. Nil if neither does.
     private static var isEnabled: Bool? {
         let environment = ProcessInfo.processInfo.environment
         // The OpenTelemetry specification makes every other value mean false.

@@ -1,7 +1,7 @@
 import Logging
 import MocraEngine
 
-/// Logs when an outage begins and ends, and keeps checking one that no run waits for any more.
+/// Logs when an outage begins and ends. It also rechecks an outage, since no run may be left to do so.
 struct OutageLog {
     let runtime: CrawlRuntime
     let log: Logger
@@ -19,7 +19,7 @@ struct OutageLog {
             }
             last = outage
             if outage != nil { await runtime.recheckOutages() }
-            // Cancelled, it does not sleep, and the loop ends.
+            // Cancellation ends the sleep and the loop.
             try? await Task.sleep(for: .seconds(1))
         }
     }

@@ -25,7 +25,8 @@ final class RunTracer: Sendable {
         { [sampler] name in sampler.samplesNext() ? sampler.begin(name, in: .topLevel) { _ in } : nil }
     }
 
-    /// A sharded run has no span of its own. Its stages join the caller's trace, or one with the run's id.
+    /// The tracer for a run's stages, whose spans are children of the run's span. A sharded run has no such
+    /// span, so its stages join the caller's trace, or one with the run's id.
     func stages(of record: RunRecord) -> any StageTracer {
         let id = record.id.filter { $0 != "-" }
         let context =

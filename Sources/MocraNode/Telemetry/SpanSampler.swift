@@ -11,7 +11,8 @@ struct SpanSampler: Sendable {
 
     func samplesNext() -> Bool { Double.random(in: 0..<1) < ratio }
 
-    /// The same for each stage of a page, so that a sampled page has all its spans.
+    /// Whether a page is sampled. It depends only on the URL, so that a sampled page has spans for all its
+    /// stages.
     func samples(_ page: CrawlEvent.Page) -> Bool {
         Double(UInt32(truncatingIfNeeded: page.url.hashValue)) < ratio * 0x1p32
     }
@@ -57,7 +58,7 @@ struct RunStages: StageTracer {
 }
 
 extension SpanAttributes {
-    /// The URL has no credentials, and the word REDACTED in place of a query.
+    /// Sets a page's attributes. The URL has no credentials, and the word REDACTED in place of a query.
     mutating func describe(_ page: CrawlEvent.Page) {
         self["url.full"] = "\(page.url.origin)\(page.url.path)\(page.url.query == nil ? "" : "?REDACTED")"
         self["server.address"] = String(page.url.host)

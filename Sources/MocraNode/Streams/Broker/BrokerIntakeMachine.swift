@@ -11,7 +11,8 @@ struct BrokerIntakeMachine: Sendable {
         let wall: WallClockInstant
     }
 
-    /// A batch for the topic. Its tasks are then released, or else `restore`d.
+    /// A batch to publish to the topic. Once it is stored, the caller releases its tasks. If that fails, the
+    /// caller passes them to `restore`.
     struct Deferral: Sendable {
         let tasks: [BrokerTask]
         let record: BrokerRecord
@@ -23,16 +24,17 @@ struct BrokerIntakeMachine: Sendable {
         var last: LoopInstant
         var count: Int = 0
 
-        /// The series ends by itself if this node has no task left to try.
+        /// The series ends 15 s after its last refusal, since this node may have no task left to try.
         func isOver(at now: LoopInstant) -> Bool { last.milliseconds(to: now) > 15_000 }
         var blocksStream: Bool { since.milliseconds(to: last) >= 2_000 }
     }
 
     /// The unfinished tasks at which the node stops reading.
     static let capacity: (tasks: Int, bytes: Int) = (10_000, 32 << 20)
-    /// The same for the deferred batches that it holds, on a broker that cannot take them back.
+    /// The node also stops reading at this size of parked batches. It parks deferred batches in memory if the
+    /// broker cannot postpone them.
     private static let parkedBytesMax: Int = 256 << 20
-    /// The tasks that a host may add to a batch, however many hosts wait.
+    /// The minimum share of a batch that each host may fill, however many hosts wait.
     private static let shareMin: Int = 4
     /// A scheduled task goes to its run this long before its time.
     private static let leadMs: Int64 = 10_000
@@ -69,7 +71,7 @@ struct BrokerIntakeMachine: Sendable {
 
     /// Takes a message. Returns a delay in milliseconds if it is a batch that must go back to the broker.
     ///
-    /// - Parameter wasParked: Whether it comes from `advance`. It is then always unpacked.
+    /// - Parameter wasParked: Whether it comes from `advance`. Its tasks are then always queued.
     mutating func receive(_ content: StreamMessage, wasParked: Bool, at now: Time) -> Int? {
         let tasks = content.tasks.map {
             BrokerTask($0.task, source: $0.source, of: content, number: messages.nextNumber)
@@ -174,7 +176,7 @@ struct BrokerIntakeMachine: Sendable {
 
     // MARK: Tasks
 
-    /// The next batch for a stream's run. Each of its tasks must reach `left`.
+    /// The next batch for a stream's run. The caller must later pass each task to `left` or `refused`.
     mutating func take(for stream: NodeStreams.Name, limit: Int, at now: LoopInstant) -> [BrokerTask] {
         var batch: [BrokerTask] = []
         let kinds = waitingHosts[stream] ?? []
@@ -187,23 +189,25 @@ struct BrokerIntakeMachine: Sendable {
         return batch
     }
 
-    /// Tasks from `take` have ended, or else were withdrawn or not stored.
+    /// Call it when tasks from `take` have ended (`haveEnded`), were withdrawn or could not be stored.
     mutating func left(_ tasks: [BrokerTask], haveEnded: Bool, at now: LoopInstant) {
         for task in tasks { change(task.host) { $0.left(hasEnded: haveEnded, at: now) } }
         count(tasks, by: -1)
     }
 
-    /// Lets tasks wait that are neither waiting nor taken.
+    /// Queues tasks that are currently neither waiting nor taken. Skips those whose message is no longer
+    /// held.
     mutating func restore(_ tasks: [BrokerTask], at now: Time) {
         let held = tasks.filter { messages[$0.message] != nil }
         for task in held { change(queue(of: task, at: now)) { $0.add(task, at: now.loop) } }
         count(held, by: 1)
     }
 
-    /// The stream has stored a task.
+    /// Ends the stream's series of refusals. Call it when the stream has stored a task.
     mutating func accepted(by stream: NodeStreams.Name) { refusals[stream] = nil }
 
-    /// The run has not taken these tasks, perhaps only because of their largest host.
+    /// Queues tasks again that the run has refused. Their most frequent host may be the only cause, so it
+    /// pauses for a second. Repeated refusals block the whole stream.
     mutating func refused(_ tasks: [BrokerTask], by stream: NodeStreams.Name, at now: Time) {
         var series = refusals[stream] ?? Refusals(since: now.loop, last: now.loop)
         (series.last, series.count) = (now.loop, series.count + 1)
@@ -235,7 +239,7 @@ struct BrokerIntakeMachine: Sendable {
     mutating func takeExcess(at now: LoopInstant) -> [Deferral] {
         var deferrals: [Deferral] = []
         for host in hostsWithWaitingTasks {
-            // A blocked stream's tasks stay while they are in no other stream's way.
+            // A blocked stream's tasks are deferred only when the node is short of capacity.
             if host.kind == .blocked, hasRoom { continue }
             let excess = change(host) { [messages] machine in
                 machine.takeExcess(at: now) { task in
@@ -287,7 +291,7 @@ struct BrokerIntakeMachine: Sendable {
         for task in tasks { load.bytes += sign * task.byteCount }
     }
 
-    /// The one place that changes a host, because it keeps the sets of hosts.
+    /// Every change of a host goes through here, which keeps the sets of hosts and the counts up to date.
     @discardableResult
     private mutating func change<Value>(_ host: BrokerTask.Host, _ body: (inout HostIntakeMachine) -> Value)
         -> Value

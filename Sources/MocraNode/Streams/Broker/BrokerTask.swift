@@ -6,7 +6,7 @@ final class BrokerTask: Sendable {
     /// The queue in which it waits.
     struct Host: Hashable, Sendable {
         enum Kind: Hashable, Sendable {
-            /// With the hash of its name.
+            /// The tasks of one host, identified by the hash of its name.
             case site(UInt64)
             /// The tasks whose start time is not near.
             case scheduled
@@ -15,7 +15,7 @@ final class BrokerTask: Sendable {
             /// Tasks that the run will refuse, and that might not fit a batch. They never wait.
             case irregular
 
-            /// Whether its tasks are of any hosts, and move to those before they go to the run.
+            /// Whether the queue mixes hosts. Its tasks move to their host's queue before they go to the run.
             var isMixed: Bool { self == .scheduled || self == .blocked }
         }
 
@@ -59,7 +59,8 @@ final class BrokerTask: Sendable {
 
     var byteCount: Int { task.byteCount + (source?.count ?? 0) }
 
-    /// Parsing the URL would cost more, and two spellings of one host only get a queue each.
+    /// Hashes the URL's authority as written. Parsing would cost more, and two spellings of one host merely
+    /// get a queue each.
     private static func hash(ofHostIn url: String) -> UInt64 {
         var rest = url.utf8[...]
         if let slash = rest.firstIndex(of: 0x2F), rest[slash...].starts(with: "//".utf8) {

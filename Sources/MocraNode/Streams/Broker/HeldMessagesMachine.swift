@@ -28,8 +28,8 @@ struct HeldMessagesMachine: Sendable {
         nextNumber += 1
     }
 
-    /// One of a message's tasks is delivered, dead-lettered or in another message. Returns the position to
-    /// acknowledge if it was the last.
+    /// Call it when one of a message's tasks is delivered, dead-lettered or republished. Returns the position
+    /// to acknowledge if that task was the last.
     mutating func release(_ number: Int) -> BrokerPosition? {
         guard let index = messages.index(forKey: number) else { return nil }
         messages.values[index].taskCount -= 1

@@ -14,7 +14,7 @@ struct HostIntakeMachine: Sendable {
         let taskCount: Int
         /// Set if the node holds it until the host can use it.
         var parked: BrokerMessage?
-        /// For one that went back to the broker: by then it has returned, or has gone to another node.
+        /// For a postponed batch, when to forget it. By then it has returned, or has gone to another node.
         var expiresAt: LoopInstant?
 
         fileprivate var isSmall: Bool { taskCount < 250 && parked?.record.value.count ?? .max < 32 << 10 }
@@ -26,9 +26,11 @@ struct HostIntakeMachine: Sendable {
     private static let fastTaskMs: Int = 10
     private static let windowMin: Int = 32
     private static let windowMs: Double = 10_000
-    /// A fast host leaves room for the others, and for a node that joins.
+    /// The most active tasks of one host, so that a fast host leaves capacity for others, and tasks for a
+    /// node that joins.
     private static let activeMax: Int = 2_500
-    /// Well above the number of small batches that `takeExcess` makes of any backlog.
+    /// The number of small parked batches at which they are joined. It is well above the number that
+    /// `takeExcess` makes of any backlog.
     private static let smallBatchesMax: Int = 24
     /// A host gets this long to show its rate before any of its tasks are deferred.
     private static let patienceMs: Int = 2_000
@@ -59,7 +61,8 @@ struct HostIntakeMachine: Sendable {
         kind == .scheduled ? BrokerTask.Order(priority: 0, timeMs: task.order.timeMs) : task.order
     }
 
-    /// For a host that has worked for less than `windowMs`, it is extrapolated from the time so far.
+    /// The number of tasks that the host finishes in `windowMs`, plus a minimum. For a host that has worked
+    /// for less time, it is extrapolated.
     private func window(at now: LoopInstant) -> Int {
         Self.windowMin + Int(recentCount(at: now) / (1 - Self.decay(afterMs: observedMs(at: now))))
     }
@@ -171,7 +174,7 @@ struct HostIntakeMachine: Sendable {
             let ahead = batches[..<rank].reduce(count(upTo: batch.order)) { $0 + $1.taskCount }
             // A host that has become faster needs the batch sooner than its rank suggests.
             delayMs = min(delayMs, max(Self.delayMsMin, ahead * Int(Self.windowMs) / window(at: now)))
-            // One that has only begun may still become fast, and the broker cannot end a delay early.
+            // A new host may still become fast, and the broker cannot end a delay early.
             delayMs = min(delayMs, max(observedMs(at: now), ahead * Self.fastTaskMs))
         }
         var batch = batch

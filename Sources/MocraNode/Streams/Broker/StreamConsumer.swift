@@ -13,7 +13,7 @@ actor StreamConsumer {
         var checkAt: LoopInstant = .now()
     }
 
-    /// Tasks that have ended but are not delivered cost only their position here.
+    /// The limit can be high, because a task that has ended but is not yet delivered costs only its position.
     static let inFlightPerPartitionMax: Int = 100_000
     private static let batchMax: Int = 1_000
     private static let tickMs: Int = 100
@@ -114,7 +114,7 @@ actor StreamConsumer {
         }
     }
 
-    /// Ends at a refusal. The next tick starts it again.
+    /// Stores batches in the stream until no task is ready. After a refusal it waits for one tick.
     private func feed(_ stream: NodeStreams.Name) async {
         defer { feeders[stream] = nil }
         while !Task.isCancelled, isOpen(),
@@ -203,7 +203,7 @@ actor StreamConsumer {
             isNodePaused = await streams.manager.isNodePaused
             for (run, entry) in stored where entry.checkAt <= .now() { await acknowledgeDelivered(in: run) }
             if !revoking.isEmpty { await giveUpRevokedTasks() }
-            // A parked batch has been read before.
+            // Parked batches were decoded before, so none of them is invalid.
             _ = receive(intake.advance(to: now), wereParked: true)
             deferExcess()
         } while (try? await Ticks.next(every: .milliseconds(Self.tickMs))) != nil
@@ -227,7 +227,8 @@ actor StreamConsumer {
                 areOpen: progress.areOpen, lastSequence: progress.lastSequence,
                 deliveredSequence: progress.deliveredSequence)
         } else if [.completed, .cancelled, nil].contains(state), entry.tasks.count == before {
-            // With more tasks than before, a batch has resumed the run since.
+            // The count must be unchanged. Otherwise a new batch has resumed the run since its state was
+            // read.
             (ended, delivered) = entry.tasks.finish()
         }
         intake.left(ended, haveEnded: true, at: .now())

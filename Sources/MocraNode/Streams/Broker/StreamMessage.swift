@@ -14,7 +14,8 @@ struct StreamMessage: Sendable {
     let stream: NodeStreams.Name
     let message: BrokerMessage
     let isBatch: Bool
-    /// An invalid task has a `problem`, and a message with that task alone for its dead letter.
+    /// The tasks, each with a message that holds it alone, for its dead letter. That source is nil for a
+    /// valid task of a batch. An invalid task has a `problem`.
     private(set) var tasks: [(task: StreamTask, source: [UInt8]?)] = []
 
     var isDeferred: Bool { isBatch && message.record.headers[Self.deferredHeader] != nil }
@@ -33,7 +34,7 @@ struct StreamMessage: Sendable {
             throw .init(reason: "account: accepted: at most \(APIBody.textMax) characters")
         }
         (stream, self.message) = (NodeStreams.Name(module: module, account: account), message)
-        // The time tells apart the messages at one position of a topic that was created again.
+        // The id of a task that has none. The timestamp keeps it unique if the topic is recreated.
         let place = { "\(message.position.partition)-\(message.position.offset)-\(message.timestampMs)" }
         guard let batch = root["tasks"] else {
             isBatch = false

@@ -28,7 +28,7 @@ struct TaskAcknowledgementMachine: Sendable {
         return (ended, delivered.flatMap(\.messages))
     }
 
-    /// The run has completed or was cancelled. Returns everything, as `advance` does.
+    /// Call it once the run has completed or was cancelled. Returns all tasks as ended and delivered.
     mutating func finish() -> (ended: [BrokerTask], delivered: [Int]) {
         advance(areOpen: unfinished.map { _ in false }, lastSequence: .max, deliveredSequence: .max)
     }
