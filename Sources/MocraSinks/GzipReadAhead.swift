@@ -27,7 +27,8 @@ struct GzipReadAhead {
     private static let rangeBytes: Int = 1 << 20
     /// How far a member may extend beyond the range in which it begins.
     private static let overlapBytes: Int = 512 << 10
-    /// Per range, with that of false matches. It also bounds the work that a crafted file can cause.
+    /// The most bytes decompressed per range, false matches included. It also bounds the work that a crafted
+    /// file can cause.
     private static let contentBytesMax: Int = 16 << 20
     private static let pieceBytes: Int = 64 << 10
     private static let jobsMax: Int = 32
@@ -37,7 +38,7 @@ struct GzipReadAhead {
     private let jobs: OrderedJobs<[Int: Member]> = OrderedJobs()
     private var submittedCount: Int = 0
     private var takenCount: Int = 0
-    /// Those of the last range that was taken, by offset.
+    /// The members of the last range that was taken, by offset.
     private var members: [Int: Member] = [:]
 
     /// Nil unless the descriptor is that of a regular file.

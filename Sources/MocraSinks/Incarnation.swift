@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Glibc
 
-/// The life of a data or state directory since a restore.
+/// Identifies one restore of a data or state directory.
 ///
 /// Earlier incarnations may have delivered more than the backup knows, and one may still be running. A run
 /// that began before the restore therefore leaves their output alone, and continues under new names.

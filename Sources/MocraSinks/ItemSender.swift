@@ -77,7 +77,7 @@ package final class ItemSender: Sendable {
     private let cuts: BatchCuts?
     private let sending = Mutex<Task<Void, Never>?>(nil)
     private let permitsSending = CallbackSlot<@Sendable () -> Bool>()
-    /// These two name the batches that have neither ids nor a source.
+    /// A batch that has neither ids nor a source is named after this random id and the counter below.
     private let session: String
     private let unnamed = Atomic<Int>(0)
 

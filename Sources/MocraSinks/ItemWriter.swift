@@ -30,7 +30,7 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
 
     private struct State {
         var orders: [Order] = []
-        /// Whether a thread has the file, or was asked for.
+        /// Whether a writer thread is working on the file, or has been requested.
         var isScheduled = false
         var isClosing = false
         var isClosed = false
@@ -84,7 +84,7 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
         if let failure = state.withLock({ $0.failure }) { throw failure }
     }
 
-    /// For a call that a failed write, `close` or its own cancellation has ended.
+    /// The error for a call that was ended by a failed write, by `close` or by its own cancellation.
     private var error: SinkError { state.withLock { $0.failure } ?? .closed(path: file.path) }
 
     /// Queues an order. If the queue has `limit` already, returns a stream that ends when it has space.
@@ -140,7 +140,8 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
         }
     }
 
-    /// Whoever watches the output sees an item as soon as nothing else is to be written.
+    /// Flushes if the queue is empty, so that readers see items promptly. Under load it then sleeps briefly
+    /// to let more items gather.
     private func flushIfIdle(mayGather: Bool) throws(SinkError) {
         guard state.withLock({ $0.orders.isEmpty }) else { return }
         try file.flush()

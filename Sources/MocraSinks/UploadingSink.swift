@@ -54,7 +54,7 @@ package final class UploadReceipts: Sendable {
         if sequences.withLock({ $0.updateValue(sequence, forKey: part) }) == nil { continuation.yield(part) }
     }
 
-    /// No more rows follow, so their part need not wait for more.
+    /// Call it when no more rows follow. It finishes the open part if that has rows of this shard.
     package func finish() async {
         let open = await sink.lastPart()
         if sequences.withLock({ $0[open] }) != nil { await sink.flush() }

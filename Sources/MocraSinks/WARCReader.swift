@@ -179,7 +179,8 @@ package struct WARCReader: ~Copyable {
         }
     }
 
-    /// Looks past the block without consuming it, so that an excessive length swallows no other record.
+    /// Throws unless a plain record ends where its length says. It does not consume the block, so that an
+    /// excessive length swallows no other record.
     private func checkEnd(of start: Int, blockBytes: Int) throws(WARCError) {
         let lastByte = off_t(contentOffset - 1 + min(blockBytes, 1 << 60))
         var bytes = [UInt8](repeating: 0, count: 1 + Self.lookaheadBytes)
@@ -187,7 +188,7 @@ package struct WARCReader: ~Copyable {
         let count =
             sealed != nil ? bytes.count : unsafe pread(descriptor, &bytes, 1 + Self.lookaheadBytes, lastByte)
         if count == 0 { throw .truncated(path: path, offset: start) }
-        // A pipe cannot be read ahead.
+        // A negative count means a pipe, which cannot be read ahead and is not checked.
         guard count < 0 || Self.isRecordEnd(bytes[1..<count]) else { throw damaged(start, Self.wrongLength) }
     }
 
@@ -237,8 +238,8 @@ package struct WARCReader: ~Copyable {
         return false
     }
 
-    /// Inflating a broken member may consume the following ones, so the search starts just after its first
-    /// byte.
+    /// Advances to the next gzip signature after a broken member. Inflating that member may have consumed the
+    /// following ones, so the search starts just after its first byte.
     private mutating func findMember() throws(WARCError) {
         (content, position, isInMember, isMemberBroken) = ([], 0, false, false)
         let target = memberStart + 1
@@ -411,7 +412,7 @@ package struct WARCReader: ~Copyable {
         return input.count > before
     }
 
-    /// Empty for a plain file.
+    /// Reads decrypted bytes. Empty for an unencrypted file.
     private func readSealed(from offset: Int, bytesMax: Int) throws(WARCError) -> [UInt8] {
         do throws(FileDescriptor.Failure) {
             return try sealed?.read(from: offset, bytesMax: bytesMax) ?? []

@@ -20,7 +20,7 @@ package final class GroupCommitter: Sendable {
 
     private struct State {
         var jobs: [Job] = []
-        /// Whether the thread is at work or was called to it.
+        /// Whether the thread is working or has been woken.
         var isAwake = false
         var isEnded = false
     }
@@ -48,9 +48,9 @@ package final class GroupCommitter: Sendable {
 
     deinit { thread.stop() }
 
-    /// False when the thread has ended.
+    /// Queues a job. Returns false if the thread has ended.
     ///
-    /// - Parameter isUrgent: If false, the job may wait for the next one.
+    /// - Parameter isUrgent: If false, the job does not wake the thread, and may wait until another does.
     func push(_ job: Job, isUrgent: Bool = true) -> Bool {
         let (isTaken, wakes) = state.withLock { state in
             if state.isEnded { return (false, false) }
@@ -76,7 +76,7 @@ package final class GroupCommitter: Sendable {
         }
     }
 
-    /// Takes what waits, if need be after a short look for it; false when the thread is to sleep.
+    /// Takes the waiting jobs, spinning briefly if there are none. False if the thread should sleep.
     private func take() -> Bool {
         if takeWaiting() { return true }
         if rounds.lookout.isDue {
@@ -163,7 +163,7 @@ private final class CommitRounds: @unchecked Sendable {
         var error: StoreError?
     }
 
-    /// About what a wake-up costs both sides together.
+    /// The longest spin for new jobs. It is about what a wake-up costs both threads together.
     static let lookNanosecondsMax: UInt64 = 50_000
 
     let store: any Store
@@ -186,7 +186,7 @@ private final class CommitRounds: @unchecked Sendable {
     }
 
     /// Runs the jobs that were taken, and those that arrive meanwhile as long as the batch is not large.
-    /// An end is handed back, with the jobs behind it left in `jobs`.
+    /// At an `end` job it returns that job's callback, and leaves the later jobs in `jobs`.
     func run(takeMore: () -> Bool) -> (@Sendable () -> Void)? {
         if let ended = runJobs() { return ended }
         while true {
@@ -303,7 +303,7 @@ private final class CommitRounds: @unchecked Sendable {
         }
     }
 
-    /// By `LoopInstant`: in a target with several C modules `timespec` counts as a part of another one than
-    /// Glibc.
+    /// The monotonic time. It uses `LoopInstant`, because in a target with several C modules the compiler
+    /// attributes `timespec` to a module other than Glibc.
     static func nanoseconds() -> UInt64 { LoopInstant.now().nanoseconds }
 }

@@ -1,15 +1,16 @@
 import Glibc
 import Synchronization
 
-/// One run's marks of the work that is inside module code, in a `LeaseFile`. It does not interpret them.
+/// One run's slots in a `LeaseFile`, which mark the work that is inside module code. The marks are opaque
+/// here.
 ///
-/// Isolation: any thread. A slot belongs to whoever took it, and returns to the file with the board.
+/// Isolation: any thread. A slot belongs to whoever took it, and is freed when the board is released.
 package final class LeaseBoard: Sendable {
     package static let markBytes = 32
 
     /// What an earlier process left of a run.
     package struct Remains: Sendable, Equatable {
-        /// Names that process. 0 if it left no mark.
+        /// Identifies that process. 0 if it left no mark.
         package var epoch: UInt64 = 0
         /// The time after which the run has sent no request. Nil if unknown.
         package var idleSince: WallClockInstant?
@@ -20,7 +21,7 @@ package final class LeaseBoard: Sendable {
     private let owner: LeaseFile.Owner
     private let slots = Mutex<[Int]>([])
 
-    /// Deletes the marks that earlier processes left for the owner, so count `LeaseFile.remains` first.
+    /// Deletes the marks that earlier processes left for the owner, so read `LeaseFile.remains` first.
     package init(_ file: LeaseFile, owner: LeaseFile.Owner) {
         (self.file, self.owner) = (file, owner)
         file.forget(owner)
@@ -45,7 +46,7 @@ package final class LeaseBoard: Sendable {
 }
 
 /// A memory-mapped file with the marks of all runs of a process. Marking costs a few stores, and the kernel
-/// keeps them if the process is killed. A power cut loses marks, which then count for nothing.
+/// keeps them if the process is killed. A power cut may lose or tear marks, and torn ones are ignored.
 ///
 /// ```
 /// header (64 bytes): epoch (8) | last heartbeat in ms since 1970 (8)
@@ -80,7 +81,7 @@ package final class LeaseBoard: Sendable {
 
     private let path: String
     private let memory: UnsafeMutableRawPointer
-    /// The time of the opening, and always higher than that of the process before.
+    /// When the file was opened, in milliseconds since 1970. It is always above the previous process's epoch.
     private var epoch: UInt64 = 0
     private let state = Mutex(State())
     /// The latest time at which a run that is not open now may have sent a request. 0 if that is unknown.
@@ -113,7 +114,7 @@ package final class LeaseBoard: Sendable {
             // Earlier versions numbered their epochs from 1.
             let isExpired =
                 self[start + 56] > Self.keptMs && self[start + 56] < nowMs - min(nowMs, Self.keptMs)
-            // A torn mark fits no hash.
+            // The hash of a torn mark does not match.
             guard self[start + 32] == Self.hash(mark(slot)), !isExpired else {
                 if self[start + 32] != 0 { clear(slot) }
                 found.free.append(slot)

@@ -313,8 +313,7 @@ actor RunManager: RunDispatcher {
         waking = (at, task)
     }
 
-    /// Runs an engine to its end. The start has a task of its own, because a task keeps the stack memory of
-    /// its deepest call until it ends.
+    /// Starts the run in a separate task, because a task keeps the memory of its deepest call until it ends.
     private func execute(_ run: ActiveRun) async {
         guard let engine = await Task(operation: { await start(run) }).value else { return }
         await engine.waitForEnd()
@@ -509,8 +508,7 @@ actor RunManager: RunDispatcher {
     func engine(of id: String) -> Engine? { engines[id] }
 
     /// Passes the directory of a run that is not running to `body`. The run does not start meanwhile.
-    /// `body` returns whether it has added work. Set `goesOn` if it may add any: this throws for a cancelled
-    /// run.
+    /// `body` returns whether it has added work. Set `goesOn` if it may add any. A cancelled run then throws.
     func withDirectory<Value: Sendable>(
         of id: String, goesOn: Bool, _ body: @Sendable (String) async throws -> (Value, hasMore: Bool)
     ) async throws -> Value {

@@ -11,6 +11,7 @@ actor TaskConsumer {
     private static let tickMs = 100
     /// How far ahead a task's `not_before` may be.
     private static let delayMsMax: UInt64 = 86_400_000
+    /// A persistent overload is logged this often.
     private static let overloadLogMs = 30_000
 
     private let name: String

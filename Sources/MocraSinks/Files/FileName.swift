@@ -87,7 +87,7 @@ package struct FileName: Sendable {
 
     var last: String { stem + suffix }
 
-    /// The name to try after so many others were taken.
+    /// The name to try after `attempt` names turned out to be taken.
     package func alternative(_ attempt: Int) -> String {
         attempt == 0 ? last : "\(stem)-\(source.prefix(8))\(attempt > 1 ? "-\(attempt)" : "")\(suffix)"
     }

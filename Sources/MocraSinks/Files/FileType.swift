@@ -109,7 +109,8 @@ package struct FileTypes: Sendable {
             }
     }
 
-    /// An HTML response is a page, whatever its name says: often it is an error page.
+    /// Whether a response matches by media type or extension. An HTML response never matches by its name,
+    /// because it is often an error page.
     package func contains(_ type: ContentType?, name: FileName) -> Bool {
         if let type {
             if mediaTypes.contains(type.essence) { return true }

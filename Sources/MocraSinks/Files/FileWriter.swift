@@ -87,7 +87,8 @@ package final class FileWriter: @unchecked Sendable {
         try Self.makeDirectories(directory)
         let unnamed = unsafe mocra_file_create_unnamed(directory)
         guard unnamed == -EOPNOTSUPP || unnamed == -EISDIR else { return try FileDescriptor(owning: unnamed) }
-        // After a crash, the same URL takes over what it left. The lock keeps concurrent writers apart.
+        // Without unnamed files, a part file is named after the URL, so that a retry after a crash reuses it.
+        // The lock keeps concurrent writers apart.
         for attempt in 0..<FileName.attemptsMax {
             let path = "\(directory)/.\(name.source)-\(attempt).part"
             let file = try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_NOFOLLOW)
@@ -140,7 +141,8 @@ package final class FileWriter: @unchecked Sendable {
         throw Failure(EEXIST)
     }
 
-    /// False if something else has that name.
+    /// Gives the file the name `path`, replacing a file from the same URL. False if anything else has that
+    /// name.
     private func place(_ file: FileDescriptor, at path: String) throws(Failure) -> Bool {
         let exists = Self.status(of: path) != nil
         if exists, unsafe mocra_file_compare_source(path, name.source) != MOCRA_FILE_SOURCE_SAME {

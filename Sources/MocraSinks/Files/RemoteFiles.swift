@@ -7,7 +7,7 @@ package protocol RemoteFileStore: Sendable {
     /// Why the URL is invalid, or nil.
     func refusal(of url: String) -> String?
 
-    /// Blocks.
+    /// Throws unless files can be written below the directory's URL. Blocks.
     func checkWritable(_ directory: String) throws(RemoteFileError)
 
     /// The keys below a URL that ends in a slash, or else the URL's own key. Blocks.

@@ -9,7 +9,7 @@ enum WriterMark {
     private static let getLock: Int32 = 36
     private static let setLock: Int32 = 37
     private static let firstByte: off_t = 1 << 62
-    /// Process ids would repeat between containers.
+    /// The byte that this process locks. It is random, because process ids repeat between containers.
     private static let ownByte: off_t = firstByte + off_t.random(in: 1..<1 << 60)
 
     static func set(on descriptor: Int32) {
@@ -40,7 +40,8 @@ enum WriterMark {
 }
 
 extension NumberedFiles {
-    /// A writer has only its last file open, but a second one would replace or delete them all.
+    /// Throws if another process is writing the series. A writer has only its last file open, so only that
+    /// one is checked.
     func requireNoOtherWriter() throws(SinkError) {
         if let last = numbers().last { try WriterMark.requireNoOther(at: path(last)) }
     }

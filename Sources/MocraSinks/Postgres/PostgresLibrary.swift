@@ -6,7 +6,7 @@ internal import CLibPQ
 final class PostgresLibrary: @unchecked Sendable {
     static let shared: PostgresLibrary = PostgresLibrary()
 
-    /// Why `libpq` must not be used.
+    /// Why libpq could not be loaded, or nil. If it is set, `libpq` must not be used.
     let failure: String?
     fileprivate let functions: mocra_libpq
 

@@ -200,7 +200,7 @@ private actor PostgresReceiver: ItemReceiver {
         }
     }
 
-    /// Connects, and closes.
+    /// Connects, creates the table if needed, and closes. Returns the error message, or nil.
     func probe() -> String? {
         defer { close() }
         do throws(PostgresFailure) {

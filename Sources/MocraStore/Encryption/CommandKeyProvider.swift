@@ -30,7 +30,7 @@ struct CommandKeyProvider: KeyProvider {
         throws(KeyError) -> [UInt8]
     {
         guard let command else { throw KeyError("\(name) is not set") }
-        // The id may come from a directory's key file, and a command may not quote it.
+        // The id may come from a directory's key file, and the command might use it unquoted.
         let id = settings.kmsKeyID ?? ""
         guard !id.hasPrefix("-"), id.allSatisfy({ $0.isLetter || $0.isNumber || "-_./:@=+".contains($0) })
         else {

@@ -27,7 +27,7 @@ package enum DataDirectory {
     ///
     /// Errors: `io` if the key is not available, or if the directory already holds plain data.
     package static func prepare(_ path: String, _ settings: EncryptionConfiguration) throws(StoreError) {
-        // A run's directory belongs to its node or schedule.
+        // Nothing to do if the path is already covered by a key, such as that of its node or schedule.
         guard DataKeys.key(for: path + "/crawl.json") == nil else { return }
         if try unlock(path, settings) == nil, settings.isEnabled { try create(path, settings) }
     }
@@ -150,7 +150,8 @@ package enum DataDirectory {
         }
         let key = DataKey()
         let keyring = try Keyring(wrapping: key, settings, for: path)
-        // Two processes must not each write a key. The lock of a node or a crawl is on something else.
+        // This lock keeps two processes from each writing a key. The locks of nodes and crawls do not cover
+        // that.
         let lockPath = path + "/" + Keyring.fileName + ".lock.new"
         let lock = unsafe open(lockPath, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard lock >= 0 else { throw StoreError(errno: errno, path: path, what: "cannot be written") }

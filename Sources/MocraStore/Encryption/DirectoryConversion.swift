@@ -58,7 +58,7 @@ package struct DirectoryConversion {
         return keyring
     }
 
-    /// For a directory without a keyring. Errors: `io` if it is encrypted all the same.
+    /// Whether a directory without a keyring has data. Errors: `io` if that data is encrypted.
     private func holdsPlainData() throws(StoreError) -> Bool {
         guard let first = DirectoryFiles(path).firstNonEmpty() else { return false }
         guard try Self.keyID(of: first) == nil else {
@@ -200,7 +200,8 @@ package struct DirectoryConversion {
         }
     }
 
-    /// Removes the temporary file of an interrupted conversion, which may be plain.
+    /// Whether the file is the temporary one of an interrupted conversion. If so it is removed, since it may
+    /// be unencrypted.
     private static func isLeftover(_ path: String) -> Bool {
         guard path.hasSuffix(FileReplacement.suffix) else { return false }
         unsafe unlink(path)
@@ -211,7 +212,8 @@ package struct DirectoryConversion {
         path.contains("/leases") || path.contains("/batches-") || path.hasSuffix("/" + RaftFiles.recordName)
     }
 
-    /// A file that cannot be read is an error, because it may need the key that a conversion removes.
+    /// The id of the file's key, or nil if it is not encrypted. An unreadable file is an error, because it
+    /// may need the key that a conversion removes.
     private static func keyID(of path: String) throws(StoreError) -> [UInt8]? {
         do throws(FileDescriptor.Failure) {
             let head = try FileDescriptor.raw(path).read(bytesMax: SealedFormat.headerBytes)

@@ -17,7 +17,7 @@ package enum FileReplacement {
             let number = unsafe open(temporary, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
             let file = try FileDescriptor(owning: number < 0 ? -errno : number)
             try fill(file)
-            // Only root can give a file away, and only root needs to.
+            // A failure is ignored: only root can give a file to another owner, and only root needs to.
             _ = fchown(number, status.st_uid, status.st_gid)
             _ = fchmod(number, status.st_mode & 0o777)
             try file.sync()

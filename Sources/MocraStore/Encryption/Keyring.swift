@@ -36,7 +36,8 @@ package struct Keyring: Codable, Equatable, Sendable {
             throw .io(path: directory, reason: "encryption.kms_key_id is not set")
         }
         if settings.kmsProvider == "local" {
-            // A key that is mounted as a link changes its target, so links stay as they are.
+            // Makes the path absolute without resolving links, because a mounted key's link can change its
+            // target.
             if !name.hasPrefix("/") { name = (FilePaths.resolved(".") ?? ".") + "/" + name }
             if let root = FilePaths.resolved(directory),
                 FilePaths.resolved(name)?.hasPrefix(root + "/") == true
