@@ -5,7 +5,7 @@ import Glibc
 
 /// Distinguishes a log with a torn tail from a corrupt one.
 ///
-/// A log is a sequence of blocks of 32 KiB; a record lies in one block, what is larger is cut into several:
+/// A log is a sequence of 32 KiB blocks. A record never crosses a block, so a larger write is split:
 ///
 ///     | checksum, 4 bytes | length, 2 bytes | type, 1 byte | as many bytes as length says |
 ///

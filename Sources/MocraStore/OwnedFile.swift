@@ -1,6 +1,6 @@
 import Glibc
 
-/// Durable operations on a node's small, owner-only files and its directories, for higher targets.
+/// Durable operations on a node's small, owner-only files and its directories, which throw `StoreError`.
 package enum OwnedFile {
     /// The file's contents, or nil if it does not exist.
     package static func read(_ path: String) throws(StoreError) -> [UInt8]? {
@@ -22,7 +22,7 @@ package enum OwnedFile {
         }
     }
 
-    /// As `replace`, for a few bytes in the place of as many.
+    /// As `replace`, but writes in place. `bytes` must have the file's current length, and at most 512 bytes.
     package static func overwrite(_ path: String, _ bytes: [UInt8]) throws(StoreError) {
         do throws(SmallFile.Failure) {
             try SmallFile.overwrite(path, bytes)

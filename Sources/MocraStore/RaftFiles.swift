@@ -1,4 +1,4 @@
-/// The files in a Raft directory that both members and backups know.
+/// The names of the files in a Raft directory that both the Raft member and the backup code use.
 package enum RaftFiles {
     /// The file that a Raft directory has unless it was restored. No backup includes it.
     package static let liveMarkerName: String = "live-member"

@@ -27,7 +27,7 @@ extension StoreError {
         }
     }
 
-    /// An error number of the system.
+    /// Classifies an `errno` value. `what` names the failure, as in "cannot be read".
     package init(errno number: Int32, path: String, what: String) {
         let reason = "\(what): \(Self.text(number))"
         self =

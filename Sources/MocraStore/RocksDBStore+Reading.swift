@@ -91,7 +91,7 @@ extension RocksDBStore {
         try unsafe scan(family, options, from: lower, below: upper, reversed: reversed, visit)
     }
 
-    /// Scans with options of the caller's.
+    /// Scans a column family with the caller's read options, whose bounds it sets.
     func scan(
         _ family: OpaquePointer, _ options: OpaquePointer, from lower: [UInt8], below upper: [UInt8]?,
         reversed: Bool, _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool

@@ -214,7 +214,7 @@ import Synchronization
         if isClosed.load(ordering: .relaxed) { throw .closed(path: path) }
     }
 
-    /// Writes the format's row into a new store, or one of an older format.
+    /// Writes the current format version if the store is new or has an older one.
     private func adoptFormat() throws(StoreError) {
         let row = try value(.meta, StoreFormat.key)
         if row == nil { try checkEmpty() }

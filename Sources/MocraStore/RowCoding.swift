@@ -54,7 +54,7 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
         bytes += value
     }
 
-    /// Bytes without their length.
+    /// Appends bytes without a length prefix.
     @inlinable package mutating func append(_ value: RawSpan) {
         unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
     }

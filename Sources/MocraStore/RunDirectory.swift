@@ -15,7 +15,7 @@ package struct RunDirectory: Sendable {
     /// Marks the directory of a sharded run, which has only output. The marker's time is the last use.
     package var shardedMarkerPath: String { path + "/sharded" }
 
-    /// A node names the directory after the run.
+    /// The run's id, which is the name of its directory.
     var id: String {
         let name = path.split(separator: "/").last ?? "."
         guard name.hasPrefix(".") || isLink else { return String(name) }
@@ -74,7 +74,7 @@ package struct RunDirectory: Sendable {
         return try view(in: reader, creates: false)
     }
 
-    /// Opens the run's rows, or starts them.
+    /// Opens the run's store, creating it if the run has never started.
     ///
     /// Errors: `foreign` for a node's run outside that node.
     package func openForWriting(
@@ -118,7 +118,8 @@ package struct RunDirectory: Sendable {
     }
 
     /// Writes `run.json`, and the link unless the run has its own store. Neither is synced, since `repairAll`
-    /// rewrites them from the store. The file of a run with its own store counts, and is synced.
+    /// rewrites them from the store. Only a run with its own store has its `run.json` synced, because
+    /// `RunRecordWriter.load` prefers that file to the stored record.
     ///
     /// - Parameter sibling: Another run's link. A hard link to it saves an inode.
     /// - Returns: Whether it has made the link.
@@ -139,8 +140,8 @@ package struct RunDirectory: Sendable {
         return isLinked
     }
 
-    /// What a run's link says. It is relative, so that the data directory can move, unless `runs` is itself a
-    /// link to somewhere else.
+    /// The target of a run's `store` link. It is relative, so that the data directory can move, unless `runs`
+    /// is itself a link to somewhere else.
     static func linkTarget(in dataDirectory: String) -> String {
         let isApart = target(ofLink: dataDirectory + "/runs") != nil
         return SharedStore.path(in: isApart ? FilePaths.resolved(dataDirectory) ?? dataDirectory : "../..")

@@ -38,7 +38,8 @@ package final class RunRecordWriter: Sendable {
     private let requests = Mutex<[Request]>([])
     private let lastLink = Mutex<String?>(nil)
 
-    /// Where the directories of removed runs wait to be deleted. A rename needs it on their file system.
+    /// Holds the directories of removed runs until they are deleted. It is in `runs`, because a rename cannot
+    /// cross file systems.
     private var trash: String { dataDirectory + "/runs/" + Self.trashName }
     package static let trashName = ".removed"
 
@@ -141,7 +142,8 @@ package final class RunRecordWriter: Sendable {
             defer { requests = [] }
             return requests
         }.map(prepare)
-        // A run's items must not lose their directory in a power cut, nor a directory outlive its record.
+        // Sync `runs` before the commit. Otherwise a power cut could lose a recorded run's directory, or
+        // bring back that of a removed run.
         if group.contains(where: \.needsSync), let error = syncRuns() {
             for index in group.indices where group[index].needsSync { group[index].error = error }
         }
@@ -196,7 +198,8 @@ package final class RunRecordWriter: Sendable {
         prepared.request.then(error)
     }
 
-    /// Deleting large files takes long, and would delay every dispatch on this thread.
+    /// Renames the run's directory, and deletes it in the background. Deleting large files takes long, and
+    /// would delay every other record on this thread.
     private func moveToTrash(_ run: RunDirectory) throws(StoreError) {
         let target = "\(trash)/\(UUID())"
         _ = try RunDirectory(trash).make()

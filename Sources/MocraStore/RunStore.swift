@@ -10,10 +10,10 @@ package protocol RunStoreHost: AnyObject, Sendable {
     /// The store thread with this number. Nil in a read-only store.
     func committer(_ thread: Int) -> GroupCommitter?
 
-    /// The row of table `meta` that has a run's key prefix.
+    /// The key of the row in table `meta` that stores a run's key prefix.
     func numberKey(_ id: String) -> [UInt8]
 
-    /// A view has been closed.
+    /// Called when a `RunStore` closes, to release its reference to the host.
     func release()
 }
 
@@ -144,7 +144,7 @@ extension Store {
         }
     }
 
-    /// Copies all rows but the format's to another store, syncs it, and returns their number.
+    /// Copies all rows except the format version to another store, syncs it, and returns the row count.
     package func copyRows(to target: any Store) throws(StoreError) -> Int {
         var (batch, count) = (StoreBatch(), 0)
         for table in StoreTable.allCases {

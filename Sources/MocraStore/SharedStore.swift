@@ -69,7 +69,8 @@ package final class SharedStore: RunStoreHost {
         reclaimer = SpaceReclaimer(database)
     }
 
-    /// A number goes in one batch with its run's rows, so that of a dropped run is safe to use again.
+    /// The highest run number in use. A number is written and deleted in the same batch as its run's rows, so
+    /// that of a deleted run is safe to use again.
     private static func lastNumber(in database: RocksDBStore) throws(StoreError) -> UInt64 {
         var last: UInt64 = 0
         guard let archived = try database.value(.meta, lastNumberKey) else {
@@ -165,7 +166,7 @@ package final class SharedStore: RunStoreHost {
         return prefix
     }
 
-    /// The run's first commit stores it.
+    /// Allocates the key prefix of a new run. The run's first commit stores it.
     private func newPrefix() throws(StoreError) -> KeyPrefix {
         let number = state.withLock { state in
             state.lastNumber += 1

@@ -62,8 +62,8 @@ package enum SmallFile {
         }
     }
 
-    /// Puts new content in the place of the old at once; if `durably`, the disk has it on return. Readable
-    /// by the owner alone.
+    /// Replaces the file atomically with one that only its owner can read. If `durably`, the file and its
+    /// name are synced before this returns.
     package static func replace(_ path: String, _ bytes: [UInt8], durably: Bool = true) throws(Failure) {
         let temporary = path + ".new"
         let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
@@ -81,7 +81,7 @@ package enum SmallFile {
         try syncDirectory(FilePaths.folder(of: path))
     }
 
-    /// Durably changes a file that already has as many bytes. A disk writes one sector as a whole, so this is
+    /// Durably overwrites a file of the same length in place. A disk writes one sector atomically, so this is
     /// as safe as `replace`, at half the syncs.
     static func overwrite(_ path: String, _ bytes: [UInt8]) throws(Failure) {
         precondition(bytes.count <= 512, "a write of several sectors can be torn")
@@ -109,7 +109,7 @@ package enum SmallFile {
         try write(bytes, to: descriptor, path, durably: true)
     }
 
-    /// An encrypted file has one writer at a time.
+    /// Serializes writes to encrypted files, each of which allows only one writer at a time.
     private static let sealedAppends = Mutex(())
 
     private static func write(_ bytes: [UInt8], to descriptor: Int32, _ path: String, durably: Bool)

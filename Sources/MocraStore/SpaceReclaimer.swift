@@ -25,7 +25,7 @@ final class SpaceReclaimer: Sendable {
         deleted.withLock { deleted in
             guard deleted != nil else { return }
             deleted?.insert(contentsOf: number..<number + 1)
-            // Without a compaction, the space is only freed later.
+            // A failed compaction is ignored: the space is then only freed later.
             thread.post { try? self.compactRange(around: number) }
         }
     }

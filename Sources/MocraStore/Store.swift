@@ -32,7 +32,7 @@ package protocol Store: AnyObject, Sendable {
         _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
     ) throws(StoreError)
 
-    /// About how much the store takes on the disk. Units: bytes.
+    /// The approximate size of the store on disk. Units: bytes.
     var bytesOnDisk: Int { get }
 
     /// Releases all resources. Call it once, after all reads and writes have finished.

@@ -82,7 +82,7 @@ package struct StoreBatch: Sendable {
         unsafe append(.deleteRange, table, lower.span.bytes, upper.span.bytes)
     }
 
-    /// Where the batch is now.
+    /// The current end of the batch, for `rewind`.
     package var mark: Mark { Mark(bytes: bytes.count, count: count) }
 
     /// Drops what came after `mark`.
@@ -128,7 +128,7 @@ package struct StoreBatch: Sendable {
                     UInt128(table.index) << 120 | UInt128(run) << 104 | UInt128(head) << 40 | UInt128(start))
             }
         }
-        // What a range removes depends on what is before it, so its table keeps the order of the batch.
+        // A range deletion affects only earlier changes, so a table that has one keeps the batch's order.
         if tablesWithRanges != 0 {
             for index in places.indices where tablesWithRanges >> UInt32(places[index] >> 120) & 1 == 1 {
                 places[index] &= 0xff << 120 | (1 << 40 - 1)
@@ -153,7 +153,7 @@ package struct StoreBatch: Sendable {
         else { return false }
         let count = Int(
             unsafe bytes.span.bytes.unsafeLoadUnaligned(fromByteOffset: first + 4, as: UInt32.self))
-        // From the end, where neighbouring keys differ.
+        // Compare from the end, where neighbouring keys usually differ.
         return (Self.headerBytes..<Self.headerBytes + count).reversed().allSatisfy {
             bytes[first + $0] == bytes[second + $0]
         }

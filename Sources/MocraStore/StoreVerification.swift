@@ -46,17 +46,17 @@ package struct StoreVerification: Sendable {
         package var bytes = 0
     }
 
-    /// What was found.
+    /// The result of verifying a store.
     package struct Report: Sendable {
         /// The directory.
         package internal(set) var path: String
         /// The format's version; nil when it could not be read.
         package internal(set) var format: Int?
-        /// Per table what could be read.
+        /// The rows and bytes that could be read in each table.
         package internal(set) var tables: [StoreTable: TableReport] = [:]
         /// All faults, up to `faultsMax`.
         package internal(set) var faults: [Fault] = []
-        /// Faults in all, also those that are not listed.
+        /// The total number of faults, including those that `faults` omits.
         package internal(set) var faultCount = 0
 
         /// Whether nothing was wrong.
@@ -113,7 +113,7 @@ package struct StoreVerification: Sendable {
         return (store, report)
     }
 
-    /// Every record of every log, checksums included.
+    /// Checks every record of every log, including its checksum.
     private func verifyLogs(_ directory: StoreDirectory, _ report: inout Report) throws(StoreError) {
         let check = LogFileCheck(verifiesChecksums: true, key: try StoreCipher.key(of: directory))
         for name in try directory.logs() {

@@ -19,7 +19,7 @@ package final class StoreWriter: Sendable {
     private let isStopped = Atomic<Bool>(false)
 
     /// - Parameters:
-    ///   - batchBytesMax: a batch that is as large is written before more is added to it. Units: bytes.
+    ///   - batchBytesMax: the size at which a batch is written before more is added to it. Units: bytes.
     ///   - diskGuard: checks the disk after a write, if its interval has passed.
     ///   - thread: which of a shared store's threads it uses.
     package init(
@@ -94,7 +94,7 @@ package final class StoreWriter: Sendable {
         isStopped.store(true, ordering: .relaxed)
     }
 
-    /// What was written so far. From any thread.
+    /// This writer's totals so far. Isolation: any thread.
     package var statistics: StoreWriterStatistics { client.statistics.withLock { $0 } }
 
     private func push(_ work: GroupCommitter.Work) -> Bool {

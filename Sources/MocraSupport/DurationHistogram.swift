@@ -17,7 +17,7 @@ package struct DurationHistogram: Sendable, Equatable {
         sumUs += us
     }
 
-    /// How many took no longer than each of `boundsUs`, the last being all of them.
+    /// Cumulative counts: the samples up to each of `boundsUs`, followed by the total.
     package var cumulated: [Int] {
         var sum = 0
         return counts.indices.map { index in

@@ -3,7 +3,7 @@
 import Glibc
 
 package enum FilePaths {
-    /// Without links; nil where nothing is there.
+    /// The absolute path with symbolic links resolved; nil if it does not exist.
     package static func resolved(_ path: String) -> String? {
         guard let resolved = unsafe realpath(path, nil) else { return nil }
         defer { unsafe free(resolved) }
@@ -22,7 +22,7 @@ package enum FilePaths {
         urlScheme(of: text).map { "unsupported URL scheme \($0.debugDescription), accepted: a local path" }
     }
 
-    /// The folder that something is in.
+    /// The parent directory of a path; "." if the path has no slash.
     package static func folder(of path: String) -> String {
         guard let slash = path.lastIndex(of: "/") else { return "." }
         return slash == path.startIndex ? "/" : String(path[..<slash])

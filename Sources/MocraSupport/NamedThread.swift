@@ -42,7 +42,7 @@ import Glibc
         }
     }
 
-    /// Starts a thread. Under the lock.
+    /// Starts a thread. The caller must hold `mutex`.
     private func start() {
         let context = unsafe Unmanaged.passRetained(Start(self, number: threadsLeft)).toOpaque()
         let result = unsafe pthread_create(

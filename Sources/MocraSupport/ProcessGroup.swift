@@ -2,11 +2,11 @@ package import Glibc
 
 /// Starts child processes, each in a process group of its own.
 package enum ProcessGroup {
-    /// The child has default signal handling. Ctrl-C does not reach it, and one signal can end its children
-    /// too. This call blocks.
+    /// Starts a child with default signal handling, and returns its process id. Ctrl-C does not reach the
+    /// child, and one signal to its group can end its children too. This call blocks.
     ///
-    /// - Parameter descriptors: Ours, by the number from 0 to 4 that they get in the child. Its other
-    ///   descriptors in that range are `/dev/null`, and it inherits no more.
+    /// - Parameter descriptors: Maps a descriptor number in the child, from 0 to 4, to one of this process.
+    ///   The child's other descriptors in that range are `/dev/null`, and it inherits no more.
     package static func start(
         _ arguments: [String], environment: [String], descriptors: [Int32: Int32]
     ) throws(FileDescriptor.Failure) -> pid_t {

@@ -3,7 +3,7 @@ import Glibc
 
 /// The number of CPUs that this process can keep busy, which sets the default thread counts.
 package enum ProcessorCount {
-    /// Read once, because a node asks for every run.
+    /// The count, which is cached because a node needs it for every run.
     package static let available: Int = available(online: sysconf(Int32(_SC_NPROCESSORS_ONLN))) { path in
         // A file that is missing or unreadable imposes no limit.
         try? String(contentsOfFile: path, encoding: .utf8)

@@ -2,7 +2,7 @@
 
 package import MocraFastPath
 
-/// Works on raw text, because the input that errors quote is usually malformed.
+/// Masks secrets in raw text, without parsing it: the input that errors quote is usually malformed.
 package enum Redaction {
     package static let mask = "********"
 

@@ -10,7 +10,7 @@ package enum TimeLimit {
             let first = FirstResult(continuation)
             Task { first.give(await work()) }
             Task {
-                // It is never cancelled.
+                // `sleep` throws only on cancellation, and this task is never cancelled.
                 try? await Task.sleep(for: .milliseconds(ms))
                 first.give(nil)
             }

@@ -1,7 +1,7 @@
 /// Assigns calls to workers, and decides what a worker's death means for its calls.
 ///
 /// A worker answers its calls in order, and sends each answer before it begins the next call. Only its oldest
-/// call can therefore have crashed or hung it. The others go to another worker, with nothing counted.
+/// call can therefore have crashed or hung it. The others are queued again, without counting as a crash.
 struct DispatchMachine {
     enum Action: Equatable {
         case spawn(worker: Int)
@@ -35,7 +35,7 @@ struct DispatchMachine {
         var failedStarts: Int = 0
     }
 
-    /// Enough calls in a worker's socket that it need not wait for mocra.
+    /// The most calls in flight per worker. They queue in its socket, so that it need not wait for mocra.
     static let depth: Int = 8
     private static let crashesMax: Int = 2
     private static let failedStartsMax: Int = 5
@@ -56,7 +56,8 @@ struct DispatchMachine {
         return dispatch(atMs: now)
     }
 
-    /// A worker that has the call still answers it.
+    /// Drops a queued call. If a worker already has the call, it still answers, but a crash does not requeue
+    /// it.
     mutating func cancel(_ call: Int) {
         queue.removeAll { $0.id == call }
         for worker in workers.indices {

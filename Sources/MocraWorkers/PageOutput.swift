@@ -13,7 +13,7 @@ struct PageOutput {
     private let page: Request
     private var output = NodeOutput()
     private var failure: String?
-    /// How often earlier attempts have committed each digest that this one has not yet repeated.
+    /// By digest, how many copies earlier attempts committed that this attempt has yet to skip.
     private var committed: [Substring: Int] = [:]
     /// The items and unfiltered requests that were added, each as the text that its digest covers.
     private var added: [String] = []

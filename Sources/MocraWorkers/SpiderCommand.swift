@@ -55,7 +55,7 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// This command, completed by the one with which a crawl began.
+    /// Returns this command with its unset options taken from `earlier`, with which the crawl began.
     package func merged(over earlier: SpiderCommand) -> SpiderCommand {
         var command = self
         (command.name, command.python) = (name ?? earlier.name, python ?? earlier.python)

@@ -6,12 +6,13 @@ package struct SpiderKeys {
     private let runsCode: Bool
     private let warn: (String) -> Void
 
-    /// - Parameter runsCode: False only checks the keys, and gives modules that must not be run.
+    /// - Parameter runsCode: If false, `load` only checks the keys, and the code that it returns must not
+    /// run.
     package init(file: String, runsCode: Bool, warn: @escaping (String) -> Void) {
         (self.file, self.runsCode, self.warn) = (file, runsCode, warn)
     }
 
-    /// A `CodeLoader`.
+    /// A `CodeLoader` that loads the spider named in a table. Nil if there is none, or it cannot be loaded.
     package func load(_ table: inout TableReader, name: String, isEnabled: Bool) -> ExternalCode? {
         let (path, python) = (table.text("spider"), table.text("python"))
         var command = SpiderCommand(file: path ?? "", python: python, relativeTo: file)

@@ -8,7 +8,7 @@ final class SpiderStep: ExternalNode {
 
     private struct OpenRun {
         let workers: WorkerGroup
-        /// The shards on this node that use them.
+        /// The number of this node's shards that use `workers`. The last one to close ends them.
         var users: Int = 0
         /// The warnings from the seeds, summed by code and subject.
         var warnings: [CrawlWarning] = []
@@ -17,7 +17,7 @@ final class SpiderStep: ExternalNode {
     }
 
     static let key: NodeKey = "spider"
-    /// How often the seeds may start again, in a new worker, without getting further than before.
+    /// The most times in a row that the seeds may restart in a new worker without making progress.
     private static let seedRestartsMax: Int = 5
 
     private let command: SpiderCommand
@@ -126,8 +126,9 @@ final class SpiderStep: ExternalNode {
         }
     }
 
-    /// The seeds start again after a crash, so none may bypass deduplication. One that asks to is told apart
-    /// by a salt, which counts the equal requests before it and so does not depend on the seeds' order.
+    /// Returns the request as a seed. The seeds restart after a crash, so none may bypass deduplication. A
+    /// `dontFilter` request gets a salt instead, which counts the equal requests before it and so does not
+    /// depend on the seeds' order.
     private static func seed(_ request: Request, _ occurrences: inout [UInt64: UInt64]) -> Request {
         guard request.dontFilter else { return request }
         var seed = request

@@ -12,7 +12,7 @@ package final class SpiderTrial {
         /// A request's callback is nil for the default one.
         package var requests: [(callback: String?, method: String, url: String)] = []
         package var warnings: [CrawlWarning]
-        /// The exception that ended it.
+        /// The exception that ended the callback, if any.
         package var failure: String?
     }
 

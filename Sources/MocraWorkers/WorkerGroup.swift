@@ -30,7 +30,7 @@ final class WorkerGroup: Sendable {
         case killed(DispatchMachine.Exit, reason: String)
     }
 
-    /// A page commits as a whole, so its output is held in memory.
+    /// The most output of one call. A page commits as a whole, so its output is held in memory.
     private static let outputBytesMax: Int = 256 << 20
     private static let cancelledCloseMs: Int = 1_000
 
@@ -49,7 +49,8 @@ final class WorkerGroup: Sendable {
 
     func nextCallID() -> Int { lastCall.add(1, ordering: .relaxed).newValue }
 
-    /// An exception in the spider is the output's `failure`.
+    /// Sends a frame to a worker and returns its output. An exception in the spider is not thrown, but
+    /// returned as the output's `failure`.
     ///
     /// Errors: `WorkerError`, or `CancellationError`.
     func call(_ id: Int, _ frame: [UInt8], isForSeeds: Bool = false) async throws -> WorkerOutput {
@@ -95,7 +96,8 @@ final class WorkerGroup: Sendable {
         return state.withLock { $0.closeFailures }
     }
 
-    /// Returns the calls that have failed. Resuming them under the lock could deadlock with a cancellation.
+    /// Performs the actions, and returns the awaiters of failed calls for the caller to resume. Resuming them
+    /// under the lock could deadlock with a cancellation.
     @discardableResult
     private func perform(_ actions: [DispatchMachine.Action], _ state: inout State) -> [Awaiter<Reply>] {
         var failed: [Awaiter<Reply>] = []

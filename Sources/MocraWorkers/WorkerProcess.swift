@@ -26,7 +26,7 @@ final class WorkerProcess: Sendable {
     private let lifeline: FileDescriptor
     /// Sends what the socket could not take at once.
     private let writer: NamedThread
-    /// The frames that `writer` has.
+    /// The number of frames that `writer` has yet to finish sending.
     private let backlog = Atomic<Int>(0)
 
     /// Starts the process and sends `hello`. This call blocks.
@@ -74,7 +74,8 @@ final class WorkerProcess: Sendable {
 
     // MARK: Sending
 
-    /// Never blocks. An error means that the worker has ended, which its receiver notices.
+    /// Sends a frame without blocking. Errors are ignored: they mean that the worker has ended, which the
+    /// receiving thread notices.
     func send(_ frame: [UInt8]) {
         let sent = backlog.load(ordering: .acquiring) == 0 ? write(frame[...], flags: Int32(MSG_DONTWAIT)) : 0
         guard sent < frame.count else { return }
@@ -112,7 +113,7 @@ final class WorkerProcess: Sendable {
         return count > 0 ? count : count < 0 && errno == EINTR ? 0 : nil
     }
 
-    /// It does not reap the process, so that its id stays valid.
+    /// Whether the worker has exited. The process is not reaped, so that its id stays valid.
     private var hasExited: Bool {
         var info = unsafe siginfo_t()
         let result = unsafe waitid(P_PID, id_t(process), &info, WEXITED | WNOHANG | WNOWAIT)
@@ -166,7 +167,7 @@ struct WorkerInbox {
         return try buffered() ?? .nothing
     }
 
-    /// Returns `nothing` only after the timeout.
+    /// Waits for a message or the worker's end. Returns `nothing` if the timeout passes first.
     mutating func wait(timeoutMs: Int?) throws(WorkerError) -> Event {
         let deadline = timeoutMs.map { LoopInstant.now().advanced(byMs: $0) }
         var event = Event.nothing

@@ -1,8 +1,8 @@
 import MocraEngine
 import MocraFastPath
 
-/// Where `Request.meta` keeps a worker's fields. Every released version stores `meta`, so they need no
-/// command version.
+/// The keys under which `Request.meta` stores a worker's request fields. Every released version stores
+/// `meta`, so these fields need no new cluster command version.
 enum MetaKey {
     static let callback: String = "callback"
     static let errback: String = "errback"

@@ -3,7 +3,7 @@ internal import FoundationEssentials
 /// A set of pages with one bit per page, since a long crawl discovers a hundred million.
 struct PageSet {
     private(set) var count = 0
-    /// Most hosts are only ever known by their root.
+    /// Whether each host's root page is in the set. It is separate because most hosts have no other page.
     private var roots: [Bool]
     private var words: [Int: UInt64] = [:]
 
@@ -69,7 +69,7 @@ struct LinkAudit {
                 failedPages += 1
             }
         }
-        // A dead host has one URL, its root, which the crawler may skip for want of a robots.txt.
+        // A dead host has only its root URL, which the crawler may filter because robots.txt is unavailable.
         let accounted =
             ledger.done + ledger.queued + ledger.leased + ledger.dead + min(ledger.filtered, deadHosts)
         if accounted < known.count {

@@ -4,7 +4,7 @@ internal import Glibc
 enum BroadOrigin {
     /// One line of the log. Times are milliseconds since 1970.
     struct Request {
-        /// A `www` name has its domain's number plus the number of hosts.
+        /// The host's number. For a `www` name, it is the domain's number plus `BroadWeb.hosts`.
         var host: Int
         /// -1 for robots.txt.
         var page: Int
@@ -41,7 +41,7 @@ enum BroadOrigin {
             core: core, files: [],
             main: "load_module \(modules)/ndk_http_module.so; load_module \(modules)/ngx_http_lua_module.so; "
                 + PrivateNetwork.nginxDirectives,
-            // Each turn of the event loop must take all that is ready, or `earliestMs` is no bound.
+            // Each event loop iteration must handle all ready events, or `earliestMs` is no lower bound.
             events: "multi_accept on; epoll_events 16384;"
         ) { port in
             """
@@ -78,7 +78,8 @@ enum BroadOrigin {
         }
     }
 
-    /// One certificate for all domains would be far larger than a real one, so SNI chooses among many.
+    /// Creates a CA and certificates, and returns nginx's `server` blocks. One certificate for all domains
+    /// would be far larger than a real one, so SNI chooses among many.
     private static func tlsServers(_ web: BroadWeb, site: String, folder: String) throws -> String {
         let openssl = try ChildProcess.require("openssl", package: "openssl")
         for key in ["ca", "leaf"] {
@@ -112,7 +113,7 @@ enum BroadOrigin {
         }.joined(separator: "\n")
     }
 
-    /// The Lua twin of `BroadWeb`.
+    /// Lua code that computes the same hosts and links as `BroadWeb`.
     private static func modelScript(_ web: BroadWeb) -> String {
         """
         local uniform, tls, realistic = \(web.isUniform), \(web.usesTLS), \(web.isRealistic)

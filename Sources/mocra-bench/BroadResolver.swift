@@ -6,7 +6,7 @@ final class BroadResolver {
     /// Maps a host's number to its IPv4 address in host byte order, or to nil if the host does not exist.
     typealias Lookup = @Sendable (Int) -> UInt32?
 
-    /// On 127.0.0.1.
+    /// The UDP port on 127.0.0.1 that the server listens on.
     let port: UInt16
     private let source: any DispatchSourceRead
 

@@ -41,7 +41,7 @@ struct BroadWeb: Sendable {
         let draw = Self.draw(host, 3)
         let isHTTP2 = isRealistic ? draw % 5 > 0 : usesTLS && !isUniform && draw % 2 == 0
         let port = health(of: host) == .refusing ? ":81" : isHTTP2 ? ":8443" : ""
-        // The origin writes a domain's name over one of the same length in a certificate.
+        // The number has a fixed width, because the origin overwrites a same-length name in a certificate.
         if isRealistic { return "https://d\(String(10_000_000 + host).dropFirst()).test\(port)/" }
         return "\(usesTLS ? "https" : "http")://h\(host).d\(host % domains).test\(port)/"
     }

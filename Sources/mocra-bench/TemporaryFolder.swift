@@ -19,7 +19,7 @@ enum TemporaryFolder {
         try? FileManager.default.removeItem(atPath: folder)
     }
 
-    /// In bytes. A missing file, a pipe and a device have 0.
+    /// A file's size in bytes; 0 for a missing file, a pipe or a device.
     static func size(of path: String) -> Int {
         var status = stat()
         return unsafe stat(path, &status) == 0 ? Int(status.st_size) : 0

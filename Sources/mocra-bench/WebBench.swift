@@ -11,7 +11,7 @@ struct WebBench {
     let options: CrawlBenchOptions
     let web: BroadWeb
     let seeds: Int
-    /// Nil fetches only each seed's home page.
+    /// The time limit of a broad crawl. If nil, the crawl fetches only each seed's home page.
     let seconds: Int?
     /// Further arguments for `mocra crawl`.
     let arguments: [String]
@@ -57,7 +57,8 @@ struct WebBench {
         return sample
     }
 
-    /// Also returns the time from the first request to the last.
+    /// Checks the items and the origin's log. Returns the figures, and the time from the first request to the
+    /// last.
     private func audit(_ folder: String) throws -> (CrawlSample, seconds: Double) {
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase

@@ -37,7 +37,7 @@ struct BackupCommand: ParsableCommand {
         }
     }
 
-    /// Refuses what is neither a path nor the URL of an object store.
+    /// Rejects a destination that is neither a local path nor the URL of an object store.
     static func check(_ destination: String, _ flag: String) throws {
         guard let reason = RemoteFiles.refusal(of: destination) else { return }
         let isKnown = RemoteFiles.store(for: destination) != nil
@@ -251,7 +251,7 @@ struct RestoreCommand: ParsableCommand {
         }
         if let name { Terminal.printError("mocra: restored the backup \(name) from \(source.place)") }
         Terminal.printError("mocra: \(dataDir): \(summary)")
-        // The newest backup may be that of a wiped node. The restore has succeeded even if this look fails.
+        // The newest backup may be that of a wiped node. A failure of this check does not fail the restore.
         if at == nil, let name, let other = try? source.newest(ofAnotherDirectoryThan: name) {
             Terminal.printError(
                 "mocra: warning: \(source.place) also has backups of another directory: if this one was"

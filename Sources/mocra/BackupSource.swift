@@ -12,8 +12,9 @@ struct BackupSource {
     var raftDir: String?
     var configuration: EngineConfiguration
 
-    /// Call this before copying, so that the copy covers the reported position. A member stores its
-    /// commit index lazily, so this waits briefly for it to reach `position`, or else the end of the log.
+    /// Inspects the Raft directory; nil if there is none. Call this before copying, so that the copy covers
+    /// the reported position. A member stores its commit index lazily, so this waits briefly for it to reach
+    /// `position`, or else the end of the log.
     func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
         let named = try raftDir.map(RaftReport.required)
         let usual = configuration.raftDirectory(of: dataDir) ?? dataDir + "/raft"
@@ -76,7 +77,7 @@ struct ScheduledBackupWriter: NodeBackupWriter {
 }
 
 extension Backup.Summary {
-    /// Nil unless the destination has backups that the retention has spared.
+    /// A warning that the destination also holds backups of another directory; nil if it holds none.
     func warning(about destination: String) -> String? {
         guard otherBackups > 0 else { return nil }
         return

@@ -146,7 +146,7 @@ struct ClusterCommand: ParsableCommand {
             } catch let ending as Ending where ending.code == Ending.failed {
                 return ending.message ?? "the node is unreachable"
             }
-            // A wrong key or a standalone node will not get better, and `ask` explains the error.
+            // A wrong key or a standalone node is a permanent error, which `ask` throws with its explanation.
             let status = code == 200 ? NodeAnswer(bytes: bytes) : try await node.ask("/cluster/nodes")
             let members = status["nodes"].list
             guard status["leader"].text != nil else {
@@ -164,7 +164,7 @@ struct ClusterCommand: ParsableCommand {
             if voters < min(members.count, status["voters_wanted"].count) {
                 return "a learner is still catching up"
             }
-            // This view may be the replayed log of a node that has just restarted.
+            // A node that has just restarted may report stale members from its log, so check its health too.
             let raft = NodeAnswer(bytes: try await node.answer("/health").bytes)["components"]["raft"]
             if raft["status"].text == "down" { return raft["error"].text }
             return status["shards"].count > 0 ? try await shardProblem() : nil

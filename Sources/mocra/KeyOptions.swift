@@ -11,14 +11,14 @@ struct KeyOptions: ParsableArguments {
             valueName: "file"))
     var config: String?
 
-    /// Reads the settings, and makes them those that unlock directories.
+    /// Reads the configuration, and makes its encryption settings the default for unlocking directories.
     @discardableResult
     func load() throws(Ending) -> EngineConfiguration {
         let layers = ConfigurationLayers(file: config)
         do throws(FileFaults) {
             _ = try layers.finish()
         } catch {
-            // A node's other variables may be incomplete without its file.
+            // Without a file, a node's variables may be incomplete. Only errors in the keys used here count.
             let text = error.description
             if config != nil || text.contains("encryption.") || text.contains("backup.region") {
                 throw Ending(Ending.wrongUse, text)
@@ -31,7 +31,7 @@ struct KeyOptions: ParsableArguments {
 }
 
 extension Ending {
-    /// Runs `body`, and reports its error as the command's.
+    /// Runs `body`, and converts a store error to an `Ending`.
     static func reporting<Value>(_ body: () throws(StoreError) -> Value) throws(Ending) -> Value {
         do throws(StoreError) {
             return try body()

@@ -73,7 +73,7 @@ internal import MocraCrawlCommand
         return line
     }
 
-    /// In the state directory of the XDG Base Directory Specification. Only its owner can read the folder.
+    /// Returns the history file's path in the XDG state directory. Missing folders are created owner-only.
     private static func makeHistoryPath() -> String? {
         func directory(_ name: String) -> String? {
             unsafe getenv(name).map { unsafe String(cString: $0) }.flatMap { $0.hasPrefix("/") ? $0 : nil }

@@ -28,7 +28,8 @@ struct Mocra: AsyncParsableCommand {
         version: "mocra \(Engine.version)",
         groupedSubcommands: namedCommand.map { [CommandGroup(name: "", subcommands: [$0])] } ?? groups)
 
-    /// The parser inspects every command that it is given, which would be a sixth of a short command's time.
+    /// The subcommand that the first argument names, if any. Only it is given to the parser, because
+    /// inspecting all commands would take a sixth of a short command's time.
     private static var namedCommand: (any ParsableCommand.Type)? {
         let name = CommandLine.arguments.dropFirst().first
         return groups.lazy.flatMap(\.subcommands).first {

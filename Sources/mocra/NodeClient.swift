@@ -93,7 +93,8 @@ struct NodeAddress: ParsableArguments {
         let location: String?
     }
 
-    /// The address in the node's region directory that a redirect leads to. The key goes to no other.
+    /// Returns the address in the node's region directory that a redirect leads to. Any other target is
+    /// refused, so that the API key is not sent there.
     private func regionAddress(
         of location: String, path: String, from base: String, _ environment: [String: String]
     ) async throws -> String {

@@ -9,7 +9,7 @@ struct NodeFile {
     private(set) var layers: ConfigurationLayers
     private(set) var modules: [DeclaredModule] = []
 
-    /// Prints the warnings about seed lists.
+    /// Reads the configuration and its modules, and prints the warnings about seed lists.
     ///
     /// - Parameter runsCode: Whether the spiders that the file names are loaded, which runs their code.
     init(

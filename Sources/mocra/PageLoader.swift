@@ -18,11 +18,11 @@ struct PageLoader {
         configuration.frontier.trapGuard = false
         configuration.node.ioThreads = 1
         configuration.node.parserThreads = 1
-        // The limit keeps crawls out of traps, and a signed URL can be longer.
+        // The default limit guards crawls against traps, but a signed URL can be longer.
         if configuration.frontier.maxURLLength == defaults.frontier.maxURLLength {
             configuration.frontier.maxURLLength = 65_536
         }
-        // Somebody is waiting, and the defaults are made for crawls.
+        // A user is waiting for this one page, so drop the default delay and retries.
         if configuration.politeness.delayMs == defaults.politeness.delayMs {
             configuration.politeness.delayMs = 0
         }
@@ -32,14 +32,15 @@ struct PageLoader {
         self.settings.configuration = configuration
     }
 
-    /// The response at the end of a request's redirects, as a step gets it. Prints its warnings.
+    /// Fetches a request, following redirects, and returns the page as a step gets it. Prints its warnings.
     func page(_ request: Request, step: StepRendering? = nil) async throws -> FixturePage {
         let (page, gaps) = try await load(request, .step(step)) { response, _ in FixturePage(response) }
         for warning in gaps { Terminal.printError("warning: \(warning)") }
         return page
     }
 
-    /// What `read` makes of the response at the end of a request's redirects, and what that may lack.
+    /// Fetches a request, following redirects, and returns the result of `read` for the final response, with
+    /// warnings about content that may be missing.
     func load<Value: Sendable>(
         _ request: Request, _ use: OnePageModule<Value>.Use,
         read: @escaping @Sendable (borrowing Response, inout NodeOutput) -> Value
@@ -57,7 +58,7 @@ struct PageLoader {
             }
             throw Ending(error.exitCode, error.description)
         }
-        // These are about the machine, so a page's own warnings leave them out.
+        // These warnings concern the machine, so they are not among the page's warnings returned below.
         for warning in summary.warnings where warning.code == "browser_protection" {
             Terminal.printError("mocra: warning: \(warning)")
         }

@@ -94,14 +94,15 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
         }
     }
 
-    /// The page from `--file`, or else the response to the request. Refuses one that reserves itself.
+    /// The page from `--file`, or else the response to the request. Throws if the page's usage preferences
+    /// forbid one of `purposes`.
     private func page(
         _ settings: RequestSettings, purposes: [UsagePurpose], step: StepRendering? = nil,
         request: (WebURL) throws -> Request
     ) async throws -> FixturePage {
         let seed = try Seed(page: url)
         var settings = settings
-        // A file has no site whose preferences could be read, and both ways are to give the same result.
+        // Ignore site-wide usage preferences: `--file` has no site, and both ways must give the same result.
         settings.configuration.usage.purposes = []
         let page =
             if let file {

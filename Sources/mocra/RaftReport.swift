@@ -18,7 +18,7 @@ struct RaftReport {
         }
     }
 
-    /// For a directory that the user named with `--raft-dir`.
+    /// Inspects the directory that `--raft-dir` names, and throws if it holds no member's state.
     static func required(_ path: String) throws(Ending) -> RaftReport {
         guard let report = try RaftReport(path) else {
             throw Ending(Ending.wrongUse, "--raft-dir: \(path) holds no Raft state: check raft.data_dir")

@@ -47,7 +47,7 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
         let (page, warnings) = try await loader.load(seed.marking(Request(seed.url)), .content) {
             Self.read($0, as: format, options, &$1)
         }
-        // They may say why there is no content.
+        // Print the warnings first, since they may explain why there is no content.
         for warning in warnings { Terminal.printError("mocra: warning: \(warning)") }
         let content = try page.content.get()
         var bytes = Array(

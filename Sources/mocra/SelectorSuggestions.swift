@@ -51,7 +51,7 @@ struct SelectorSuggestions {
 
     private func contains(_ other: String) -> Bool { Self.normalized(other).contains(text) }
 
-    /// The elements that have the text, although none of their children has.
+    /// The elements that contain the text while none of their children does, up to 100.
     private func innermost(in root: HTMLNode) -> [HTMLNode] {
         var found: [HTMLNode] = []
         var pending = [root]
@@ -70,7 +70,7 @@ struct SelectorSuggestions {
         }
     }
 
-    /// Adds a selector for this element alone and, if it is one of a kind of elements, another for them all.
+    /// Adds a selector for this element alone and, if it has similar elements, another for them all.
     private mutating func add(_ element: HTMLNode, _ suffix: String, _ document: HTMLDocument) {
         let kind = Self.candidates(for: element).first {
             $0.contains { ".[".contains($0) } && !$0.contains("#")
@@ -88,7 +88,7 @@ struct SelectorSuggestions {
 
     // MARK: Selectors for an element
 
-    /// Prefers names, and counts siblings only where no name tells elements apart.
+    /// A selector that matches only this element. It uses `:nth-of-type` only where no name is unique.
     private static func unique(_ element: HTMLNode, in document: HTMLDocument) -> String {
         var path = ""
         var current = element
@@ -105,7 +105,7 @@ struct SelectorSuggestions {
         return String(path.dropFirst(3))
     }
 
-    /// From the most descriptive to the least.
+    /// Selectors that match the element: those of `names`, then the best of them under each named ancestor.
     private static func candidates(for element: HTMLNode) -> [String] {
         let own = names(of: element)
         let ancestors = sequence(first: element) { $0.parent }.dropFirst().prefix(ancestorsMax)
@@ -113,7 +113,7 @@ struct SelectorSuggestions {
         return own + outer.map { "\($0) \(own[0])" }
     }
 
-    /// Ends with the tag name alone.
+    /// Simple selectors for the element, by id, attribute and class. The last is the bare tag name.
     private static func names(of element: HTMLNode) -> [String] {
         let tag = identifier(element.name)
         var names = element["id"].flatMap { isMeaningful($0) ? ["#" + identifier($0)] : nil } ?? []

@@ -66,8 +66,8 @@ struct ScrapeNodeOptions: ParsableArguments {
             ?? others.first(where: \.1)?.0
     }
 
-    /// The settings, and the key in the data directory unless others are configured. The first start
-    /// generates that key.
+    /// Returns the node's settings, and the API key from the data directory, which the first start generates.
+    /// The key is nil if the settings have their own.
     func layers(defaults: [String: String], flags: [(key: String, value: String?, flag: String)])
         throws(Ending)
         -> (ConfigurationLayers, key: String?)

@@ -69,7 +69,8 @@ struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
         Terminal.printError("\(page.url.href): \(page.status), \(type), \(page.body.count) bytes")
     }
 
-    /// A page must not send escape sequences to the terminal.
+    /// Prints lines. At a terminal, control characters are replaced, so that a page cannot send escape
+    /// sequences.
     private static func write(_ lines: [String]) throws {
         var text = lines.map { $0 + "\n" }.joined()
         if isatty(STDOUT_FILENO) == 1 {
@@ -87,7 +88,7 @@ struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
     ) async throws -> String {
         let target = text.isEmpty ? page.url : try WebURL(text, base: page.url)
         var settings = settings
-        // No preference withholds the file that states it.
+        // Usage preferences must not block the fetch of robots.txt, which declares them.
         settings.configuration.usage.purposes = []
         let request = Request(try WebURL(target.origin + "/robots.txt"))
         let file = try await PageLoader(settings, home: home).page(request)

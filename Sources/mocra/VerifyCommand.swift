@@ -47,7 +47,7 @@ struct VerifyCommand: AsyncParsableCommand {
         var faults = fileFaults()
         let shared = try sharedStore()
         let runs = Self.runs(ofNode: directory, in: shared)
-        // The report of each run in the shared store repeats these.
+        // Each shared run's report repeats the shared store's faults, so add them only if there is none.
         if !runs.contains(where: { RunDirectory("\(directory)/runs/\($0)").isShared }),
             let report = shared?.report
         {

@@ -4,7 +4,7 @@ import CMocraCipher
 package struct DataKey: Sendable, Equatable {
     package static let byteCount = Int(MOCRA_CIPHER_KEY_BYTES)
     package static let idBytes = 8
-    /// What `seal` adds to its input.
+    /// The number of bytes that `seal` adds to its input.
     static let overheadBytes = Int(MOCRA_CIPHER_OVERHEAD_BYTES)
 
     package let bytes: [UInt8]
@@ -38,14 +38,14 @@ package struct DataKey: Sendable, Equatable {
         return succeeded ? sealed : nil
     }
 
-    /// Nil unless `seal` returned these bytes for this key and context.
+    /// Decrypts the result of `seal`. Nil if the bytes were altered, or the key or context differs.
     package func open(_ sealed: [UInt8], context: [UInt8]) -> [UInt8]? {
         var plain = [UInt8](repeating: 0, count: max(0, sealed.count - Self.overheadBytes))
         let succeeded = unsafe mocra_cipher_open(bytes, context, context.count, sealed, sealed.count, &plain)
         return succeeded ? plain : nil
     }
 
-    /// The system's generator is cryptographically secure.
+    /// Returns bytes from the system's generator, which is cryptographically secure.
     static func randomBytes(_ count: Int) -> [UInt8] {
         (0..<(count + 7) / 8).flatMap { _ in
             let word = UInt64.random(in: 0 ... .max)

@@ -47,7 +47,7 @@ package enum DataKeys {
 
     package static func key(withID id: [UInt8]) -> DataKey? { keysByID.withLock { $0[id] } }
 
-    /// The key with which a file at this path is written; nil if it stays readable.
+    /// The key with which a file at this path is written; nil if it is not encrypted.
     package static func key(for path: String) -> DataKey? {
         find(path) { root, relative in root.isTemporary || covers(relative) }
     }
@@ -100,7 +100,7 @@ package enum DataKeys {
         for path in spellings(of: directory) { roots.withLock { $0[path] = root } }
     }
 
-    /// The innermost directory that `applies` accepts.
+    /// The key of the innermost protected directory around `path` that `applies` accepts.
     private static func find(_ path: String, where applies: (Root, [Substring]) -> Bool) -> DataKey? {
         guard isActive else { return nil }
         for spelling in spellings(of: path) {

@@ -22,7 +22,7 @@ package final class SealedFile: Sendable {
     }
 
     private let descriptor: Int32
-    /// For a file that has no header yet.
+    /// Encrypts a file that has no header yet. A header names its own key.
     private let key: DataKey?
     private let state = Mutex(State())
 
@@ -31,7 +31,8 @@ package final class SealedFile: Sendable {
         try state.withLock { state throws(Failure) in try refresh(&state) }
     }
 
-    /// Nil if the file is plain and is meant to be. A write-only descriptor becomes readable too.
+    /// Wraps a descriptor for encrypted access. Nil if the file is to be used unencrypted. A write-only
+    /// descriptor is reopened for reading as well.
     package static func attach(to descriptor: Int32, path: String) throws(Failure) -> SealedFile? {
         var status = stat()
         guard DataKeys.isActive, unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG
@@ -61,7 +62,7 @@ package final class SealedFile: Sendable {
 
     package var size: Int { state.withLock { $0.size } }
 
-    /// What follows the content.
+    /// Whether the file ends cleanly after its content, or in a torn or damaged frame.
     package var ending: SealedFormat.Ending { state.withLock { $0.ending } }
 
     /// Reads up to `bytesMax` bytes; fewer only at the end of the file.
@@ -89,7 +90,7 @@ package final class SealedFile: Sendable {
         }
     }
 
-    /// Shortens the content. A crash leaves it at least this long.
+    /// Shortens the content to `length` bytes. After a crash during the call, at least that many remain.
     package func truncate(to length: Int) throws(Failure) {
         try state.withLock { state throws(Failure) in
             guard 0...state.size ~= length else { throw Failure(EINVAL) }

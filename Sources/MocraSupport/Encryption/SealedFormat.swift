@@ -12,7 +12,7 @@ package struct SealedFormat: Sendable {
     /// How a block, or a file, ends. Worse endings compare higher.
     package enum Ending: Sendable, Comparable {
         case clean
-        /// In an incomplete frame or in zeros, as a crash leaves it.
+        /// Ends in an incomplete frame or in zeros, as after a crash.
         case torn
         case damaged
     }
@@ -32,7 +32,7 @@ package struct SealedFormat: Sendable {
     static let blockBytes = 1 << 16
     static let prefixBytes = 12
     private static let overheadBytes = prefixBytes + DataKey.overheadBytes
-    /// The content of a full block.
+    /// The most content that one frame holds, which then fills its block. Units: bytes.
     package static let frameBytesMax = blockBytes - overheadBytes
 
     package let header: [UInt8]

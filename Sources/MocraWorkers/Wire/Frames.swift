@@ -16,7 +16,7 @@ enum Frame {
     /// The size limit of frames from a worker. The response size limit bounds frames to a worker.
     static let bytesMax: Int = 32 << 20
 
-    /// - Parameter sizeHint: A good guess saves a second pass.
+    /// - Parameter sizeHint: The expected size in bytes. If it is too small, the value is encoded twice.
     static func encoded(_ value: MessagePackValue, sizeHint: Int = 0) -> [UInt8] {
         let capacity = sizeHint + 2_048
         var needed = 0

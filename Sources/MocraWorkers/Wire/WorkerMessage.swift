@@ -11,9 +11,9 @@ enum WorkerMessage: Sendable, Equatable {
     case describe(SpiderDescription)
     /// A part of a call's output.
     case output(call: Int, WorkerOutput)
-    /// The rest of it.
+    /// The last part of a call's output.
     case done(call: Int, WorkerOutput)
-    /// The rest of it, with its `failure`. Without a call, the worker could not load or close its spider.
+    /// The last part, with its `failure`. If `call` is nil, the worker could not load or close its spider.
     case error(call: Int?, WorkerOutput)
 
     init(_ value: MessagePackValue) throws(ProtocolError) {
@@ -127,7 +127,7 @@ struct WorkerOutput: Sendable, Equatable {
 }
 
 struct WorkerRequest: Sendable, Equatable {
-    /// It may be relative to `base`, or without that to the response's URL.
+    /// May be relative to `base`, or to the response's URL if `base` is nil.
     var url: String
     var base: String?
     var method: String?
@@ -138,8 +138,8 @@ struct WorkerRequest: Sendable, Equatable {
     var errback: String?
     /// Opaque text, which the worker gets back with the response.
     var context: String?
-    /// What the callback takes although mocra would handle it, separated by spaces: the statuses of
-    /// redirects, 429, 503, and `refresh` for a page that refreshes to another one.
+    /// The responses that go to the callback instead of being handled by mocra, separated by spaces: redirect
+    /// statuses, 429, 503, and `refresh` for a page that refreshes to another one.
     var statuses: String?
     var priority: Int
     var dontFilter: Bool

@@ -32,7 +32,7 @@ struct DomainsCommand: ParsableCommand {
         return name
     }
 
-    /// Nil for `default`.
+    /// Parses a number from 0 to `max`. Returns nil for the word `default`.
     private static func number(_ text: String, of unit: String, max: Int) throws -> Int? {
         guard text != "default" else { return nil }
         guard let number = Int(text), 0...max ~= number else {

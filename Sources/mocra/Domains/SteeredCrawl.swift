@@ -85,7 +85,7 @@ struct SteeredCrawl: ParsableArguments {
             for name in names { try await send(change, for: name) }
             return
         }
-        // A schedule has no crawl before its first run.
+        // A schedule has no crawl before its first run, so its own directory is used.
         let schedule = crawl.state.flatMap {
             FileManager.default.fileExists(atPath: $0 + "/schedules.json") ? $0 : nil
         }
@@ -118,7 +118,7 @@ struct SteeredCrawl: ParsableArguments {
         case .budget(let pages): body = ["max_pages": pages]
         case .delay(let ms): body = ["delay_ms": ms]
         case .unset(let field):
-            // An empty change returns the override, also for a host that no run has.
+            // An empty PATCH returns the current override, even for a host that no run has seen.
             if field == .block,
                 try await node.ask(path, method: "PATCH", body: [:])["order"]["dropped_for"].text == nil
             {

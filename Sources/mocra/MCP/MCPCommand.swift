@@ -44,7 +44,8 @@ struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
         }
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let keyFile = directory + "/keys"
-        // A node's variables in the environment must not expose this one, or give it another's directory.
+        // These override a node's environment variables, which could otherwise expose this temporary node or
+        // point it at another node's directory.
         let fixed = [
             "node.data_dir": directory, "api.bind": "127.0.0.1", "api.port": "0", "api.api_key": "-",
             "api.api_key_file": "-", "backup.destination": "-",
@@ -58,7 +59,7 @@ struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
             var own = address
             (own.access.api, own.access.keyFile) = ("http://127.0.0.1:\(service.port ?? 0)", keyFile)
             await MCPServer(MCPTools(own)).serve()
-            // Nobody can read the jobs of this node any more.
+            // The client has gone, so nobody can read this node's jobs any more.
             service.stop()
             await service.cancel()
         }

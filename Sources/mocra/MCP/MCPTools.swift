@@ -39,7 +39,8 @@ final class MCPTools: Sendable {
         do {
             try await fill(&rest, to: size)
         } catch {
-            // Without a cursor, nobody can read the new job. A new task, because this one may be cancelled.
+            // The client gets no cursor for the new job, so cancel the job. Use a new task, because this one
+            // may be cancelled.
             if tool.kind == .crawl, let path = rest.job?.path {
                 await Task { [node] in _ = try? await node.answer(path, method: "DELETE") }.value
             }
@@ -47,7 +48,7 @@ final class MCPTools: Sendable {
         }
         var part = rest.text.prefix(size)
         if part.count < rest.text.count {
-            // It ends after a line if that loses little, and never inside a character.
+            // End the part at a newline in its second half if there is one, and never inside a character.
             var end =
                 part.dropFirst(size / 2).lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? part.endIndex
             while rest.text[end] & 0xC0 == 0x80 { end -= 1 }
@@ -101,7 +102,7 @@ final class MCPTools: Sendable {
                 query = String(next.drop { $0 != "?" })
                 rest.job = (path, query)
             } else if status != "scraping" || !documents.isEmpty {
-                // A running job's last page is the one that reaches its limit.
+                // The crawl has ended, or has reached its limit: a running job then has data but no `next`.
                 let count = page["completed"]?.int ?? 0
                 rest.text += "Crawl \(status == "scraping" ? "completed" : status). Pages: \(count)".utf8
                 if let warning = page["warning"] { rest.text += "\nWarning: \(warning.text)".utf8 }
