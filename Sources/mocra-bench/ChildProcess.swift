@@ -1,4 +1,4 @@
-// Runs a program to completion, and reports its output, exit status, and process and thread CPU times.
+// Runs a program to completion, and reports its output, exit status and CPU time.
 internal import Glibc
 
 struct ChildProcess {

@@ -45,7 +45,7 @@ struct ClusterBench {
             })
     }
 
-    /// Five voters keep a majority without two.
+    /// The failover workload. It has five nodes, so that a majority remains after two are stopped.
     var failover: CrawlWorkload {
         CrawlWorkload(
             name: "cluster-failover", clients: [client("5 nodes", nodes: 5) { try await measurePauses($0) }])
@@ -92,8 +92,8 @@ struct ClusterBench {
 
     private static var nowMs: Int { Int(Date().timeIntervalSince1970 * 1_000) }
 
-    /// Counts committed pages after a warm-up of a third as many. A page yields fewer new URLs as the crawl
-    /// goes on, so equal times would give the slower cluster costlier pages.
+    /// Measures the rate over `pages` committed pages, after a warm-up of a third as many. A page yields
+    /// fewer new URLs as the crawl goes on, so a fixed duration would give the slower cluster costlier pages.
     private func measureRate(_ turn: Turn, share: Double? = nil) async throws -> CrawlSample {
         let cluster = turn.cluster
         func counters() async throws -> [Double] {
@@ -135,7 +135,7 @@ struct ClusterBench {
         return sample
     }
 
-    /// Kills one node, whose disk is never used again, and then stops another one with SIGTERM.
+    /// Measures how long shards pause when a node is killed for good, and when another gets SIGTERM.
     private func measurePauses(_ turn: Turn) async throws -> CrawlSample {
         let cluster = turn.cluster
         var queuedURLs = 0
@@ -172,7 +172,7 @@ struct ClusterBench {
         return sample
     }
 
-    /// Checks the origin's log for early requests, and visits the requests for pages.
+    /// Suspends the nodes, stops the origin, and checks its log for early requests. Visits each page request.
     private func audit(_ turn: Turn, _ visit: (BroadOrigin.Request) -> Void) -> CrawlSample {
         for node in turn.cluster.nodes.values { kill(node.pid, SIGSTOP) }
         turn.origin.stop()

@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// Follows the number of pages that a run has committed. Fetches come in waves, so they give no steady rate.
 ///
-/// It asks in a task of its own, because a node that is suspended under a CPU limit does not respond.
+/// It polls in its own task, because a node that is suspended under a CPU limit does not respond.
 final class CommitWatcher: Sendable {
     struct Reading: Sendable {
         var time: ContinuousClock.Instant = .now
@@ -39,7 +39,7 @@ final class CommitWatcher: Sendable {
 
     func stop() { state.withLock { $0.task }?.cancel() }
 
-    /// Throws if the crawl has stalled.
+    /// Whether at least `pages` are committed. Throws if the crawl has stalled.
     func hasReached(_ pages: Int) throws -> Bool {
         let reading = latest
         guard reading.time.duration(to: .now) < Self.stallLimit else {

@@ -76,7 +76,7 @@ final class CrawlCluster {
 
     func shards() async throws -> [Shard] { try await api.get("/cluster/shards", as: Shards.self).shards }
 
-    /// Waits until every shard is open and every node has its part of them.
+    /// Waits until every shard is open and every node has its share of them.
     func waitUntilBalanced() async throws {
         try await wait(for: "open and balance its shards") {
             guard await api.isReady else { return false }
@@ -148,7 +148,7 @@ final class CrawlCluster {
         }
     }
 
-    /// /proc counts in ticks of 10 ms, which is too coarse for a quota.
+    /// A process's CPU time from its CPU clock. /proc counts in ticks of 10 ms, too coarse for a quota.
     private static func preciseCPUSeconds(of pid: pid_t) -> Double {
         var (clock, time): (clockid_t, timespec) = (0, timespec())
         guard unsafe clock_getcpuclockid(pid, &clock) == 0, unsafe clock_gettime(clock, &time) == 0 else {

@@ -38,7 +38,7 @@ final class CrawlSampler {
         nextSample = last.time + .seconds(1)
     }
 
-    /// Call it several times a second.
+    /// Reads new items, and records a sample once a second. Call it several times a second.
     func poll() {
         readItems()
         guard .now >= nextSample else { return }
@@ -62,7 +62,8 @@ final class CrawlSampler {
         }
     }
 
-    /// Uses the C library's searches, because a crawl to Markdown writes hundreds of megabytes a second.
+    /// Reads more of the file, counts its complete lines, and returns the number of bytes read. It uses the C
+    /// library's searches, because a crawl to Markdown writes hundreds of megabytes a second.
     private func readLines(into memory: UnsafeMutableRawBufferPointer) -> Int {
         guard let start = unsafe memory.baseAddress?.assumingMemoryBound(to: CChar.self) else { return 0 }
         let count = unsafe read(descriptor, start + filled, memory.count - 1 - filled)

@@ -32,7 +32,8 @@ struct CrawlWorkload {
     /// For a workload that takes too long to repeat.
     var isSingleRound = false
 
-    /// A turn that throws becomes a failure, so that a long session still prints its other figures.
+    /// Runs each client once per round. An error is recorded as a failure, so that a long session still
+    /// prints its other figures.
     func measure(rounds: Int) async -> CrawlResult {
         var result = CrawlResult(workload: self, samples: clients.map { _ in [] })
         for round in 1...(isSingleRound ? 1 : rounds) {

@@ -38,7 +38,7 @@ struct FetchBench {
     let inFlight: Int
     let meter: FetchMeter
 
-    /// The batch interface: a finished fetch is replaced by a new one in the same turn.
+    /// Drives the batch interface, replacing each finished fetch with a new one in the same loop iteration.
     func runBatch(_ prepared: [PreparedFetch]) async {
         let state = BatchState(count: inFlight, prepared: prepared)
         await loop.runBatch { [loop, meter] batch in
@@ -65,15 +65,15 @@ struct FetchBench {
         }
     }
 
-    /// The awaited form: one long-lived task for each request in flight.
+    /// Drives the async interface, with one long-lived task for each request in flight.
     func runAsync() async {
         await runWorkers { [self] sequence in
             while meter.isRunning { await send(sequence.take(), started: .now()) }
         }
     }
 
-    /// Request N is due N / `rate` seconds after the start, whatever became of the earlier ones. Its latency
-    /// counts from then, so the time that it waits behind a stalled server is not omitted.
+    /// Sends requests at a fixed rate: request N is due N / `rate` seconds after the start, regardless of
+    /// earlier ones. Its latency counts from then, so it includes any wait behind a stalled server.
     func run(rate: Double) async {
         let total = Int(
             (Double(meter.ends.nanoseconds - meter.created.nanoseconds) / 1e9 * rate).rounded(.up))
@@ -162,7 +162,7 @@ private final class BatchState: @unchecked Sendable {
     }
 }
 
-/// Sends a number of requests at once, each one time.
+/// Sends N copies of a request at once, and tallies their outcomes.
 ///
 /// Guard of `@unchecked Sendable`: used on the loop's thread only, or when it is done.
 final class FetchWave: @unchecked Sendable {

@@ -39,7 +39,8 @@ final class FetchMeter: @unchecked Sendable {
 
     var isRunning: Bool { phase != .over }
 
-    /// Keeps the clock running while no response arrives. Call it on the loop's thread.
+    /// Calls `tick` from a timer, so that phases advance even without responses. Call it on the loop's
+    /// thread.
     func follow(_ loop: RingLoop) {
         tick(.now())
         if isRunning { _ = loop.schedule(at: nextEvent) { self.follow(loop) } }
@@ -62,8 +63,8 @@ final class FetchMeter: @unchecked Sendable {
         finished = usage
     }
 
-    /// Latency covers only successes, because a server refuses faster than it serves. It includes the
-    /// responses that arrive after the measured time, so that a stall at the end is not lost.
+    /// Records a response. Latency covers only successes, because a server refuses faster than it serves. It
+    /// includes responses that arrive after the measured time, so that a stall at the end is not lost.
     func count(status: Int, wireBytes: Int, started: LoopInstant, now: LoopInstant) {
         let isSuccess = tally.count(status: status)
         guard phase != .warmup else { return }

@@ -32,7 +32,7 @@ struct FetchPlan: Sendable {
         configuration.acceptEncoding = gzip ? "gzip" : "identity"
         configuration.http2 = version != .http1
         configuration.http2StreamsPerConnection = streams
-        // Each server may come to hold all the connections, and must not displace those of another.
+        // Allow `connections` for every server, so that one server's connections never evict another's.
         let servers = Set(requests.map { "\($0.url.host):\($0.url.port ?? 0):\($0.url.isSecure)" }).count
         configuration.poolSize = min(connections * servers, 60_000)
         configuration.poolPerHost = connections

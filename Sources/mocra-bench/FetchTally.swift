@@ -18,7 +18,7 @@ struct FetchTally {
     var total: Int { byStatus.reduce(0, +) + errorKinds.values.reduce(0, +) }
     var failed: Int { byStatus[400...].reduce(0, +) + errorKinds.values.reduce(0, +) }
 
-    /// `503 × 20, reset × 2`, or with the successes too.
+    /// Counts by status and error kind, such as `503 × 20, reset × 2`.
     func summary(onlyFailures: Bool) -> String {
         let responses = statuses.filter { !onlyFailures || $0.status >= 400 }.map {
             "\($0.status) × \($0.count)"

@@ -25,7 +25,7 @@ final class MeasuredProcess {
             ["env", "-C", folder, "taskset", "-c", cores] + command, output: outputPath)
     }
 
-    /// Starts `command` without the help of other programs, and without this process's settings and proxies.
+    /// Starts `command` directly, without `env` or `taskset`, and with `PrivateNetwork.minimalEnvironment`.
     init(isolated command: [String], outputPath: String) throws {
         self.outputPath = outputPath
         memoryLimitMiB = .max
@@ -115,7 +115,8 @@ final class MeasuredProcess {
         pid.map { cpuSeconds(stat: TemporaryFolder.read("/proc/\($0)/stat")) } ?? 0
     }
 
-    /// utime and stime are the 12th and 13th fields after the name (proc(5)).
+    /// Parses the CPU time from a /proc stat line, where utime and stime are the 12th and 13th fields after
+    /// the name (proc(5)).
     static func cpuSeconds(stat: String) -> Double {
         let fields = stat.split(separator: ")").last?.split(separator: " ") ?? []
         let ticks = fields.dropFirst(11).prefix(2).compactMap { Double($0) }.reduce(0, +)

@@ -64,7 +64,7 @@ struct NodeAPI: Sendable {
         return try decoder.decode(type, from: body)
     }
 
-    /// Returns no data for the status in `tolerating`.
+    /// Sends a request and returns the response body, which is empty if the status is `tolerating`.
     private func call(_ path: String, json: String? = nil, tolerating: Int? = nil) async throws -> Data {
         var request = FetchRequest(try WebURL("http://127.0.0.1:\(port)\(path)"))
         request.headers = [HeaderField("Authorization", "Bearer \(Self.key)")]

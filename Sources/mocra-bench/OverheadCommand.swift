@@ -16,7 +16,8 @@ struct OverheadCommand: Benchmark {
     @OptionGroup var saving: SaveOptions
 
     func measure() async throws -> Measurements {
-        // In the first two, the shed elements would not fit. In the third, shedding all is not enough.
+        // In the first two cases, the shed elements would exceed `shedMax`. In the third, the message would
+        // not fit even after shedding all of them.
         let cases: [Refusal] = [
             Refusal(lane: 0, halves: 6, shedMax: 8), Refusal(lane: 1, halves: 1, shedMax: 8),
             Refusal(lane: 1, halves: 6, shedMax: 1 << 20),

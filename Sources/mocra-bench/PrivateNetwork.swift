@@ -7,17 +7,18 @@ enum PrivateNetwork {
     /// Runs nginx as one process whose CPU time is easy to read, and as the only user of a user namespace.
     static let nginxDirectives = "master_process off; user root root;"
 
-    /// Keeps proxies and MOCRA_ settings away from the clients. An empty OpenSSL configuration keeps the
-    /// machine's choice of key exchange out of the figures.
+    /// The environment for measured programs, without proxies or MOCRA_ settings other than
+    /// MOCRA_RING_DISABLE. An empty OpenSSL configuration keeps the machine's choice of key exchange out of
+    /// the figures.
     static var minimalEnvironment: [String] {
         let names: [String] = ["PATH", "HOME", "TMPDIR", "LD_LIBRARY_PATH", "MOCRA_RING_DISABLE"]
         return ["OPENSSL_CONF=/dev/null"]
             + names.compactMap { name in variable(name).map { "\(name)=\($0)" } }
     }
 
-    /// Replaces this process with itself in a new namespace, and returns only there.
+    /// Re-executes this program in a new namespace. The call returns only in the re-executed program.
     static func enter() throws {
-        // The process id survives exec, so an inherited variable does not match.
+        // The marker holds the process id, which survives exec. A child's inherited marker does not match.
         if variable(marker) == "\(getpid())" {
             try ChildProcess.check([
                 ChildProcess.require("ip", package: "iproute2"), "link", "set", "lo", "up",

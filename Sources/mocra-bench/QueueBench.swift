@@ -3,7 +3,7 @@
 internal import Glibc
 internal import MocraFastPath
 
-/// 500 bytes.
+/// A 500-byte message whose content shows whether it arrived intact.
 struct BenchMessage: Sendable {
     var words: [62 of UInt64]
     var number: UInt32

@@ -4,7 +4,7 @@ internal import Glibc
 final class RaftGroup {
     enum System: String { case mocra, etcd }
 
-    /// The address on which `NginxProcess.freePort` looks.
+    /// The loopback address on which `NginxProcess.freePort` finds free ports.
     static let host = "127.0.1.1"
 
     private let system: System

@@ -28,7 +28,8 @@ struct RaftMemberServer: Sendable {
                 state.openRequests -= 1
                 return (isFirst, state.openRequests == 0)
             }
-            // The new task queues behind the other requests that have just resumed.
+            // Flush in a new task, which runs after the other requests that have just resumed, and so
+            // includes their responses.
             if isLast { flush() } else if isFirst { Task { flush() } }
         }
 

@@ -28,7 +28,7 @@ enum RealisticOrigin {
             """
     }
 
-    /// Replaces functions and tables of the scripts before it.
+    /// Lua code that overrides functions and tables of `BroadOrigin`'s model and body scripts.
     static func script(folder: String) -> String {
         hostScript + pageScript + certificateScript(folder: folder)
     }

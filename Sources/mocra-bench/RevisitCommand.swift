@@ -51,7 +51,7 @@ struct RevisitCommand: Benchmark {
         return Measurements(series: series, failures: isBetter ? [] : [failure])
     }
 
-    /// Pages are independent, so each runs through its own year.
+    /// Simulates a year of visits, each `waitMs` after the last. Pages are independent, so they run in turn.
     private func simulate(
         _ waitMs: (inout RevisitMachine.State, _ sinceMs: Int64?, _ hasChanged: Bool) -> Double
     ) -> (freshness: Double, fetches: Int) {

@@ -22,7 +22,7 @@ struct RunsBench {
     var usesBroker = false
 
     func workload() -> CrawlWorkload {
-        // Earlier builds execute at most 1,000 runs at once.
+        // Earlier builds execute at most 1,000 runs at once, so omit `--against` when more are held.
         let clients = options.builds { try await measure($0) }.prefix(holdsRuns && runs > 1_000 ? 1 : 2)
         return CrawlWorkload(
             name: holdsRuns ? "runs-concurrent" : usesBroker ? "runs-nats" : "runs", clients: Array(clients))
@@ -41,7 +41,8 @@ struct RunsBench {
         """
     }
 
-    /// Runs that complete have a module each, because version 0.1.0 takes no seed URLs with a dispatch.
+    /// The node's configuration. Unless runs are held, each has its own module, because version 0.1.0 takes
+    /// no seed URLs with a dispatch.
     private func configuration(port: UInt16, apiPort: Int) -> String {
         let modules = (0..<(holdsRuns ? 1 : runs)).map { Self.module($0, port: port) }
         return """
@@ -126,7 +127,7 @@ struct RunsBench {
         }
         let seconds = started.duration(to: .now) / .seconds(1)
         let cpuSeconds = MeasuredProcess.cpuSeconds(of: node.pid) - cpuBefore
-        // The node samples its runs in turn, and keeps each sample.
+        // Give the node time to sample every run, since the samples that it keeps also take memory.
         if holdsRuns { try await Task.sleep(for: .seconds(1 + runs / 1_000)) }
         _ = try node.poll()
         var sample = CrawlSample(figures: [.peakMiB: node.peakMiB])

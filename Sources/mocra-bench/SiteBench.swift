@@ -148,7 +148,8 @@ final class SiteBench {
         return sample
     }
 
-    /// Compares a turn with all earlier ones, so that the check holds in whichever order the clients run.
+    /// Records the pages of one crawl, and returns a failure for reachable pages that a mocra crawl has
+    /// missed. It compares with all earlier crawls, so the order of the clients does not matter.
     private func record(_ urls: Set<String>, mustBeComplete: Bool) -> [String] {
         let pages = urls.filter { $0.hasSuffix(".html") }
         reachable.formUnion(pages)

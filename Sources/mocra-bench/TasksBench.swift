@@ -16,13 +16,13 @@ struct TasksBench: Sendable {
 
     let options: CrawlBenchOptions
     var count: Int
-    /// Nil makes each task a run.
+    /// The number of tasks per request to the stream. If nil, each task is dispatched as its own run.
     var batch: Int?
     let retentionSeconds: Int
     var usesBroker: Bool = false
-    /// Adds a task that does not end to every 100 others.
+    /// Adds one task that never finishes for every 100 others.
     var hasSlowHost: Bool = false
-    /// Set to run the nodes on the crawler's core: three with this many shards, or with 0 a standalone one.
+    /// If set, the nodes run on the crawler's core: three with this many shards, or a standalone one for 0.
     var shards: Int?
 
     func client(_ name: String, _ program: String) -> CrawlWorkload.Client {
@@ -182,7 +182,7 @@ struct TasksBench: Sendable {
         }
     }
 
-    /// Returns the path of the first task's state.
+    /// Sends tasks, and returns the API path that reports the state of the first.
     @discardableResult
     private func send(_ tasks: Range<Int>, _ api: NodeAPI, port: UInt16) async throws -> String {
         let slow = hasSlowHost ? tasks.filter { $0 % 100 == 0 }.map { -1 - $0 } : []

@@ -20,7 +20,7 @@ struct CapacityCommand: Benchmark {
               mocra-bench --origin origin.example.org:8080
             """)
 
-    /// The default run's warm-ups and windows together. Starting the crawlers takes the rest.
+    /// The total time of a default run's warm-ups and windows, without starting the crawlers.
     private static let budgetSeconds: Double = 140
 
     @Option(help: ArgumentHelp("Estimate a job of this many pages.", valueName: "count"))

@@ -15,7 +15,7 @@ struct CapacityRow {
         return Series(name, measures)
     }
 
-    /// The limit of most rounds.
+    /// The bottleneck that most rounds found.
     var limit: Bottleneck {
         let limits = outcomes.map(\.limit)
         return limits.max { one, other in limits.count { $0 == one } < limits.count { $0 == other } }

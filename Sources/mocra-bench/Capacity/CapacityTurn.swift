@@ -53,7 +53,8 @@ struct CapacityTurn {
             while !isDone(), .now < end {
                 try await Task.sleep(until: min(end, .now + .milliseconds(100)))
                 try check(folder: folder)
-                // A crawl whose pages all fail exits, so its items are read after that and reported first.
+                // Poll the exit first but report it last: a crawl whose pages all fail also exits, and its
+                // failed pages are the better explanation.
                 let exit = try crawler.poll()
                 sampler.poll()
                 threads.sample()
@@ -95,7 +96,7 @@ struct CapacityTurn {
         try TemporaryFolder.write(seeds.joined(), to: folder + "/seeds.txt")
         let settings = [
             "download_config.dns_servers=127.0.0.1:\(setup.dnsPort)", "node.parser_threads=\(loops)",
-            // All hosts have one address, and their endless copies of a few pages are a crawler trap.
+            // All hosts share one address and repeat a few pages endlessly, so lift both safeguards.
             "politeness.per_address_concurrency=100000", "frontier.trap_guard=false",
         ]
         let extra: [String] =

@@ -32,7 +32,8 @@ struct CoreSet {
         return try body()
     }
 
-    /// The columns of /proc/stat are user, nice, system, idle, iowait, irq, softirq and steal (proc(5)).
+    /// The idle and total time of these cores, from /proc/stat. Its columns are user, nice, system, idle,
+    /// iowait, irq, softirq and steal (proc(5)).
     var times: Times {
         let names = Set(numbers.map { "cpu\($0)" })
         let tick = 1 / Double(sysconf(Int32(_SC_CLK_TCK)))
@@ -47,7 +48,8 @@ struct CoreSet {
         return times
     }
 
-    /// Watches the cores briefly. The load average would still show a benchmark that has just ended.
+    /// The share of time in which these cores are busy, sampled for 200 ms. The load average would still show
+    /// a benchmark that has just ended.
     func busyShare() async throws -> Double {
         let before = times
         try await Task.sleep(for: .milliseconds(200))

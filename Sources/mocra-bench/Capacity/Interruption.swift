@@ -2,7 +2,8 @@ import ArgumentParser
 internal import Glibc
 internal import Synchronization
 
-/// Turns Ctrl-C and SIGTERM into an error, so that a benchmark stops its crawler and removes its files.
+/// Turns SIGINT, SIGTERM and SIGHUP into an error, so that a benchmark stops its crawler and removes its
+/// files.
 enum Interruption {
     private static let received: Atomic<Int32> = Atomic(0)
 

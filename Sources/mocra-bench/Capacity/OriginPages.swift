@@ -1,6 +1,6 @@
 internal import MocraFastPath
 
-/// The responses of the built-in origin, each of which costs one copy.
+/// The responses of the built-in origin. They are prepared in advance, so serving one costs only a copy.
 ///
 /// WARC output stores equal bodies only once, so each page starts with a comment that holds a serial number.
 /// In gzip, that comment is an uncompressed block before the prepared ones (RFC 1951, 3.2.4). A CRC is

@@ -44,7 +44,7 @@ struct PageWriter {
         return html + String(repeating: " ", count: max(0, bytes - html.utf8.count - end.utf8.count)) + end
     }
 
-    /// Low indexes are likelier, so some words are common, as in real text.
+    /// Random words. Low indexes are likelier, so some words are common, as in real text.
     private mutating func phrase(_ count: Int) -> String {
         var parts: [String] = []
         for _ in 0..<count {

@@ -27,7 +27,7 @@ extension Benchmark {
             result.series = measured.series.filter { !$0.measures.isEmpty }
             result.notes = measured.notes
             result.failures = measured.failures
-            // The kernel's own work for a crawl can look like another program, but not before the start.
+            // The kernel's work for a crawl can look like other programs, so also require a busy start.
             result.disturbed = measured.wasCrowded && result.wasBusy
             if printsResult { print(try result.jsonLine()) }
             if let path = saving.save { try TemporaryFolder.write(result.jsonLine() + "\n", to: path) }
@@ -73,7 +73,8 @@ struct SaveOptions: ParsableArguments {
         guard save != nil || label == nil else { throw ValidationError("--label requires --save.") }
     }
 
-    /// Fails before the minutes of measuring. An earlier result may be replaced, but not a list of URLs.
+    /// Checks `--save` before measuring, which takes minutes. An earlier result may be overwritten, but no
+    /// other non-empty file, such as a list of URLs.
     func checkDestination() throws {
         guard let save else { return }
         try Self.requireWritable(save, flag: "--save")

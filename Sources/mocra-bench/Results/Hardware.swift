@@ -12,7 +12,7 @@ struct Hardware: Codable {
     var kernel: String
     var system: String
 
-    /// Read it before the process is pinned to a core.
+    /// This machine. Read it before the process is pinned to a core, which would change `cores`.
     static var current: Hardware {
         var names = utsname()
         unsafe uname(&names)
@@ -34,8 +34,8 @@ struct Hardware: Codable {
         "\(cpu), \(Display.count(cores, "core")), \(Display.fixed(Double(memoryMib) / 1_024, digits: 1)) GiB"
     }
 
-    /// The kernel and the system may be the change under test, so they do not count. The usable memory of
-    /// one machine varies a little between boots.
+    /// Whether both are the same kind of machine. The kernel and the system may be the change under test, so
+    /// they do not count. Memory may differ by 5%, since it varies a little between boots.
     func isLike(_ other: Hardware) -> Bool {
         cpu == other.cpu && cores == other.cores && architecture == other.architecture
             && abs(Double(memoryMib) - Double(other.memoryMib)) <= Double(memoryMib) / 20

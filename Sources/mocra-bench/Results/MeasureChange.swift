@@ -66,7 +66,8 @@ struct Uncertainty {
         degreesOfFreedom = weights > 0 && weights.isFinite ? total * total / weights : 1
     }
 
-    /// A few rounds can agree by chance, so the median error of this measure in all series is a lower bound.
+    /// Raises the variance to the median of `all`, this measure's uncertainties in every series, and sums
+    /// their degrees of freedom. A few rounds alone can agree by chance.
     func pooled(with all: [Uncertainty]) -> Uncertainty {
         guard isRelative else { return self }
         let peers = all.filter(\.isRelative)
@@ -76,14 +77,16 @@ struct Uncertainty {
         return pooled
     }
 
-    /// Half of the confidence interval. That many intervals hold together with 95% confidence (Bonferroni).
+    /// Half the width of the confidence interval, widened so that `intervals` of them hold together with 95%
+    /// confidence (Bonferroni).
     func margin(intervals: Int) -> Double {
         let freedom = Int(min(100, max(1, degreesOfFreedom.rounded())))
         return Self.quantile(confidence: 1 - 0.05 / Double(intervals), freedom: freedom)
             * variance.squareRoot()
     }
 
-    /// Student's t, two-sided. With t = √freedom × tan(angle), its density is a power of the angle's cosine.
+    /// The two-sided quantile of Student's t. With t = √freedom × tan(angle), its density is a power of the
+    /// angle's cosine.
     private static func quantile(confidence: Double, freedom: Int) -> Double {
         func integral(to angle: Double) -> Double {
             let isOdd = freedom % 2 == 1

@@ -57,6 +57,6 @@ struct Measure: Codable {
     var mean: Double { rounds.reduce(0, +) / Double(rounds.count) }
     var heading: String { unit.isEmpty ? title : "\(title) (\(unit))" }
 
-    /// For a peer, whose speed says nothing about a change to mocra.
+    /// A copy that `compare` does not judge, for a peer, whose speed says nothing about a change to mocra.
     var unjudged: Measure { Measure(name, title, unit, nil, rounds, samples: samples ?? []) }
 }

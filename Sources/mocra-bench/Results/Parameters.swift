@@ -24,7 +24,8 @@ enum Parameters {
         return parameters
     }
 
-    /// Results get published, so header values, bodies and credentials in URLs stay out of them.
+    /// Formats an option's value. Results get published, so header values, bodies and credentials in URLs are
+    /// left out.
     private static func text(of value: Any, named name: String) -> String? {
         let mirror = Mirror(reflecting: value)
         if mirror.displayStyle == .optional || mirror.displayStyle == .collection {

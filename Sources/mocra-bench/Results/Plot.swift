@@ -9,7 +9,7 @@ enum Plot {
         var measure: Measure
     }
 
-    /// The style sheet has a class for each.
+    /// The number of colors, each of which has a class in `ReportPage`'s style sheet.
     static let colorCount: Int = 8
 
     /// For each series, a bar per result at the median, with a whisker from the lowest round to the highest.

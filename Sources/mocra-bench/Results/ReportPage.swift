@@ -91,7 +91,7 @@ struct ReportPage {
         }
     }
 
-    /// With several series, only each one's first measure is shown unfolded.
+    /// The per-second plots. With several series, all but each one's first measure are collapsed.
     private func timelines(_ entries: [Entry]) -> Markup {
         let plots = seriesNames(entries).map { series -> [Markup] in
             let measures = entries.flatMap(\.result.series).filter { $0.name == series }.flatMap(\.measures)

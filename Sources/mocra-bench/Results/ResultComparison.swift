@@ -27,7 +27,7 @@ struct ResultComparison {
     private(set) var rows: [Row] = []
     /// Measures that only one side has.
     private var unmatched: [String] = []
-    /// Measures whose difference may only follow that of another.
+    /// Measures that are not judged, because the change of their `growsWith` measure may explain theirs.
     private var dependent: [String] = []
 
     init(_ baseline: SavedResult, _ candidate: SavedResult, thresholdPercent: Double) {
