@@ -18,7 +18,7 @@ struct RunsBench {
     var callers = 64
     /// Keeps all runs waiting for their politeness delay, and measures only memory.
     var holdsRuns = false
-    /// Publishes the tasks to NATS instead.
+    /// Publishes the tasks to NATS instead of calling the API.
     var usesBroker = false
 
     func workload() -> CrawlWorkload {
