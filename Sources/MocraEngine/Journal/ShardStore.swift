@@ -28,7 +28,7 @@ package final class ShardStore: RunStoreHost {
     private let writer: StoreWriter
     private let prefixes: Mutex<(byRun: [String: KeyPrefix], lastNumber: UInt64)>
     private let countURLs: @Sendable (any Store) -> Int
-    /// The URLs of the runs that were deleted since the journal last shrank for that reason.
+    /// How many URLs the runs had that were deleted since deletions last made the journal shrink.
     private let removedURLs: Atomic<Int> = Atomic(0)
 
     /// - Parameter countURLs: Returns the number of URLs in the view of a run.

@@ -8,7 +8,7 @@ public enum EngineError: Error, Sendable, Equatable {
     case module(ModuleError)
     /// No module is registered.
     case noModules
-    /// A module's `preProcess` or `login` failed.
+    /// A part of a module other than its pages failed, such as `preProcess`, `login` or task validation.
     case moduleStep(module: String, step: String, reason: String)
     /// The fetch client could not start, for example because the CA file is unreadable.
     case fetcher(FetchError)

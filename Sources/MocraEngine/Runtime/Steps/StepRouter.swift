@@ -6,7 +6,7 @@ struct RoutedInputs: Sendable {
     /// The encoded form of `inputs`, if the router encodes them.
     var tasks: [StoredStepInput] = []
     var parts: [JoinPart] = []
-    /// The stored inputs that start, once, the steps that take no input.
+    /// Placeholder rows, each of which starts a step that takes no input.
     var followers: [StoredStepInput] = []
     /// Inputs that wait for approval.
     var held: [HeldInput] = []
