@@ -123,6 +123,8 @@ struct SitemapParserTests {
             ("<priority>inf</priority>", nil, nil), ("<priority>high</priority>", nil, nil),
             ("<priority>0,5</priority>", nil, nil), ("<changefreq>always</changefreq>", nil, nil),
             ("<news:priority>0.7</news:priority><x:lastmod>2005</x:lastmod>", nil, nil),
+            ("<lastmod>2005-01-01</lastmod><lastmod>2006-01-01</lastmod>", 1_104_537_600_000, nil),
+            ("<priority>0.7</priority><priority>0.2</priority>", nil, 0.7),
         ] as [(String, Int64?, Double?)])
     func fields(_ field: String, _ milliseconds: Int64?, _ priority: Double?) {
         for text in ["\(field)<loc>http://h/1</loc>", "<loc>http://h/1</loc>\(field)"] {
@@ -147,6 +149,10 @@ struct SitemapParserTests {
         (
             "<rdf:RDF><channel><link>http://h/</link></channel><item rdf:about='x'><link>http://h/1</link>"
                 + "<dc:date>2002-09-07T00:00:01Z</dc:date></item></rdf:RDF>", .rss, ["http://h/1"], 0
+        ),
+        (
+            "<rss><item><guid>http://h/1</guid><guid>http://h/2</guid><dc:date>2002-09-07T00:00:01Z</dc:date>"
+                + "<pubDate>Sat, 07 Sep 2002 00:00:01 GMT</pubDate></item></rss>", .rss, ["http://h/1"], 0
         ),
         (
             "<feed xmlns='http://www.w3.org/2005/Atom'><link href='http://h/'/><entry><link rel='self' "

@@ -95,13 +95,13 @@ struct SitemapReader: Sendable {
         case (.rss, "link") where prefix.isEmpty && isDirect && open.location.isEmpty: field = .location
         case (.rss, "guid") where prefix.isEmpty && isDirect:
             let isPermanent = attributes.isPermaLink.map { !$0.span.equals(ignoringCase: "false") } ?? true
-            if isPermanent { field = .reserve }
-        case (.rss, "pubdate"), (.rss, "date"): if isDirect { field = .date }
+            if isPermanent, open.reserve.isEmpty { field = .reserve }
+        case (.rss, "pubdate"), (.rss, "date"): if isDirect, open.date.isEmpty { field = .date }
         case (.sitemap, "loc") where isOwn:
             if isDirect, open.location.isEmpty { field = .location }
             if !isDirect, open.reserve.isEmpty { field = .reserve }
-        case (.sitemap, "lastmod") where isOwn && isDirect: field = .date
-        case (.sitemap, "priority") where isOwn && isDirect: field = .priority
+        case (.sitemap, "lastmod") where isOwn && isDirect && open.date.isEmpty: field = .date
+        case (.sitemap, "priority") where isOwn && isDirect && open.priority.isEmpty: field = .priority
         default: break
         }
         // Assign even nil. Fields have no child elements, so a field that is still open lacks its end tag.
