@@ -83,6 +83,13 @@ private struct BroadCrawl {
         }
     }
 
+    /// Pauses the lane. As it resumes, a sink holds it up for a moment.
+    mutating func pause(seconds: Int) {
+        frontier.workingSet.suspend()
+        nowMs += seconds * 1_000
+        frontier.workingSet.heldBySink(at: now)
+    }
+
     private mutating func deliver(_ count: Int) {
         delivered.append(min(count, backlog.count))
         for queuedAt in backlog.prefix(count) { lag.written(queuedAt: queuedAt, at: now) }
@@ -192,6 +199,16 @@ struct FrontierWorkingSetTests {
         crawl.sinkPagesPerSecond = 10_000
         try crawl.run(seconds: 105)
         #expect(crawl.delivered.suffix(3).allSatisfy { $0 >= 900 }, "\(crawl.delivered)")
+    }
+
+    @Test func `a pause is not blamed on a sink`() throws {
+        var crawl = try BroadCrawl(hosts: 2_000)
+        crawl.pagesPerSecond = 600
+        try crawl.run(seconds: 6)
+        let pages = crawl.pages.count
+        crawl.pause(seconds: 20)
+        try crawl.run(seconds: 31)
+        #expect(crawl.pages.count - pages >= 5 * 550)
     }
 
     @Test func `a broad crawl reuses connections at the throughput of round robin`() throws {

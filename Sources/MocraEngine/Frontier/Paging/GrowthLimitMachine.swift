@@ -22,6 +22,8 @@ struct GrowthLimitMachine: Sendable {
     /// Until this time, a member's lateness is blamed on a slow sink.
     private var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     private var shrunkAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// When the lane last resumed after a pause or an outage. Nil while it is suspended.
+    private var resumedAt: LoopInstant? = LoopInstant(nanoseconds: 0)
     /// How many late members are still to leave.
     private var surplus: Int = 0
 
@@ -58,13 +60,18 @@ struct GrowthLimitMachine: Sendable {
         if now < slowUntil { slowUntil = now.advanced(byMs: Self.slowGrowthMs) }
     }
 
+    /// The time from now until the next call of `dismisses` is not blamed on a sink.
+    mutating func suspend() { resumedAt = nil }
+
     /// Whether the member that is next, and has been ready since `dueAt`, is to leave instead of fetching.
     ///
     /// Behind a slow sink, a member waits while the sink takes one page from every other member. The set
     /// shrinks until that wait is `WorkingSetMachine.lateMs`, short enough for idle connections to stay open.
     mutating func dismisses(dueAt: LoopInstant, members: Int, at now: LoopInstant) -> Bool {
+        let runningSince = resumedAt ?? now
+        resumedAt = runningSince
         guard now < heldUntil, members > Self.membersMin else { return false }
-        let lateMs = dueAt.milliseconds(to: now)
+        let lateMs = max(dueAt, runningSince).milliseconds(to: now)
         guard lateMs > WorkingSetMachine.lateMs else { return false }
         // Only a member that became ready afterwards shows whether the last cut was enough.
         if dueAt >= shrunkAt {

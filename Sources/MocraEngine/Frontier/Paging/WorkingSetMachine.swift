@@ -251,6 +251,9 @@ struct WorkingSetMachine: Sendable {
     /// A sink has kept the lane from starting jobs until now.
     mutating func heldBySink(at now: LoopInstant) { growth.heldBySink(members: memberCount, at: now) }
 
+    /// A pause or an outage keeps the lane from starting jobs.
+    mutating func suspend() { growth.suspend() }
+
     /// Ends the visit of the member that is next, if the set is too large for a slow sink. A visit always
     /// gets its first page.
     mutating func dismisses(_ host: Int, at now: LoopInstant) -> Bool {

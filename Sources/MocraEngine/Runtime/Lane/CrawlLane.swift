@@ -187,7 +187,7 @@ import MocraFastPath
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
         tellServed()
-        guard mayStartJobs, isBelowQueueLimit(), hasWork(), window.allowsJob() else { return }
+        guard mayStartJobs(), isBelowQueueLimit(), hasWork(), window.allowsJob() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -201,8 +201,12 @@ import MocraFastPath
         for served in frontier.takeServedElsewhere() { send(.served(served.host), to: peers[served.lane]) }
     }
 
-    private var mayStartJobs: Bool {
-        !isStopping && !context.isPaused && saturatedStages == 0 && sinkGate.isOpen && !reachability.holdsBack
+    private func mayStartJobs() -> Bool {
+        guard !context.isPaused, !reachability.holdsBack else {
+            frontier.workingSet.suspend()
+            return false
+        }
+        return !isStopping && saturatedStages == 0 && sinkGate.isOpen
     }
 
     private func isBelowQueueLimit() -> Bool {
@@ -280,7 +284,7 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        guard mayStartJobs, isBelowQueueLimit(), workers.isWithinLoadLimit(), window.allowsJob() else {
+        guard mayStartJobs(), isBelowQueueLimit(), workers.isWithinLoadLimit(), window.allowsJob() else {
             return nil
         }
         let job = chooseJob()
