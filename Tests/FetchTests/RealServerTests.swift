@@ -232,6 +232,8 @@ struct RealServerTests {
         }
         try await withFetcher {
             $0.poolPerHost = 20
+            // nginx compresses 100 MB on one thread, and may accept its last connection only near the end.
+            $0.disableDeadlines()
         } _: { fetcher in
             try await expectBasics(proxy.url(), fetcher, posts: false)
             try await expectConditions(proxy.url(), fetcher)
