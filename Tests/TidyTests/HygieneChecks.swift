@@ -12,7 +12,9 @@ enum HygieneChecks {
     static func lockedClosures(_ source: SourceText) -> [Violation] {
         guard source.isIn("Sources"), source.language == .swift else { return [] }
         return source.violations("locked closure", in: source.code) { line in
-            line.contains(/Mutex<\([^=]*->/) ? "use CallbackSlot, or put the closure in a struct" : nil
+            // The regular expression is too slow to try on every line.
+            guard line.identifiers.contains(where: { $0.name.hasSuffix("Mutex") }) else { return nil }
+            return line.contains(/Mutex<\([^=]*->/) ? "use CallbackSlot, or put the closure in a struct" : nil
         }
     }
 
