@@ -462,7 +462,11 @@ let package = Package(
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ], path: "examples/embed-node/Sources/embed-node", packageAccess: false),
         .testTarget(
-            name: "IntegrationTests", dependencies: ["TestSupport", "mocra", "mocra-bench"],
+            name: "IntegrationTests",
+            dependencies: [
+                "TestSupport", "mocra", "mocra-bench",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ],
             exclude: ["support"],
             swiftSettings: swiftSettings),
     ],

@@ -164,8 +164,8 @@ quiet() {
     shift
     mkdir -p "$logs"
     if ! logged "$log" "$@"; then
-        # Without progress lines, and the driver's notes about MOCRA_TEST_WHOLE_MODULES.
-        grep -v -E '^\[[0-9]+/[0-9]+\] |^(warning|remark): .*whole.module.optimization' "$log" | tail -n 60
+        # Without progress lines.
+        grep -v -E '^\[[0-9]+/[0-9]+\] ' "$log" | tail -n 60
         fail "$* (the whole output: $log)"
     fi
 }
@@ -190,13 +190,8 @@ unpack_source() {
 # Options of every build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift) and
 # debug information only slow a build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
 build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-none}" -Xswiftc -use-ld=lld)
-# Compiling each module in one job shortens a clean debug build, but lengthens the build after a small change.
-debug_options=("${build_options[@]}")
-if [ "${MOCRA_TEST_WHOLE_MODULES-}" = 1 ]; then
-    debug_options+=(-Xswiftc -whole-module-optimization -Xswiftc -no-emit-module-separately-wmo)
-    # With this option the compiler writes an object file for each source file, as SwiftPM expects.
-    debug_options+=(-Xswiftc -num-threads -Xswiftc "$(nproc)")
-fi
+# With this toolset, scripts/swiftc compiles each module in one job at first, and incrementally afterwards.
+debug_options=("${build_options[@]}" --toolset "$root/scripts/debug-toolset.json")
 
 # swift_build ARGUMENT…: the compiler takes a fifth less CPU with jemalloc and huge pages.
 swift_build() {
