@@ -173,8 +173,8 @@ struct FetchDNSHostileTests {
     func rebinding() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in
-            if question.name == "clock.test" { return .after(milliseconds: 900, .noName(ttl: 0)) }
-            return .after(milliseconds: 300, .addresses(["192.31.196.1"], ttl: 0))
+            if question.name == "clock.test" { return .noName(ttl: 0) }
+            return .held(.addresses(["192.31.196.1"], ttl: 0))
         }
         let rebound = try ScriptedDNS { _ in .addresses(["127.0.0.1"], ttl: 0) }
         try await withDNS([server.address, rebound.address]) { configuration in

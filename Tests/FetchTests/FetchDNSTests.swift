@@ -247,6 +247,7 @@ struct FetchDNSTests {
         } _: { fetcher async throws in
             let error = try await fetcher.failure("http://a.test/")
             #expect(error?.code == "DNS_TIMEOUT" && error?.isRetryable == true)
+            #expect(try await eventually { server.count("a.test") >= 6 })
             #expect(server.count("a.test") == 6)
         }
     }
@@ -255,8 +256,7 @@ struct FetchDNSTests {
     func late() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in
-            question.name == "late.test"
-                ? .after(milliseconds: 700, .addresses(["127.0.0.1"])) : .addresses(["127.0.0.1"])
+            question.name == "late.test" ? .held(.addresses(["127.0.0.1"])) : .addresses(["127.0.0.1"])
         }
         try await withDNS([server.address]) {
             $0.connectTimeoutMs = 200
@@ -264,7 +264,7 @@ struct FetchDNSTests {
             #expect(try await fetcher.failure("http://late.test:\(origin.port)/")?.code == "DNS_TIMEOUT")
         }
         try await withDNS([server.address]) { configuration in
-            configuration.dnsTimeoutMs = 100
+            configuration.dnsTimeoutMs = 2_000
             configuration.dnsTries = 1
         } _: { fetcher async throws in
             #expect(try await fetcher.failure("http://late.test:\(origin.port)/")?.code == "DNS_TIMEOUT")
@@ -368,9 +368,8 @@ struct FetchDNSTests {
         try await withDNS([server.address]) { configuration in
             configuration.resolve = [
                 "a.test:\(origin.port):127.0.0.1", "10.1.2.3:*:127.0.0.1",
-                "localhost:\(origin.port):10.0.0.1",
+                "localhost:\(origin.port):127.0.0.2",
             ]
-            configuration.connectTimeoutMs = 500
         } _: { fetcher async throws in
             #expect(try await fetcher.get("http://A.test:\(origin.port)/").text == "ok")
             #expect(try await fetcher.get("http://10.1.2.3:\(origin.port)/").text == "ok")

@@ -337,9 +337,7 @@ struct FetchFailureTests {
             }
             return [.send(bytes), .close]
         }
-        try await withFetcher { configuration in
-            configuration.idleTimeoutMs = 2_000
-        } _: { fetcher in
+        try await withFetcher { fetcher in
             var answers = 0
             for index in 0..<600 {
                 do {

@@ -24,6 +24,8 @@ struct FetchProxyHostileTests {
         var script: Script
         var code: String
         var testDescription: String { name }
+        /// Short only where the timeout is the expected result.
+        var connectTimeoutMs: Int { code.hasSuffix("_TIMEOUT") ? 1_500 : 15_000 }
     }
 
     static let connectFaults: [Fault] = [
@@ -58,7 +60,7 @@ struct FetchProxyHostileTests {
     func connect(fault: Fault) async throws {
         let proxy = try ScriptedOrigin { _ in fault.script }
         try await withFetcher { configuration in
-            configuration.connectTimeoutMs = 1_500
+            configuration.connectTimeoutMs = fault.connectTimeoutMs
         } _: { fetcher in
             let error = try await error(fetcher, "https://127.0.0.1/", "http://127.0.0.1:\(proxy.port)")
             #expect(error?.code == fault.code, "\(String(describing: error))")
@@ -87,7 +89,7 @@ struct FetchProxyHostileTests {
     func socks(fault: Fault) async throws {
         let proxy = try ScriptedOrigin(onConnect: { _ in fault.script }, answer: { _ in [.close] })
         try await withFetcher { configuration in
-            configuration.connectTimeoutMs = 1_500
+            configuration.connectTimeoutMs = fault.connectTimeoutMs
         } _: { fetcher in
             let error = try await error(fetcher, "http://127.0.0.1/", "socks5h://127.0.0.1:\(proxy.port)")
             #expect(error?.code == fault.code, "\(String(describing: error))")

@@ -226,7 +226,7 @@ struct FetchTLSTests {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
             configuration.caFile = servers.caPath
-            configuration.firstByteTimeoutMs = 300
+            configuration.firstByteTimeoutMs = 3_000
         } _: { fetcher in
             let short = try await fetcher.failure(servers.good + "/short")
             #expect(short?.kind == .reset, "\(String(describing: short))")

@@ -17,6 +17,8 @@ public indirect enum DNSReply: Sendable {
     /// Nothing.
     case silence
     case after(milliseconds: Int, DNSReply)
+    /// Sent when a question for another name arrives, and before the reply to that.
+    case held(DNSReply)
     /// Over UDP only that there is more, over TCP the answer.
     case cut(DNSReply)
     /// With something wrong in it.
@@ -115,6 +117,7 @@ private final class ScriptedDNSLoop: @unchecked Sendable {  // Confined to its t
     private let record: ScriptedDNS.Record
     private let answer: @Sendable (DNSQuestion) -> DNSReply
     private var streams: [Int32: [UInt8]] = [:]
+    private var held: [(reply: DNSReply, question: DNSQuestion, peer: Peer)] = []
     private var later: [(at: UInt64, bytes: [UInt8], peer: Peer)] = []
 
     init(
@@ -198,6 +201,10 @@ private final class ScriptedDNSLoop: @unchecked Sendable {  // Confined to its t
         if case .stream = peer { isOverTCP = true }
         guard let question = DNSQuestion(bytes, isOverTCP: isOverTCP, clientPort: port) else { return }
         record.questions.withLock { $0.append(question) }
+        for item in held where item.question.name != question.name {
+            perform(item.reply, for: item.question, peer: item.peer, at: 0)
+        }
+        held.removeAll { $0.question.name != question.name }
         perform(answer(question), for: question, peer: peer, at: 0)
     }
 
@@ -220,6 +227,8 @@ private final class ScriptedDNSLoop: @unchecked Sendable {  // Confined to its t
             let start = time == 0 ? monotonicNanoseconds() : time
             let end = start + UInt64(milliseconds) * 1_000_000
             return perform(reply, for: question, peer: peer, at: end)
+        case .held(let reply):
+            return held.append((reply, question, peer))
         case .cut(let reply):
             if question.isOverTCP { return perform(reply, for: question, peer: peer, at: time) }
             message.isTruncated = true
