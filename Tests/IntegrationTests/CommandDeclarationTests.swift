@@ -5,6 +5,14 @@ import Testing
 @testable import mocra
 @testable import mocra_bench
 
+private protocol AnyOptionGroup {
+    var valueType: any ParsableArguments.Type { get }
+}
+
+extension OptionGroup: AnyOptionGroup {
+    fileprivate var valueType: any ParsableArguments.Type { Value.self }
+}
+
 /// ArgumentParser's checks for duplicate names, ambiguous positional arguments and flags that cannot be
 /// turned off. `scripts/swiftc` removes them from debug builds, where they would run in every command.
 @Suite("Command declarations")
@@ -22,15 +30,21 @@ struct CommandDeclarationTests {
         [root] + root.configuration.subcommands.flatMap(commands)
     }
 
-    @Test func `every command is valid`() {
+    private func withGroups(_ type: any ParsableArguments.Type) -> [any ParsableArguments.Type] {
+        let groups = Mirror(reflecting: type.init()).children.compactMap { $0.value as? any AnyOptionGroup }
+        return [type] + groups.flatMap { withGroups($0.valueType) }
+    }
+
+    @Test func `every command and option group is valid`() {
         let all = commands(below: mocra.Mocra.self) + commands(below: MocraBench.self)
         #expect(all.count > 50)
-        for command in all {
-            #expect(throws: Never.self, "\(command)") { try command._validate(parent: nil) }
+        for type in all.flatMap({ withGroups($0) }) {
+            #expect(throws: Never.self, "\(type)") { try type._validate(parent: nil) }
         }
     }
 
     @Test func `a name that an option group also has is found`() {
+        #expect(withGroups(Duplicate.self).count == 2)
         #expect(throws: (any Error).self) { try Duplicate._validate(parent: nil) }
     }
 }

@@ -75,7 +75,7 @@ enum Mocra {
         let candidates = [own, build + "/debug", build + "/release"].map { $0 + "/mocra" }
         guard let path = candidates.first(where: FileManager.default.isExecutableFile) else {
             throw TestSupportError(
-                "no mocra to test: run swift build --product mocra, or set MOCRA_TEST_BINARY; looked for "
+                "no mocra to test: run make test, or set MOCRA_TEST_BINARY; looked for "
                     + candidates.joined(separator: ", "))
         }
         return path

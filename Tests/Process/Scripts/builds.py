@@ -1,0 +1,65 @@
+"""The build scripts do no work twice. Shell scripts that print their input stand in for the toolchain."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+SCRIPTS = Path(__file__).resolve().parents[3] / "scripts"
+WHOLE = "-whole-module-optimization"
+
+
+@pytest.fixture
+def run(tmp_path):
+    tools = {"swift": 'env | sort >"$2"', "swiftc": 'printf "%s\\n" "$@"; exit "${STATUS:-0}"'}
+    for name, body in tools.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
+        (tmp_path / name).chmod(0o755)
+
+    def run(*command, **variables):
+        environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", **variables}
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+
+    return run
+
+
+@pytest.fixture
+def compile_module(run, tmp_path):
+    def compile_module(*options, module="MocraEngine", **variables):
+        arguments = ["-module-name", module, "-output-file-map", tmp_path / "map.json", "-incremental"]
+        result = run(SCRIPTS / "swiftc", *arguments, *options, **variables)
+        assert result.returncode == int(variables.get("STATUS", 0)), result.stderr
+        return result.stdout.splitlines()
+
+    return compile_module
+
+
+def test_every_build_has_the_same_environment(run, tmp_path):
+    script = '. "$0"; step build swift_build "$1"; step_summary'
+    from_make = {"MAKELEVEL": "1", "MAKEFLAGS": "", "SHLVL": "2", "PART": "busy"}
+    for variables in ({}, from_make):
+        result = run("bash", "-c", script, SCRIPTS / "lib.sh", tmp_path / "environment", **variables)
+        assert result.returncode == 0, result
+        (tmp_path / "environment").rename(tmp_path / ("make" if variables else "shell"))
+    assert (tmp_path / "shell").read_text() == (tmp_path / "make").read_text()
+
+
+def test_a_module_is_compiled_whole_until_that_has_succeeded(compile_module):
+    assert WHOLE in compile_module(STATUS="1")
+    first = compile_module()
+    assert WHOLE in first and "-incremental" not in first
+    second = compile_module()
+    assert WHOLE not in second and "-incremental" in second
+
+
+def test_new_options_discard_the_incremental_record(compile_module, tmp_path):
+    compile_module()
+    record = tmp_path / "primary.priors"
+    record.touch()
+    assert WHOLE in compile_module("-g") and not record.exists()
+
+
+def test_only_the_argument_parser_loses_its_debug_checks(compile_module):
+    assert "-DDEBUG" in compile_module("-DDEBUG")
+    assert "-DDEBUG" not in compile_module("-DDEBUG", module="ArgumentParser")
