@@ -194,16 +194,19 @@ build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-non
 debug_options=("${build_options[@]}" --toolset "$root/scripts/debug-toolset.json")
 
 # swift_build ARGUMENT…: `swift build`, made quicker in two ways.
-swift_build() (
+swift_build() {
+    local name jemalloc environment=()
     # SwiftPM compiles every package's manifest again, for about 20 s, if any environment variable changes.
-    unset "${!MOCRA_TEST_@}" "${!MAKE@}" MFLAGS URL ARGS PART OLDPWD
+    for name in "${!MOCRA_TEST_@}" "${!MAKE@}" MFLAGS URL ARGS PART OLDPWD SHLVL; do
+        environment+=(-u "$name")
+    done
     # The compiler takes a fifth less CPU with jemalloc and huge pages.
     jemalloc=$(cc -print-file-name=libjemalloc.so.2)
     if [[ $jemalloc == /* && -z ${LD_PRELOAD-} ]]; then
-        export LD_PRELOAD=$jemalloc MALLOC_CONF=thp:always
+        environment+=("LD_PRELOAD=$jemalloc" MALLOC_CONF=thp:always)
     fi
-    env -u SHLVL swift build "$@"
-)
+    env "${environment[@]}" swift build "$@"
+}
 
 build_debug() { quiet build-debug swift_build --build-tests "${debug_options[@]}"; }
 build_debug_product() { swift_build "${debug_options[@]}" --product "$1"; }
