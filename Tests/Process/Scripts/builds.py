@@ -37,7 +37,8 @@ def compile_module(run, tmp_path):
 
 def test_every_build_has_the_same_environment(run, tmp_path):
     script = '. "$0"; step build swift_build "$1"; step_summary'
-    from_make = {"MAKELEVEL": "1", "MAKEFLAGS": "", "SHLVL": "2", "MOCRA_TEST_SKIPS": tmp_path / "skips"}
+    from_make = {"MAKELEVEL": "1", "MAKEFLAGS": "", "SHLVL": "2", "PART": "busy"}
+    from_make["MOCRA_TEST_SKIPS"] = tmp_path / "skips"
     for variables in ({}, from_make):
         result = run("bash", "-c", script, SCRIPTS / "lib.sh", tmp_path / "environment", **variables)
         assert result.returncode == 0, result
