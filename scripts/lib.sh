@@ -200,7 +200,7 @@ swift_build() {
     for name in "${!MOCRA_TEST_@}" "${!MAKE@}" MFLAGS URL ARGS PART OLDPWD SHLVL; do
         environment+=(-u "$name")
     done
-    # The compiler takes a fifth less CPU with jemalloc and huge pages.
+    # With jemalloc and huge pages, the compiler takes 5 to 20% less CPU, depending on the machine.
     jemalloc=$(cc -print-file-name=libjemalloc.so.2)
     if [[ $jemalloc == /* && -z ${LD_PRELOAD-} ]]; then
         environment+=("LD_PRELOAD=$jemalloc" MALLOC_CONF=thp:always)
