@@ -72,19 +72,20 @@ step() {
 }
 
 # The steps that run in the background, by process id, and how many may. Most suites spend much of their time
-# waiting for servers and timers, so three fit on two cores.
+# waiting for servers and timers, so three fit on two cores, and five while they leave a core idle.
 started_names=()
 started_outputs=()
 step_jobs=${MOCRA_TEST_JOBS:-3}
+step_jobs_when_idle=${MOCRA_TEST_JOBS:-5}
 # How often a long step shows its progress. The output of one in the background appears only at its end.
 progress_seconds=30
 is_background=0
 
-# start_step NAME COMMAND…: runs a step in the background, once fewer than $step_jobs are running.
+# start_step NAME COMMAND…: runs a step in the background, once those limits allow another.
 start_step() {
     local output
     [[ $step_jobs =~ ^[1-9][0-9]*$ ]] || fail "MOCRA_TEST_JOBS must be a positive number, not \"$step_jobs\""
-    wait_for_steps "$((step_jobs - 1))"
+    wait_for_steps "$((step_jobs - 1))" "$((step_jobs_when_idle - 1))"
     output=$(new_step_output)
     (
         # A background job would ignore Ctrl-C.
@@ -98,10 +99,14 @@ start_step() {
     started_outputs[$!]=$output
 }
 
-# wait_for_steps COUNT: prints background steps as they end, until at most COUNT are running. It polls,
-# because `wait -n` misses a job that ended before the call.
+# Sets $idle_ticks to the idle time of all cores since boot, in hundredths of a second.
+read_idle_ticks() { read -r _ _ _ _ idle_ticks _ </proc/stat; }
+
+# wait_for_steps COUNT [IDLE_COUNT]: prints background steps as they end, until at most COUNT are running, or
+# IDLE_COUNT after a second in which half a core was idle. It polls, because `wait -n` misses a job that ended
+# before the call.
 wait_for_steps() {
-    local id shown=$SECONDS
+    local id shown=$SECONDS idle_ticks ticks_before idle_polls=0
     while true; do
         for id in "${!started_names[@]}"; do
             if [[ ! -s ${started_outputs[id]}.result && -d /proc/$id ]]; then continue; fi
@@ -111,11 +116,16 @@ wait_for_steps() {
             unset "started_names[id]" "started_outputs[id]"
         done
         [ "${#started_names[@]}" -gt "$1" ] || return 0
+        ((idle_polls < 2 || ${#started_names[@]} > ${2:-0})) || return 0
         if [ "$((SECONDS - shown))" -ge "$progress_seconds" ]; then
             printf '   running: %s\n' "${started_names[@]}"
             shown=$SECONDS
         fi
+        read_idle_ticks
+        ticks_before=$idle_ticks
         sleep 0.5
+        read_idle_ticks
+        idle_polls=$((idle_ticks - ticks_before >= 25 ? idle_polls + 1 : 0))
     done
 }
 

@@ -1,4 +1,4 @@
-"""The build scripts do no work twice. Shell scripts that print their input stand in for the toolchain."""
+"""The build scripts do no work twice, and use idle cores. Shell scripts stand in for the toolchain."""
 
 import os
 import subprocess
@@ -64,3 +64,21 @@ def test_new_options_discard_the_incremental_record(compile_module, tmp_path):
 def test_only_the_argument_parser_loses_its_debug_checks(compile_module):
     assert "-DDEBUG" in compile_module("-DDEBUG")
     assert "-DDEBUG" not in compile_module("-DDEBUG", module="ArgumentParser")
+
+
+@pytest.mark.parametrize(
+    ("idle_per_poll", "variables", "expected"),
+    [(0, {}, 3), (24, {}, 3), (25, {}, 5), (800, {}, 5), (800, {"MOCRA_TEST_JOBS": "2"}, 2)],
+)
+def test_more_steps_run_at_once_only_while_cores_are_idle(run, tmp_path, idle_per_poll, variables, expected):
+    # No step ends before the script does, which is after 20 polls. The steps must not keep its pipes open.
+    script = """
+        exec 2>"$1/errors"
+        . "$0"
+        logs=$1 per_poll=$2 polls=0
+        read_idle_ticks() { idle_ticks=$((polls * per_poll)); }
+        sleep() { ((++polls < 20)) || { say "${#started_names[@]}" && exit; }; }
+        for name in {1..9}; do start_step "$name" tail --pid=$$ -s 0.1 -f /dev/null; done
+    """
+    result = run("bash", "-c", script, SCRIPTS / "lib.sh", tmp_path, str(idle_per_poll), **variables)
+    assert result.stdout.splitlines()[-1:] == [str(expected)], result
