@@ -72,7 +72,7 @@ step() {
 }
 
 # The steps that run in the background, by process id, and how many may. Most suites spend much of their time
-# waiting for servers and timers, so three fit on two cores, and five while they leave a core idle.
+# waiting for servers and timers, so three fit on two cores, and five while half a core is idle.
 started_names=()
 started_outputs=()
 step_jobs=${MOCRA_TEST_JOBS:-3}
@@ -81,7 +81,7 @@ step_jobs_when_idle=${MOCRA_TEST_JOBS:-5}
 progress_seconds=30
 is_background=0
 
-# start_step NAME COMMAND…: runs a step in the background, once those limits allow another.
+# start_step NAME COMMAND…: runs a step in the background, within $step_jobs and $step_jobs_when_idle.
 start_step() {
     local output
     [[ $step_jobs =~ ^[1-9][0-9]*$ ]] || fail "MOCRA_TEST_JOBS must be a positive number, not \"$step_jobs\""
@@ -99,14 +99,23 @@ start_step() {
     started_outputs[$!]=$output
 }
 
-# Sets $idle_ticks to the idle time of all cores since boot, in hundredths of a second.
-read_idle_ticks() { read -r _ _ _ _ idle_ticks _ </proc/stat; }
+# idle_ticks ROOT: the idle time of all cores since boot, in hundredths of a second. It stays 0 under a CPU
+# quota (cgroup v2 or v1) or an affinity mask, because the idle cores may then be out of reach.
+idle_ticks() {
+    local cgroup=$1/sys/fs/cgroup
+    if grep -q -s '^[0-9]' "$cgroup/cpu.max" "$cgroup/cpu/cpu.cfs_quota_us"; then
+        say 0
+    else
+        awk -v usable="$(nproc)" '$1 == "cpu" { idle = $5 } /^cpu[0-9]/ { cores++ }
+            END { print (cores && cores <= usable ? idle : 0) }' "$1/proc/stat" 2>/dev/null || say 0
+    fi
+}
 
 # wait_for_steps COUNT [IDLE_COUNT]: prints background steps as they end, until at most COUNT are running, or
 # IDLE_COUNT after a second in which half a core was idle. It polls, because `wait -n` misses a job that ended
 # before the call.
 wait_for_steps() {
-    local id shown=$SECONDS idle_ticks ticks_before idle_polls=0
+    local id shown=$SECONDS ticks='' ticks_before idle_polls=0
     while true; do
         for id in "${!started_names[@]}"; do
             if [[ ! -s ${started_outputs[id]}.result && -d /proc/$id ]]; then continue; fi
@@ -121,11 +130,11 @@ wait_for_steps() {
             printf '   running: %s\n' "${started_names[@]}"
             shown=$SECONDS
         fi
-        read_idle_ticks
-        ticks_before=$idle_ticks
+        ticks_before=${ticks:-$(idle_ticks /)}
         sleep 0.5
-        read_idle_ticks
-        idle_polls=$((idle_ticks - ticks_before >= 25 ? idle_polls + 1 : 0))
+        ticks=$(idle_ticks /)
+        # An idle core adds 50 ticks per poll.
+        idle_polls=$((ticks - ticks_before >= 25 ? idle_polls + 1 : 0))
     done
 }
 

@@ -67,18 +67,49 @@ def test_only_the_argument_parser_loses_its_debug_checks(compile_module):
 
 
 @pytest.mark.parametrize(
-    ("idle_per_poll", "variables", "expected"),
-    [(0, {}, 3), (24, {}, 3), (25, {}, 5), (800, {}, 5), (800, {"MOCRA_TEST_JOBS": "2"}, 2)],
+    ("ticks", "variables", "expected"),
+    [
+        ("0", {}, 3),
+        ("polls * 24", {}, 3),
+        ("polls / 2 * 100", {}, 3),
+        ("polls * 25", {}, 5),
+        ("polls * 800", {}, 5),
+        ("polls * 800", {"MOCRA_TEST_JOBS": "2"}, 2),
+    ],
 )
-def test_more_steps_run_at_once_only_while_cores_are_idle(run, tmp_path, idle_per_poll, variables, expected):
+def test_more_steps_run_at_once_only_while_cores_are_idle(run, tmp_path, ticks, variables, expected):
     # No step ends before the script does, which is after 20 polls. The steps must not keep its pipes open.
     script = """
         exec 2>"$1/errors"
         . "$0"
-        logs=$1 per_poll=$2 polls=0
-        read_idle_ticks() { idle_ticks=$((polls * per_poll)); }
+        logs=$1 formula=$2 polls=0
+        idle_ticks() { say "$((formula))"; }
         sleep() { ((++polls < 20)) || { say "${#started_names[@]}" && exit; }; }
         for name in {1..9}; do start_step "$name" tail --pid=$$ -s 0.1 -f /dev/null; done
     """
-    result = run("bash", "-c", script, SCRIPTS / "lib.sh", tmp_path, str(idle_per_poll), **variables)
+    result = run("bash", "-c", script, SCRIPTS / "lib.sh", tmp_path, ticks, **variables)
     assert result.stdout.splitlines()[-1:] == [str(expected)], result
+
+
+STAT = "cpu  1 2 3 5000000000 5\ncpu0 1 1 1 1 1\ncpu1 0 1 2 3 4\n"
+
+
+@pytest.mark.parametrize(
+    ("files", "expected"),
+    [
+        ({"proc/stat": STAT}, 5000000000),
+        ({"proc/stat": STAT, "sys/fs/cgroup/cpu.max": "max 100000\n"}, 5000000000),
+        ({"proc/stat": STAT, "sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1\n"}, 5000000000),
+        ({"proc/stat": STAT, "sys/fs/cgroup/cpu.max": "200000 100000\n"}, 0),
+        ({"proc/stat": STAT, "sys/fs/cgroup/cpu/cpu.cfs_quota_us": "200000\n"}, 0),
+        ({"proc/stat": STAT + "cpu2 0 0 0 0 0\n"}, 0),
+        ({"proc/stat": ""}, 0),
+        ({}, 0),
+    ],
+)
+def test_idle_time_counts_only_if_every_core_may_be_used(run, tmp_path, files, expected):
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True)
+        (tmp_path / name).write_text(text)
+    result = run("bash", "-c", '. "$0"; nproc() { say 2; }; idle_ticks "$1"', SCRIPTS / "lib.sh", tmp_path)
+    assert (result.returncode, result.stdout) == (0, f"{expected}\n"), result
