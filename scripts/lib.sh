@@ -99,15 +99,16 @@ start_step() {
     started_outputs[$!]=$output
 }
 
-# idle_ticks ROOT: the idle time of all cores since boot, in hundredths of a second. It stays 0 under a CPU
-# quota (cgroup v2 or v1) or an affinity mask, because the idle cores may then be out of reach.
+# idle_ticks ROOT: the idle time of all cores since boot, in hundredths of a second. That includes iowait, as
+# which Linux counts a wait for io_uring. It stays 0 under a CPU quota (cgroup v2 or v1) or an affinity mask,
+# because the idle cores may then be out of reach.
 idle_ticks() {
     local cgroup=$1/sys/fs/cgroup
     if grep -q -s '^[0-9]' "$cgroup/cpu.max" "$cgroup/cpu/cpu.cfs_quota_us"; then
         say 0
     else
-        awk -v usable="$(nproc)" '$1 == "cpu" { idle = $5 } /^cpu[0-9]/ { cores++ }
-            END { print (cores && cores <= usable ? idle : 0) }' "$1/proc/stat" 2>/dev/null || say 0
+        awk -v usable="$(nproc)" '$1 == "cpu" { idle = $5 + $6 } /^cpu[0-9]/ { cores++ }
+            END { printf "%.0f\n", (cores <= usable ? idle : 0) }' "$1/proc/stat" 2>/dev/null || say 0
     fi
 }
 

@@ -91,7 +91,7 @@ def test_more_steps_run_at_once_only_while_cores_are_idle(run, tmp_path, ticks, 
     assert result.stdout.splitlines()[-1:] == [str(expected)], result
 
 
-STAT = "cpu  1 2 3 5000000000 5\ncpu0 1 1 1 1 1\ncpu1 0 1 2 3 4\n"
+STAT = "cpu  1 2 3 4999999995 5 6\ncpu0 1 1 1 1 1\ncpu1 0 1 2 3 4\n"
 
 
 @pytest.mark.parametrize(
