@@ -89,6 +89,7 @@ struct ManyRunsTests {
         let module = NodeModule(Compiled(start: [Request(try WebURL(origin.url()))]))
         let node = try await TestNode(
             Self.module("stuck", stuck) + Self.module("titles", origin), in: TemporaryDirectory(),
+            environment: ["MOCRA_DOWNLOAD_CONFIG__MAX_BANDWIDTH": TestNode.uniqueBandwidth()],
             linked: [optsIn ? module.sharingLoops() : module])
         // It keeps the shared loops in use, since idle ones would be lent to any run.
         let holder = try await node.dispatch("{\"module\": \"stuck\"}")

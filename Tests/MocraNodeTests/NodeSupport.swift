@@ -11,6 +11,12 @@ import Testing
 final class TestNode: Sendable {
     static let key = "a-key-that-may-write"
     static let readKey = "a-key-that-may-read"
+    private static let lastBandwidth = Atomic(1 << 39)
+
+    /// A `max_bandwidth` that is never reached, and differs at each call. Tests that count connections need
+    /// one: nodes in a process share their fetch window if their limits are equal, and after another test's
+    /// failures it closes idle connections and opens probes.
+    static func uniqueBandwidth() -> String { String(lastBandwidth.add(1, ordering: .relaxed).newValue) }
 
     struct Answer: Sendable {
         var status: Int

@@ -24,6 +24,7 @@ struct SharedRuntimeTests {
                 "MOCRA_DOWNLOAD_CONFIG__POOL_SIZE": "8", "MOCRA_POLITENESS__PER_HOST_CONCURRENCY": "8",
                 "MOCRA_DOWNLOAD_CONFIG__FIRST_BYTE_TIMEOUT_MS": "600000",
                 "MOCRA_DOWNLOAD_CONFIG__TIMEOUT": "600",
+                "MOCRA_DOWNLOAD_CONFIG__MAX_BANDWIDTH": TestNode.uniqueBandwidth(),
             ])
         let held = try await node.dispatch("{\"module\": \"slow\"}")
         #expect(try await eventually { slow.requests.count == 9 })
