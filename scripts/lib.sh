@@ -101,7 +101,7 @@ start_step() {
 
 # idle_ticks ROOT: the idle time of all cores since boot, in hundredths of a second. That includes iowait, as
 # which Linux counts a wait for io_uring. It stays 0 under a CPU quota (cgroup v2 or v1) or an affinity mask,
-# because the idle cores may then be out of reach.
+# because the idle cores may then be out of reach, and if /proc/stat is unreadable. $step_jobs then applies.
 idle_ticks() {
     local cgroup=$1/sys/fs/cgroup
     if grep -q -s '^[0-9]' "$cgroup/cpu.max" "$cgroup/cpu/cpu.cfs_quota_us"; then
