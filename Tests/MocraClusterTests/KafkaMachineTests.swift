@@ -1,3 +1,4 @@
+import MocraFastPath
 import TestSupport
 import Testing
 
@@ -61,6 +62,38 @@ struct KafkaMachineTests {
             let checkpoint = OffsetCheckpoint(offset: 5, metadata: "mocra1 " + text)
             #expect(checkpoint.offset == 5 && (0...95).contains(checkpoint.lag(in: 0..<100)))
         }
+    }
+
+    @Test(arguments: [0, 1, 37, 1_599]) func commitsFitALowBrokerLimit(allowed: Int) {
+        var (limit, now) = (CommitLimitMachine(), LoopInstant(nanoseconds: 0))
+        var refusals: [Int] = []
+        for commit in 0..<400 {
+            let count = limit.pendingMax(at: now)
+            #expect(count >= allowed / 2)
+            if count > allowed {
+                let isLowered = limit.refuse(count: count, at: now)
+                #expect(isLowered)
+                refusals.append(commit)
+            } else {
+                limit.accept(count: count)
+            }
+            if commit > 10 { #expect((allowed / 2...allowed).contains(limit.safeMax)) }
+            now = now.advanced(byMs: 250)
+        }
+        let later = refusals.filter { $0 > 10 }
+        #expect((10...20).contains(later.count))
+    }
+
+    @Test func theCommitLimitRecovers() {
+        var limit = CommitLimitMachine()
+        let start = LoopInstant(nanoseconds: 0)
+        let results = [1, 0].map { limit.refuse(count: $0, at: start) }
+        #expect(results == [true, false])
+        let limits = [0, 5, 10, 55, 100_000].map { limit.pendingMax(at: start.advanced(byMs: $0 * 1_000)) }
+        #expect(limits == [0, 1, 3, 1_600, 1_600])
+        #expect(limit.safeMax == 0)
+        for count in [9, 4] { limit.accept(count: count) }
+        #expect(limit.safeMax == 9)
     }
 
     @Test func aTransactionMarkerAtTheEndIsNoLag() {

@@ -51,9 +51,7 @@ import MocraFastPath
     private var events: [GroupEvent] = []
     private var nextCommitAt = LoopInstant.now()
     private var isCommitting = false
-    /// The most pending offsets that a commit lists. It is lowered when the broker finds the metadata too
-    /// large.
-    private var pendingMax: Int = OffsetCheckpoint.pendingMax
+    private var commitLimit: CommitLimitMachine = CommitLimitMachine()
     private var revocation: (numbers: [Int32], deadline: LoopInstant)?
     private var isLeaving: Bool = false
     private var turn = 0
@@ -97,7 +95,8 @@ import MocraFastPath
         if limit > 0, revocation == nil { take(limit) }
         if isCommitDue {
             nextCommitAt = LoopInstant.now().advanced(byMs: Self.commitIntervalMs)
-            isCommitting = unsafe commit(replyingTo: groupQueue)
+            isCommitting = unsafe commit(
+                replyingTo: groupQueue, pendingMax: commitLimit.pendingMax(at: .now()))
         }
         defer { events = [] }
         return events
@@ -108,7 +107,9 @@ import MocraFastPath
         isLeaving = true
         // A commit fails during a rejoin, which lasts until the other members have handed over.
         let joinDeadline = LoopInstant.now().advanced(byMs: GroupOptions.handoverMs + Self.commitDelayMs)
-        while rejoins.isJoining || rejoins.mayJoinSoon, !uncommitted.isEmpty, .now() < joinDeadline {
+        while rejoins.isJoining || rejoins.mayJoinSoon, !uncommitted(pendingMax: commitLimit.safeMax).isEmpty,
+            .now() < joinDeadline
+        {
             serveGroupEvent(waitMs: 20)
         }
         handOver()
@@ -325,7 +326,7 @@ import MocraFastPath
         return !isCommitting && !rejoins.isJoining && dueAt < .now()
     }
 
-    private var uncommitted: [Int32: OffsetCheckpoint] {
+    private func uncommitted(pendingMax: Int) -> [Int32: OffsetCheckpoint] {
         partitions.compactMapValues { partition in
             let checkpoint = partition.window.checkpoint.map {
                 OffsetCheckpoint(next: $0.next, pending: $0.pending, limit: pendingMax)
@@ -335,8 +336,8 @@ import MocraFastPath
     }
 
     /// Whether a commit was sent. Its result arrives on `queue`.
-    private func commit(replyingTo queue: OpaquePointer?) -> Bool {
-        let checkpoints = uncommitted
+    private func commit(replyingTo queue: OpaquePointer?, pendingMax: Int) -> Bool {
+        let checkpoints = uncommitted(pendingMax: pendingMax)
         guard !checkpoints.isEmpty else { return false }
         let list = KafkaPartitionList(topic, checkpoints: checkpoints)
         defer { withExtendedLifetime(list) {} }
@@ -347,7 +348,7 @@ import MocraFastPath
     private func commitAndWait() {
         let queue = unsafe rd_kafka_queue_new(handle)
         defer { unsafe rd_kafka_queue_destroy(queue) }
-        guard unsafe commit(replyingTo: queue),
+        guard unsafe commit(replyingTo: queue, pendingMax: commitLimit.safeMax),
             let event = unsafe rd_kafka_queue_poll(queue, Self.leaveTimeoutMs)
         else {
             return
@@ -358,19 +359,26 @@ import MocraFastPath
 
     /// Records what the broker stored. Whatever it did not store goes into the next commit.
     private func noteCommit(_ event: OpaquePointer) {
-        var codes = unsafe [rd_kafka_event_error(event)]
-        // The event has an error only if no partition succeeded.
-        if codes == [RD_KAFKA_RESP_ERR_NO_ERROR], let list = unsafe rd_kafka_event_topic_partition_list(event)
-        {
+        let code = unsafe rd_kafka_event_error(event)
+        var codes = [code]
+        var longestRefused = 0
+        if let list = unsafe rd_kafka_event_topic_partition_list(event) {
             let entries = unsafe KafkaPartitionList(copying: list).entries
-            codes = entries.map(\.error)
-            for entry in entries where entry.error == RD_KAFKA_RESP_ERR_NO_ERROR {
-                partitions[entry.partition]?.committed = OffsetCheckpoint(
-                    offset: entry.offset, metadata: entry.metadata)
+            // The event's error, if it has one, applies to every partition.
+            if code == RD_KAFKA_RESP_ERR_NO_ERROR { codes = entries.map(\.error) }
+            for entry in entries {
+                let checkpoint = OffsetCheckpoint(offset: entry.offset, metadata: entry.metadata)
+                if code == RD_KAFKA_RESP_ERR_NO_ERROR, entry.error == RD_KAFKA_RESP_ERR_NO_ERROR {
+                    partitions[entry.partition]?.committed = checkpoint
+                    commitLimit.accept(count: checkpoint.pending.count)
+                } else {
+                    longestRefused = max(longestRefused, checkpoint.pending.count)
+                }
             }
         }
-        if codes.contains(RD_KAFKA_RESP_ERR_OFFSET_METADATA_TOO_LARGE), pendingMax > 0 {
-            pendingMax = min(pendingMax, partitions.values.map(\.window.inFlight).max() ?? 0) / 2
+        if codes.contains(RD_KAFKA_RESP_ERR_OFFSET_METADATA_TOO_LARGE),
+            commitLimit.refuse(count: longestRefused, at: .now())
+        {
             return
         }
         let routine = [

@@ -3,7 +3,7 @@
 /// Kafka commits a single offset, which cannot pass a message that is still in progress. The commit's
 /// metadata therefore lists the unacknowledged offsets, so that the next owner skips the finished ones.
 struct OffsetCheckpoint: Equatable {
-    /// The broker accepts 4,096 bytes of metadata by default. The driver lowers this if a commit has more.
+    /// The broker accepts 4,096 bytes of metadata by default. `CommitLimitMachine` adapts to a lower limit.
     static let pendingMax = 1_600
     /// Up to this many offsets are written in decimal, the format that earlier versions read. They always
     /// fit, since an offset has at most 19 digits.

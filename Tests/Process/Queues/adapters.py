@@ -144,6 +144,22 @@ def test_kafka_errors_and_exact_lag(lab: Lab) -> None:
     wait_for_log(node, "needs the ACL Write on the topic")
 
 
+def test_the_lag_is_exact_again_after_a_refused_commit(lab: Lab) -> None:
+    (broker, cluster), origin = mock(lab), lab.origin()
+    # OFFSET_METADATA_TOO_LARGE.
+    cluster.fail(OFFSET_COMMIT, [12])
+    broker.publish([task("pages", origin.url(1))])
+    node = worker(lab, broker)
+    wait_for_lag(node, 0)
+    origin.hold("slow")
+    broker.publish([task("pages", origin.url(1, "slow", pages=2))])
+    broker.publish(task("pages", origin.url(2, f"site{number}")) for number in range(36))
+    # The first task and the slow one have an item each.
+    wait_until("the quick tasks' items", lambda: len(broker.read("items")) >= 38)
+    wait_for_lag(node, 1)
+    assert not errors(node), node.log
+
+
 def test_a_missing_group_acl_is_named(lab: Lab) -> None:
     broker, cluster = mock(lab)
     # GROUP_AUTHORIZATION_FAILED.
