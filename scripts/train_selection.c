@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "mocra_content_write.h"
-#include "select_choice.h"
-#include "select_model.h"
+#include "selection/select_choice.h"
+#include "selection/select_model.h"
 
 // What a variant of a page lacks.
 enum { UNNAMED_PERCENT = 15, LARGE_PARTS_PERCENT = 20, SMALL_PARTS_PERCENT = 5, NO_METADATA_PERCENT = 25 };

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "mocra_content_write.h"
-#include "write_buffer.h"
+#include "writing/write_buffer.h"
 
 #define REQUIRE(condition) require((condition), #condition, __LINE__)
 

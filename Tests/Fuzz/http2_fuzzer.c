@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "http2.h"
+#include "http2/http2.h"
 
 #define STREAMS_MAX 4u
 #define LOOP_LIFE 500u

@@ -156,40 +156,44 @@ enum ArrowChecks {
 
     /// Each header of a system library, and the only C files that may include it.
     static let includes: [(header: String, only: [String])] = [
-        ("liburing", ["Sources/CMocraIO/ring.c", "Sources/System/CLibURing/shim.h"]),
-        ("linux/io_uring", ["Sources/CMocraIO/ring.c"]),
+        ("liburing", ["Sources/CMocraIO/drivers/ring.c", "Sources/System/CLibURing/shim.h"]),
+        ("linux/io_uring", ["Sources/CMocraIO/drivers/ring.c"]),
         (
             "openssl/",
             [
-                "Sources/CMocraIO/tls.c", "Sources/CMocraIO/tls_context.c", "Sources/CMocraIO/tls_chains.c",
-                "Sources/CMocraIO/tls_library.c",
-                "Sources/CMocraIO/tls_private.h", "Sources/System/COpenSSL/shim.h",
+                "Sources/CMocraIO/tls/tls.c", "Sources/CMocraIO/tls/tls_context.c",
+                "Sources/CMocraIO/tls/tls_chains.c",
+                "Sources/CMocraIO/tls/tls_library.c",
+                "Sources/CMocraIO/tls/tls_private.h", "Sources/System/COpenSSL/shim.h",
                 "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
                 "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",
                 "Tests/CTLSPeer/tls_peer.c",
             ]
         ),
-        ("ares", ["Sources/CMocraIO/dns_query.c", "Sources/System/CCares/shim.h"]),
+        ("ares", ["Sources/CMocraIO/dns/dns_query.c", "Sources/System/CCares/shim.h"]),
         (
             "nghttp2",
-            ["Sources/CMocraIO/http2.h", "Sources/System/CNghttp2/shim.h", "perf/peers/raft_client.c"]
+            ["Sources/CMocraIO/http2/http2.h", "Sources/System/CNghttp2/shim.h", "perf/peers/raft_client.c"]
         ),
         (
             "zlib",
-            ["Sources/CMocraIO/decode_zlib.c", "Sources/System/CZlib/shim.h", "Tests/Fuzz/decode_fuzzer.c"]
+            [
+                "Sources/CMocraIO/decoding/decode_zlib.c", "Sources/System/CZlib/shim.h",
+                "Tests/Fuzz/decode_fuzzer.c",
+            ]
         ),
-        ("brotli/", ["Sources/CMocraIO/decode_brotli.c", "Sources/System/CBrotli/shim.h"]),
+        ("brotli/", ["Sources/CMocraIO/decoding/decode_brotli.c", "Sources/System/CBrotli/shim.h"]),
         (
             "zstd",
             [
-                "Sources/CMocraIO/decode_zstd.c", "Sources/CMocraParquet/chunk.h",
+                "Sources/CMocraIO/decoding/decode_zstd.c", "Sources/CMocraParquet/chunk.h",
                 "Sources/System/CZstd/shim.h",
             ]
         ),
         (
             "libdeflate",
             [
-                "Sources/CMocraIO/decode_deflate.c", "Sources/System/CDeflate/shim.h",
+                "Sources/CMocraIO/decoding/decode_deflate.c", "Sources/System/CDeflate/shim.h",
                 "Tests/Fuzz/decode_fuzzer.c",
             ]
         ),
@@ -264,10 +268,10 @@ enum ArrowChecks {
     }
 
     static func ringCalls(_ source: SourceText) -> [Violation] {
-        guard source.path != "Sources/CMocraIO/ring.c" else { return [] }
+        guard source.path != "Sources/CMocraIO/drivers/ring.c" else { return [] }
         return source.violations(rule, in: source.code) { line in
             line.identifiers.contains { $0.name.hasPrefix("io_uring_") || $0.name.hasPrefix("IORING_") }
-                ? "io_uring's calls and constants are for Sources/CMocraIO/ring.c" : nil
+                ? "io_uring's calls and constants are for Sources/CMocraIO/drivers/ring.c" : nil
         }
     }
 }

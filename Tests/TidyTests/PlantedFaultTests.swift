@@ -89,10 +89,10 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Planted("Sources/CMocraIO/pool.c", "#include <zlib.h>", "arrow"),
         Planted("Sources/CMocraIO/pool.c", "#include <libpsl.h>", "arrow"),
         Planted("Sources/CMocraIO/pool.c", "// io_uring_submit is the ring's."),
-        Planted("Sources/CMocraIO/ring.c", "#include <liburing.h>\nint a = io_uring_submit(ring);"),
-        Planted("Sources/CMocraIO/tls.c", "#include <openssl/ssl.h>"),
-        Planted("Sources/CMocraIO/dns_query.c", "#include <ares.h>"),
-        Planted("Sources/CMocraIO/decode_zlib.c", "#include <zlib.h>"),
+        Planted("Sources/CMocraIO/drivers/ring.c", "#include <liburing.h>\nint a = io_uring_submit(ring);"),
+        Planted("Sources/CMocraIO/tls/tls.c", "#include <openssl/ssl.h>"),
+        Planted("Sources/CMocraIO/dns/dns_query.c", "#include <ares.h>"),
+        Planted("Sources/CMocraIO/decoding/decode_zlib.c", "#include <zlib.h>"),
         Planted("Sources/System/CLibURing/shim.h", "#include <liburing.h>"),
     ])
     func systemLibrariesHaveOneFile(_ planted: Planted) {
@@ -199,11 +199,12 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Planted(machine, "let n = buffer.read(3)  // read( is a method here"),
         Planted("Sources/MocraFastPath/IO/Pool.swift", "let now = ContinuousClock.now"),
         Planted("Tests/MocraFastPathTests/PoolMachineTests.swift", "let now = ContinuousClock.now"),
-        Planted("Sources/CMocraIO/pool_machine.c", "#include <time.h>", "machine"),
-        Planted("Sources/CMocraIO/pool_machine.c", "#include <sys/socket.h>", "machine"),
-        Planted("Sources/CMocraIO/pool_machine.c", "    clock_gettime(CLOCK_MONOTONIC, &now);", "machine"),
-        Planted("Sources/CMocraIO/pool_machine.c", "    int n = socket(1, 2, 3);", "machine"),
-        Planted("Sources/CMocraIO/pool_machine.c", "    uint64_t time = input->time; free(malloc(4));"),
+        Planted("Sources/CMocraIO/pool/pool_machine.c", "#include <time.h>", "machine"),
+        Planted("Sources/CMocraIO/pool/pool_machine.c", "#include <sys/socket.h>", "machine"),
+        Planted(
+            "Sources/CMocraIO/pool/pool_machine.c", "    clock_gettime(CLOCK_MONOTONIC, &now);", "machine"),
+        Planted("Sources/CMocraIO/pool/pool_machine.c", "    int n = socket(1, 2, 3);", "machine"),
+        Planted("Sources/CMocraIO/pool/pool_machine.c", "    uint64_t time = input->time; free(malloc(4));"),
     ])
     func machinesArePure(_ planted: Planted) {
         #expect(rules(planted) == planted.rules)

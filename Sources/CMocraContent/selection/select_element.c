@@ -1,0 +1,211 @@
+// See select_element.h.
+#include "select_element.h"
+
+#include "../support/inline_style.h"
+
+static const uint64_t tag_hints[MOCRA_HTML_ELEMENTS_END] = {
+    [MOCRA_HTML_NAV] = MOCRA_HINT(NAV),           [MOCRA_HTML_ASIDE] = MOCRA_HINT(ASIDE),
+    [MOCRA_HTML_FOOTER] = MOCRA_HINT(FOOTER),     [MOCRA_HTML_HEADER] = MOCRA_HINT(HEADER),
+    [MOCRA_HTML_MAIN] = MOCRA_HINT(MAIN),         [MOCRA_HTML_ARTICLE] = MOCRA_HINT(ARTICLE),
+    [MOCRA_HTML_FORM] = MOCRA_HINT(FORM),         [MOCRA_HTML_LI] = MOCRA_HINT(ITEM),
+    [MOCRA_HTML_TABLE] = MOCRA_HINT(TABLE),       [MOCRA_HTML_BLOCKQUOTE] = MOCRA_HINT(QUOTE),
+    [MOCRA_HTML_FIGURE] = MOCRA_HINT(FIGURE),     [MOCRA_HTML_FIGCAPTION] = MOCRA_HINT(CAPTION),
+    [MOCRA_HTML_PRE] = MOCRA_HINT(CODE),          [MOCRA_HTML_CODE] = MOCRA_HINT(CODE),
+    [MOCRA_HTML_MATH] = MOCRA_HINT(CODE),         [MOCRA_HTML_BUTTON] = MOCRA_HINT(CONTROL),
+    [MOCRA_HTML_DETAILS] = MOCRA_HINT(ACCORDION), [MOCRA_HTML_H1] = MOCRA_HINT(HEADING),
+    [MOCRA_HTML_H2] = MOCRA_HINT(HEADING),        [MOCRA_HTML_H3] = MOCRA_HINT(HEADING),
+    [MOCRA_HTML_H4] = MOCRA_HINT(HEADING),        [MOCRA_HTML_H5] = MOCRA_HINT(HEADING),
+    [MOCRA_HTML_H6] = MOCRA_HINT(HEADING),        [MOCRA_HTML_NOSCRIPT] = MOCRA_HINT(NOSCRIPT),
+    [MOCRA_HTML_DIALOG] = MOCRA_HINT(DIALOG),     [MOCRA_HTML_DL] = MOCRA_HINT(DEFINITIONS),
+};
+
+bool mocra_select_is_opaque(const mocra_html_tree *tree, uint32_t node) {
+    const mocra_html_node *item = &tree->nodes[node];
+    byte_span name = span_of(tree, item->content);
+    switch (item->element) {
+    case MOCRA_HTML_HEAD:
+    case MOCRA_HTML_TITLE:
+    case MOCRA_HTML_SCRIPT:
+    case MOCRA_HTML_STYLE:
+    case MOCRA_HTML_SVG:
+    case MOCRA_HTML_SELECT:
+    case MOCRA_HTML_TEXTAREA:
+    case MOCRA_HTML_IFRAME:
+    case MOCRA_HTML_NOEMBED:
+    case MOCRA_HTML_NOFRAMES:
+        return true;
+    case MOCRA_HTML_TEMPLATE:
+        // Browsers show a declarative shadow root.
+        return span_of_attribute(tree, node, "shadowrootmode").length == 0;
+    case MOCRA_HTML_OTHER:
+        return span_is(name, "video") || span_is(name, "audio") || span_is(name, "canvas") ||
+               span_is(name, "datalist");
+    default:
+        return false;
+    }
+}
+
+static bool is_inline(uint8_t element) {
+    switch (element) {
+    case MOCRA_HTML_BR:
+    case MOCRA_HTML_WBR:
+    case MOCRA_HTML_IMG:
+    case MOCRA_HTML_INPUT:
+    case MOCRA_HTML_SOURCE:
+    case MOCRA_HTML_META:
+    case MOCRA_HTML_LINK:
+    case MOCRA_HTML_SCRIPT:
+    case MOCRA_HTML_STYLE:
+    case MOCRA_HTML_TEMPLATE:
+        return true;
+    default:
+        return (mocra_html_traits[element] & (MOCRA_HTML_SPECIAL | MOCRA_HTML_BLOCK)) == 0;
+    }
+}
+
+static uint64_t role_hints(byte_span role) {
+    if (span_is(role, "navigation") || span_starts(role, "menu") || span_is(role, "search"))
+        return MOCRA_HINT(NAV);
+    if (span_is(role, "main")) return MOCRA_HINT(MAIN);
+    if (span_is(role, "article")) return MOCRA_HINT(ARTICLE);
+    if (span_is(role, "complementary")) return MOCRA_HINT(ASIDE);
+    if (span_is(role, "contentinfo")) return MOCRA_HINT(FOOTER);
+    if (span_is(role, "banner")) return MOCRA_HINT(HEADER);
+    if (span_is(role, "dialog") || span_is(role, "alertdialog")) return MOCRA_HINT(DIALOG);
+    if (span_is(role, "button") || span_is(role, "tab") || span_is(role, "option"))
+        return MOCRA_HINT(CONTROL);
+    return span_is(role, "tabpanel") ? MOCRA_HINT(ACCORDION) : 0;
+}
+
+static bool style_hides(byte_span style) {
+    return mocra_content_read_style(style.data, style.length) & STYLED_HIDDEN;
+}
+
+static uint64_t cached_hints(select_classifier *classifier, byte_span name) {
+    if (name.length < 8) return mocra_select_name_hints(classifier->hints, name.data, name.length);
+    uint64_t head, tail;
+    memcpy(&head, name.data, 8);
+    memcpy(&tail, name.data + name.length - 8, 8);
+    uint64_t hash = (head * 31 + tail + name.length) * UINT64_C(0x9e3779b97f4a7c15);
+    struct select_cached_name *entry = &classifier->cache[hash >> (64 - SELECT_NAME_CACHE_BITS)];
+    if (entry->name.length != name.length || memcmp(entry->name.data, name.data, name.length) != 0) {
+        entry->name = name;
+        entry->hints = mocra_select_name_hints(classifier->hints, name.data, name.length);
+    }
+    return entry->hints;
+}
+
+// Stops at a digit, so that "post-17" and "post-18" are alike.
+static uint32_t hash_first_class(uint32_t hash, byte_span name) {
+    size_t at = 0;
+    while (at < name.length && name.data[at] <= ' ') at++;
+    for (; at < name.length && name.data[at] > ' ' && (name.data[at] < '0' || name.data[at] > '9'); at++)
+        hash = hash * 33 + name.data[at];
+    return hash;
+}
+
+// Where class names are generated, attributes for tests and for microdata still name the component.
+static bool names_component(byte_span name) {
+    return span_starts(name, "data-test") || span_is(name, "data-qa") || span_is(name, "data-hook") ||
+           span_is(name, "data-component") || span_is(name, "itemtype");
+}
+
+static void read_attribute(select_classifier *classifier, byte_span name, byte_span value, select_box *box) {
+    if (span_is(name, "class")) {
+        box->hints |= cached_hints(classifier, value);
+        box->signature = hash_first_class(box->signature, value);
+    } else if (span_is(name, "href")) {
+        if (box->element != MOCRA_HTML_A) return;
+        box->hints |= MOCRA_HINT(LINK);
+        box->links_to_fragment = span_starts(value, "#") || span_starts(value, "javascript:");
+        box->links_to_host = span_starts(value, "http") || span_starts(value, "//");
+    } else if (span_is(name, "id") || names_component(name)) {
+        // The identifier of a heading, section or term repeats its text and says nothing about its role.
+        bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
+        if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT &&
+            !(is_bare_section && span_contains(value, "-")))
+            box->hints |= cached_hints(classifier, value);
+    } else if (span_is(name, "role")) {
+        box->hints |= role_hints(value);
+        if (span_is(value, "note") || span_is(value, "doc-footnote")) box->hints &= ~MOCRA_HINT(ASIDE);
+    } else if (span_is(name, "itemprop")) {
+        bool is_body = span_is(value, "articlebody") || span_is(value, "text");
+        box->hints |= is_body ? MOCRA_HINT(ARTICLE_BODY) : cached_hints(classifier, value);
+    } else if (span_is(name, "hidden") || (span_is(name, "style") && style_hides(value))) {
+        box->hints |= MOCRA_HINT(HIDDEN);
+    } else if (span_is(name, "aria-hidden") && span_is(value, "true")) {
+        box->hints |= MOCRA_HINT(ARIA_HIDDEN);
+    }
+}
+
+// Documentation marks its notes and warnings as asides, although they are part of the text.
+static bool is_admonition(byte_span classes) {
+    return span_is(classes, "note") || span_contains(classes, "admonition") ||
+           span_contains(classes, "caution") || span_contains(classes, "warning");
+}
+
+static bool names_notice(byte_span classes, byte_span role) {
+    static const char *const words[] = {"admonition", "alert",      "attention",   "callout",   "caution",
+                                        "danger",     "deprecated", "deprecation", "important", "note",
+                                        "stab",       "stability",  "tip",         "warning"};
+    for (size_t start = 0, end = 0; start < classes.length; start = ++end) {
+        while (end < classes.length && classes.data[end] >= 'A' && classes.data[end] != '_') end++;
+#pragma unroll
+        for (size_t word = 0; word < sizeof words / sizeof *words; word++)
+            if (span_is((byte_span){classes.data + start, end - start}, words[word])) return true;
+    }
+    return span_is(role, "note");
+}
+
+static void classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
+    const mocra_html_node *node = &tree->nodes[box->node];
+    box->element = node->element;
+    box->signature = node->element;
+    box->hints = tag_hints[node->element];
+    box->is_inline = is_inline(node->element);
+    box->is_opaque = mocra_select_is_opaque(tree, box->node);
+    if (node->element == MOCRA_HTML_OTHER) {
+        byte_span name = span_of(tree, node->content);
+        if (span_is(name, "label"))
+            box->hints |= MOCRA_HINT(CONTROL);
+        else
+            box->hints |= cached_hints(classifier, name);
+    }
+    // The classes of these describe the whole page, as in "has-sidebar".
+    bool is_page = node->element == MOCRA_HTML_HTML || node->element == MOCRA_HTML_BODY;
+    byte_span classes = {0}, role = {0};
+    mocra_html_attribute attribute;
+    for (uint32_t at = node->attributes.start;
+         mocra_html_attribute_next(tree->data, &at, node->attributes.end, &attribute);) {
+        byte_span name = span_of(tree, attribute.name), value = span_of(tree, attribute.value);
+        if (classes.data == NULL && span_is(name, "class")) classes = value;
+        if (role.data == NULL && span_is(name, "role")) role = value;
+        if (!is_page) read_attribute(classifier, name, value, box);
+    }
+    box->names_notice = !box->is_inline && names_notice(classes, role);
+    // Only one of a set of tabs is visible at a time.
+    const uint64_t hidden = MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN);
+    if ((box->hints & hidden) != 0 && span_is(role, "tabpanel")) box->hints &= ~hidden;
+    if (node->element == MOCRA_HTML_ASIDE && is_admonition(classes)) box->hints &= ~MOCRA_HINT(ASIDE);
+}
+
+void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
+    uint32_t slot;
+    bool is_known = tag_cache_find(&classifier->tags, tree, box->node, &slot);
+    struct select_cached_tag *tag = &classifier->tag_results[slot];
+    if (!is_known) {
+        classify(classifier, tree, box);
+        *tag = (struct select_cached_tag){box->hints,        box->signature,    box->is_inline,
+                                          box->is_opaque,    box->names_notice, box->links_to_fragment,
+                                          box->links_to_host};
+        return;
+    }
+    box->element = tree->nodes[box->node].element;
+    box->hints = tag->hints;
+    box->signature = tag->signature;
+    box->is_inline = tag->is_inline;
+    box->is_opaque = tag->is_opaque;
+    box->names_notice = tag->names_notice;
+    box->links_to_fragment = tag->links_to_fragment;
+    box->links_to_host = tag->links_to_host;
+}

@@ -1,0 +1,59 @@
+// Finds pooled connections that a NAT or load balancer has forgotten. Nothing comes back on those, not even a
+// reset, so without a test their requests would look like timeouts of the site.
+#include "../http2/http2.h"
+#include "../window/tcp_facts.h"
+
+// How long a response may take before its connection is tested.
+#define PATIENCE_NS 3000000000u
+// A peer that has acknowledged none of this many retransmissions is gone.
+#define TIMEOUTS_MIN 2u
+
+uint64_t liveness_test_time(const mocra_loop *loop, const fetch *item) {
+    if ((item->response.flags & MOCRA_RESPONSE_REUSED) == 0 || item->total_deadline <= loop->now)
+        return MOCRA_NEVER;
+    uint64_t left = item->total_deadline - loop->now;
+    uint64_t wait = (left < item->first_byte_ns ? left : item->first_byte_ns) / 2;
+    return loop->now + (wait < PATIENCE_NS ? wait : PATIENCE_NS);
+}
+
+static bool is_silent_since(const connection *carrier, uint64_t instant) {
+    return instant != 0 && carrier->received_ns <= instant && carrier->throttled == 0;
+}
+
+static void give_up(mocra_loop *loop, connection *carrier) {
+    connection_event(
+        loop, carrier,
+        (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = MOCRA_ERR_CONNECTION_LOST});
+}
+
+void liveness_test(mocra_loop *loop, fetch *item) {
+    connection *carrier = connection_at(loop, item->connection);
+    if (!is_silent_since(carrier, item->response.requested_ns)) return;
+    if (tcp_facts_read(carrier->fd).timeouts >= TIMEOUTS_MIN)
+        give_up(loop, carrier);
+    else if (carrier->http2 != NULL)
+        http2_ping(carrier->http2);
+}
+
+bool liveness_gives_up(mocra_loop *loop, fetch *item) {
+    connection *carrier = connection_at(loop, item->connection);
+    if (carrier->http2 == NULL || item->phase != PHASE_FIRST_BYTE) return false;
+    uint64_t pinged_ns = carrier->http2->pinged_ns;
+    if (!is_silent_since(carrier, pinged_ns) || loop->now < pinged_ns + PATIENCE_NS / 4) return false;
+    give_up(loop, carrier);
+    return true;
+}
+
+void liveness_stream_ends(mocra_loop *loop, connection *carrier, const fetch *owner, int error) {
+    http2_session *session = carrier->http2;
+    uint64_t since = owner->response.requested_ns;
+    if (owner->phase == PHASE_IDLE) since = error == MOCRA_ERR_IDLE_TIMEOUT ? loop->now - owner->idle_ns : 0;
+    if (!is_silent_since(carrier, since)) return;
+    // A cancellation can come at any time, so it shows a dead connection only if a PING is unanswered.
+    bool is_unanswered =
+        is_silent_since(carrier, session->pinged_ns) && loop->now >= session->pinged_ns + PATIENCE_NS / 4;
+    if (error != MOCRA_ERR_CANCELLED || is_unanswered)
+        http2_retire(session);
+    else
+        http2_ping(session);
+}
