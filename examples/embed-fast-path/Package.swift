@@ -5,7 +5,7 @@ import PackageDescription
 let package = Package(
     name: "embed-fast-path",
     dependencies: [
-        // In your own package, use mocra's git URL: .package(url: "…", from: "0.4.0").
+        // In your own package, give the path of your mocra checkout.
         .package(name: "mocra", path: "../..")
     ],
     targets: [

@@ -5,7 +5,7 @@ import PackageDescription
 let package = Package(
     name: "embed-node",
     dependencies: [
-        // In your own package, use mocra's git URL: .package(url: "…", from: "0.4.0").
+        // In your own package, give the path of your mocra checkout.
         .package(name: "mocra", path: "../.."),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),

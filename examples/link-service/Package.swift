@@ -5,7 +5,7 @@ import PackageDescription
 let package = Package(
     name: "link-service",
     dependencies: [
-        // In your own package, use mocra's git URL: .package(url: "…", from: "0.4.0").
+        // In your own package, give the path of your mocra checkout.
         .package(name: "mocra", path: "../.."),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
     ],

@@ -18,7 +18,8 @@ from harness import ROOT, Lab, run_mocra, site_module
 GENERATED = ("cli.md", "configuration.md")
 PAGES = {
     path.name: path.read_text()
-    for path in [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    # The root's README comes last, so it replaces the manual's index, which has only links.
+    for path in [*sorted((ROOT / "docs").rglob("*.md")), ROOT / "README.md"]
     if path.name not in GENERATED
 }
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
