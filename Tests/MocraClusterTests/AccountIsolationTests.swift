@@ -47,12 +47,14 @@ struct AccountIsolationTests {
         #expect(Set(Self.table(small + large).all.keys) == Set(small.map(\.id) + ["a1"]))
     }
 
-    @Test func equalAccountsLoseTheOldestRun() {
+    @Test("when accounts have equal usage, eviction takes the oldest run")
+    func equalAccountsLoseTheOldestRun() {
         let table = Self.table((0...ControlRunTable.endedCountMax).map { Self.run("r\($0)", of: "a\($0)") })
         #expect(table["r0"] == nil && table.all.count == ControlRunTable.endedCountMax)
     }
 
-    @Test func olderClustersStoreNothingNew() {
+    @Test("below the isolation command version, a run's account and summary are not stored")
+    func olderClustersStoreNothingNew() {
         var machines = [ControlMachine(), ControlMachine()]
         for (index, account) in ["acme", nil].enumerated() {
             _ = machines[index].apply(.raiseVersion(to: CommandVersion.accounts))

@@ -13,7 +13,8 @@ import Testing
         InternetAddress("10.\(number >> 16).\(number >> 8 & 255).\(number & 255)")!
     }
 
-    @Test func aDirectoryCountsTheNodesWithACurrentClaim() {
+    @Test("an address is shared among the nodes whose claims have not expired")
+    func aDirectoryCountsTheNodesWithACurrentClaim() {
         var directory = AddressDirectoryMachine()
         func claim(_ member: UInt64, _ fingerprints: UInt64..., ms: Int) -> [NodeShare] {
             directory.record(AddressClaim(member: member, fingerprints: fingerprints), at: at(ms))
@@ -22,13 +23,14 @@ import Testing
         #expect(claim(1, 7, 9, ms: 0) == [share(0, of: 2), .whole])
         #expect(claim(3, 7, ms: 0) == [share(2, of: 3)])
         #expect(claim(2, 7, 8, ms: 1_000) == [share(1, of: 3), .whole])
-        // Node 1 gives address 7 up, and node 3 falls silent.
+        // Node 1 drops its claim to address 7, and node 3 stops reporting.
         #expect(claim(1, 8, ms: 4_000) == [share(0, of: 2)])
         #expect(claim(2, 7, ms: 4_000) == [share(0, of: 2)])
         #expect(claim(2, 7, ms: 5_000) == [.whole])
     }
 
-    @Test func theNodesTogetherKeepAnAddressesConcurrency() {
+    @Test("an address's concurrency is divided among nodes, down to the per-host limit")
+    func theNodesTogetherKeepAnAddressesConcurrency() {
         func started(on count: Int, perHost: Int = 1) -> [Int] {
             let limits = AddressLimitMachine.Limits(concurrency: 8, delayMs: 0, hostConcurrency: perHost)
             return (0..<count).map { rank in
@@ -42,7 +44,8 @@ import Testing
         #expect(started(on: 3, perHost: 4) == [4, 4, 4])
     }
 
-    @Test func aNewShareChangesTheDelayThatIsRunning() {
+    @Test("a change in a node's share of an address also changes the pending delay")
+    func aNewShareChangesTheDelayThatIsRunning() {
         let limits = AddressLimitMachine.Limits(concurrency: 8, delayMs: 100)
         var machine = AddressLimitMachine()
         let hasStarted = machine.start(limits, at: at(0))
@@ -72,7 +75,8 @@ import Testing
     }
 
     /// The small share's delay is over an hour, so its timer cannot be what starts the request.
-    @Test(.timeLimit(.minutes(2))) func aLargerShareReplacesALaterTimer() async throws {
+    @Test("a larger share of an address wakes a waiting request sooner", .timeLimit(.minutes(2)))
+    func aLargerShareReplacesALaterTimer() async throws {
         let (limiter, limits) = (AddressLimiter(), AddressLimitMachine.Limits(concurrency: 2, delayMs: 500))
         #expect(limiter.recentAddresses().isEmpty)
         let first = try #require(await limiter.acquire(address(1), limits, owner: nil))

@@ -114,7 +114,7 @@ struct BrokerContractTests {
         }
     }
 
-    @Test(arguments: BrokerUnderTest.owned)
+    @Test("calls fail during a broker outage, and succeed after it", arguments: BrokerUnderTest.owned)
     func anOutageFailsCallsAndThenPasses(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .items, timeoutMs: 1_500) { fixture in
             let (broker, record) = (fixture.broker, BrokerRecord(value: [1]))

@@ -69,7 +69,8 @@ struct BrokerSecurityTests {
         withExtendedLifetime(server) {}
     }
 
-    @Test func aNATSUserWhoMayNotCreateStreamsGetsTheCommand() async throws {
+    @Test("a NATS user who may not create streams is told the command that creates one")
+    func aNATSUserWhoMayNotCreateStreamsGetsTheCommand() async throws {
         let user = "{ user: u, password: p, permissions: { publish: { deny: \"$JS.API.STREAM.CREATE.*\" } } }"
         let server = try await onThread {
             try NATSServer(configuration: "authorization { users = [\(user)] }")

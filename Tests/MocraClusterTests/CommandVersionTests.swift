@@ -15,7 +15,8 @@ struct CommandVersionTests {
         return machine
     }
 
-    @Test func oldestMemberDecides() {
+    @Test("the member with the lowest command version limits the cluster's version")
+    func oldestMemberDecides() {
         var machine = machine([1: 2, 2: 3, 3: 1])
         #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 3]))
         _ = machine.apply(.expire(member: 3, renewals: 1))

@@ -62,7 +62,8 @@ private struct Control {
 }
 
 struct ControlMachineTests {
-    @Test func placesByLoadThenByPriority() {
+    @Test("runs go to the least loaded node, and queued runs start by priority")
+    func placesByLoadThenByPriority() {
         var control = Control()
         control.join(1, capacity: 1)
         control.join(2)
@@ -75,7 +76,8 @@ struct ControlMachineTests {
         #expect(control.owners("d") == [2])
     }
 
-    @Test func keyOrIDYieldsOneRun() {
+    @Test("a repeated run ID or idempotency key returns the existing run")
+    func keyOrIDYieldsOneRun() {
         var control = Control()
         #expect(control.submit("a") == .unknownModule(name: "m"))
         control.join(1)
@@ -89,7 +91,8 @@ struct ControlMachineTests {
         #expect(control.submit("b") { $0.idempotencyKey = "k" } == .run(id: "b"))
     }
 
-    @Test func runsNeedTheirVersionUntilNoNodeHasIt() {
+    @Test("a run waits for its module version while any live node has that version")
+    func runsNeedTheirVersionUntilNoNodeHasIt() {
         var control = Control()
         control.join(1, capacity: 1)
         control.join(2) { $0.version = 2 }
@@ -235,7 +238,8 @@ struct ControlMachineTests {
         #expect(control.apply(.fire(module: "m", timeMs: 2_000, run: Control.run("b"))) == .run(id: "b"))
     }
 
-    @Test func onlyTheOutlierHasClockSkew() {
+    @Test("only the node whose clock differs from the others has clock skew")
+    func onlyTheOutlierHasClockSkew() {
         var control = Control()
         for (member, clock): (MemberID, Int64) in [(1, 10), (2, 20), (3, 90_020)] {
             control.join(member, wallClockMs: clock)

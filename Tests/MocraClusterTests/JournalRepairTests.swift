@@ -77,7 +77,8 @@ import Testing
         #expect(bases[0] >= 1 << 32 && bases[1] >= bases[0] + 1 << 32)
     }
 
-    @Test func aCopyThatOutdatedControlStateCallsIntactDoesNotReplaceNewerRecords() throws {
+    @Test("a stale shard copy catches up even if outdated control state calls it intact")
+    func aCopyThatOutdatedControlStateCallsIntactDoesNotReplaceNewerRecords() throws {
         let (first, outdated) = try owner(on: log)
         let second = ShardJournal(log)
         try second.catchUp(with: outdated)
@@ -99,7 +100,8 @@ import Testing
         #expect(try journal.copy(state.shards!.shards[0].history)?.isIntact == false)
     }
 
-    @Test(arguments: [false, true]) func aProbeRecordDisturbsNoOwner(isFirst: Bool) throws {
+    @Test("a probe record in a journal affects neither its owner nor its readers", arguments: [false, true])
+    func aProbeRecordDisturbsNoOwner(isFirst: Bool) throws {
         if isFirst { _ = try log.append(ShardJournal.probeRecord) }
         let (journal, history) = try owner(on: log)
         _ = try log.append(ShardJournal.probeRecord)
@@ -120,7 +122,9 @@ import Testing
         #expect(try returned.contents() == second.contents())
     }
 
-    @Test(arguments: [false, true], [false, true])
+    @Test(
+        "a shard copy stays intact unless the machine rebooted while it was open", arguments: [false, true],
+        [false, true])
     func onlyACrashOfTheMachineMakesACopyDoubtful(isClosed: Bool, reboots: Bool) throws {
         let (journal, history) = try owner(on: log)
         try ShardCopy.beginSession(in: journal.local, bootID: [1])

@@ -77,7 +77,7 @@ final class MemoryLog: JournalLog {
     }
 }
 
-/// A journal as a node sees it that can be cut off from the broker.
+/// A node's view of a journal, which can be cut off from the broker.
 struct RemoteLog: JournalLog {
     let base: MemoryLog
     let isCutOff: @Sendable () -> Bool

@@ -45,10 +45,12 @@ struct KafkaMachineTests {
         #expect(OffsetCheckpoint(offset: 7, metadata: checkpoint.metadata) == checkpoint)
     }
 
-    @Test(arguments: [
-        "", "x", "mocra1", "mocra2 5 9", "mocra1 4 9", "mocra1 5 9 7", "mocra1 5 x 9", "mocra1 5 5",
-        "mocra1d 5 0", "mocra1d 5 -1 9", "mocra1d 5 7vvvvvvvvvvvv",
-    ])
+    @Test(
+        "unrecognized commit metadata resumes at the committed offset",
+        arguments: [
+            "", "x", "mocra1", "mocra2 5 9", "mocra1 4 9", "mocra1 5 9 7", "mocra1 5 x 9", "mocra1 5 5",
+            "mocra1d 5 0", "mocra1d 5 -1 9", "mocra1d 5 7vvvvvvvvvvvv",
+        ])
     func foreignMetadataSkipsNothing(_ metadata: String) {
         #expect(OffsetCheckpoint(offset: 5, metadata: metadata) == OffsetCheckpoint(next: 5, pending: []))
     }
@@ -116,7 +118,8 @@ struct KafkaMachineTests {
         #expect(plan.warnings(settings: ["retention.ms": "1000000000"], replicas: 3) == [])
     }
 
-    @Test func theTopicPlanNamesWhatIsNeeded() {
+    @Test("a topic plan gives the creation command, and warns of unsafe settings")
+    func theTopicPlanNamesWhatIsNeeded() {
         var plan = KafkaTopicPlan(.init("demo.task", purpose: .tasks), partitions: 12, replication: nil)
         plan.brokers = 5
         #expect(plan.command.contains("--topic demo.task --partitions 12 --replication-factor 3"))

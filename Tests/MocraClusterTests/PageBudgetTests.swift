@@ -11,7 +11,7 @@ import Testing
         let limit = Int.random(in: 1...300, using: &random)
         var machine = PageBudgetMachine(limit: limit, shards: 5)
         var shards = (0..<5).map { _ in PageAllowance(used: 0) }
-        // Only the last shard has pages without end.
+        // Only the last shard has unlimited pages.
         var queued = (0..<4).map { _ in Int.random(in: 0...40, using: &random) } + [Int.max]
         for _ in 0..<2_000 where !machine.isUsed {
             if chance(0.02) { machine = PageBudgetMachine(limit: limit, shards: 5) }

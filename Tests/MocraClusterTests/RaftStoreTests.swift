@@ -39,7 +39,7 @@ struct RaftStoreTests {
         var store = try RaftStore(directory: directory.path)
         _ = try store.load()
         try store.write(state, entries: Self.entries(6...7, term: 2), snapshot: nil, sync: true)
-        // Data without a record, as after a crash, counts for nothing.
+        // Chunks without a snapshot record, as after a crash, are ignored.
         _ = try store.writeChunks([9], of: SnapshotMetadata(index: 5, term: 1))
         store.close()
         var contents = try load(directory.path)
@@ -90,7 +90,8 @@ struct RaftStoreTests {
         #expect(await failureText { try load(directory.path) }.contains(message))
     }
 
-    @Test func unusableDirectoriesAreReported() async throws {
+    @Test("a Raft directory that is a file or has no state gives a clear error")
+    func unusableDirectoriesAreReported() async throws {
         let directory = try TemporaryDirectory()
         let file = try directory.write("file", "")
         #expect(await failureText { try RaftStore(directory: file) }.contains("Not a directory"))

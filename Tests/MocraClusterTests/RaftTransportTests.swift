@@ -45,6 +45,7 @@ struct RaftTransportTests {
     }
 
     @Test(
+        "a Raft node refuses invalid frames with a reason, and keeps working",
         arguments: [
             (Array("GET / HTTP/1.1\r\n\r\n".utf8), "exceeds the limit of 8192"),
             ([0, 0, 0x20, 1], "a frame of 8193 bytes"),
@@ -83,7 +84,8 @@ struct RaftTransportTests {
         options.tlsCA = "\(roots ?? directory)/ca.pem"
     }
 
-    @Test func mutualTLSAdmitsOnlyTheNamedHoldersOfItsCertificates() async throws {
+    @Test("mutual TLS admits only a trusted certificate with the peer's own name")
+    func mutualTLSAdmitsOnlyTheNamedHoldersOfItsCertificates() async throws {
         let fixture = try #require(RaftFixture.current)
         let (ours, theirs) = (fixture.directory.file("ours"), fixture.directory.file("theirs"))
         try ClusterCertificates.make(directory: ours, cluster: "test", nodes: ["a"], days: 10)

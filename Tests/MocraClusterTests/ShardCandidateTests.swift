@@ -80,7 +80,8 @@ import Testing
         #expect(cluster.owners == [1, 2, 3])
     }
 
-    @Test func aClusterOfTheFirstVersionPlacesShardsAsItsOldMembersDo() {
+    @Test("at the first command version, a module upgrade moves no shards")
+    func aClusterOfTheFirstVersionPlacesShardsAsItsOldMembersDo() {
         var cluster = Cluster(version: CommandVersion.initial)
         cluster.submit("a")
         cluster.renew(1, module: 2)

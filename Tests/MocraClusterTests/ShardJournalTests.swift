@@ -73,7 +73,9 @@ import Testing
         #expect(throws: JournalError.fenced) { try owner(log, 2) }
     }
 
-    @Test(arguments: MemoryLog.Fault.allCases)
+    @Test(
+        "a commit applies once if its append is lost, delayed or duplicated",
+        arguments: MemoryLog.Fault.allCases)
     func aCommitCountsOnceWhateverBecomesOfItsAppend(fault: MemoryLog.Fault) throws {
         let appends = Atomic(0)
         let log = MemoryLog { appends.add(1, ordering: .relaxed).newValue == 2 ? fault : nil }
@@ -87,7 +89,8 @@ import Testing
         #expect(try next.local.value(.seen, next.keys.lowerBound + [1]) == [2])
     }
 
-    @Test func aMarkerDiscardsAnUnfinishedCommit() throws {
+    @Test("a new owner's marker discards the previous owner's unfinished commit")
+    func aMarkerDiscardsAnUnfinishedCommit() throws {
         let appends = Atomic(0)
         let log = MemoryLog { 3...6 ~= appends.add(1, ordering: .relaxed).newValue ? .lostRecord : nil }
         let first = try owner(log, 1)

@@ -18,7 +18,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         var zombieView: ShardTable?
         var isAccepting = true
         var isCutOff = false
-        /// In a call, during which it takes no other step.
+        /// True during a call, when the node takes no other step.
         var isBusy = false
 
         init(_ member: MemberID) { self.member = member }
@@ -51,7 +51,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     private var unrepaired: Set<Int> = []
     /// The unrepaired journals in which a node has seen the gap.
     private var disputed: Set<Int> = []
-    /// It stays cut off from the broker after the other faults have ended.
+    /// A node that stays cut off from the broker after the other faults have ended.
     private var isolated: Node?
     private var violation: (any Error)?
 
@@ -179,7 +179,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         counts["repaired", default: 0] += 1
         unrepaired.remove(index)
         if disputed.remove(index) != nil { shortened.insert(index) }
-        // Otherwise the node has crashed.
+        // Skipping this simulates a crash during the rewrite.
         if !isFaulty(0.2) { try rewrite.finish() }
     }
 
@@ -193,7 +193,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         }
     }
 
-    /// Any node that believes to own the shard may get it.
+    /// Delivers to any node that believes that it owns the shard.
     private func deliver(_ bytes: [UInt8], to index: Int, from sender: Node? = nil) -> Bool {
         let believers = nodes.filter { $0.shards[index] != nil && (!$0.isBusy || $0 === sender) }
         guard let node = believers.randomElement(using: &random), let shard = node.shards[index]?.shard else {
@@ -267,7 +267,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         counts["cut", default: 0] += 1
     }
 
-    /// Only records that the owner has reported, since the loss of others can go unnoticed.
+    /// Drops only records that the owner has reported, since the loss of others can go unnoticed.
     private func loseTail(of index: Int) {
         guard let (epoch, shard) = owner(of: index), nodes.count(where: { $0.shards[index] != nil }) == 1
         else { return }

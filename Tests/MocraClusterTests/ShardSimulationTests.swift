@@ -17,11 +17,13 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: seeds != nil)) func aHundredNodes() throws {
+    @Test("a simulated crawl on 100 nodes counts every page and link once", .enabled(if: seeds != nil))
+    func aHundredNodes() throws {
         try ShardSimulation(seed: 1, nodes: 100, shards: 256, pages: 1_000).run()
     }
 
-    @Test func endingAfterOneIdleRoundIsCaught() {
+    @Test("the simulation detects a coordinator that ends a run after one idle round")
+    func endingAfterOneIdleRoundIsCaught() {
         let isCaught = (1...2_000).contains { (seed: UInt64) in
             let simulation = ShardSimulation(seed: seed, nodes: 3, shards: 4, pages: 4)
             simulation.trustsOneRound = true

@@ -13,7 +13,7 @@ struct SimulatedWeb {
         [2 * page + 1, 2 * page + 2].filter { $0 < pages } + [page * 7 % pages]
     }
 
-    /// With the seed, every link but the first to each page.
+    /// The seed and all links, minus the first reference to each page.
     var duplicates: Int { 1 + (0..<pages).reduce(0) { $0 + links(of: $1).count } - pages }
 
     func found(_ page: Int) throws -> FrontierStore.Found {

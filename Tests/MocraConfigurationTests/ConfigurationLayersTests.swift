@@ -1,4 +1,4 @@
-// Files, variables and flags: which wins, and how everything that is wrong is named at once.
+// Tests the precedence of files, environment variables and flags, and how their errors are reported.
 
 import Foundation
 import MocraFastPath

@@ -1,4 +1,4 @@
-// The table of keys: defaults of the reference, what is accepted, and how a fault reads.
+// Tests the defaults, accepted values and error messages of configuration keys.
 
 import MocraFastPath
 import Testing
@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Configuration")
 struct ConfigurationTests {
-    /// Keys, defaults and units as the reference has them.
+    /// Each row has a key, its default and its unit.
     @Test(
         arguments: [
             ("node.io_threads", "0", nil), ("node.parser_threads", "0", nil),
@@ -76,7 +76,7 @@ struct ConfigurationTests {
         #expect(key.unit == unit)
         #expect(!key.doc.isEmpty && key.doc.hasSuffix("."))
         #expect(!key.accepted.isEmpty && !key.type.isEmpty)
-        // What a key shows, it takes.
+        // A key accepts its own printed default.
         var configuration = EngineConfiguration()
         try configuration.set(name, text)
         #expect(configuration == EngineConfiguration())

@@ -1,5 +1,5 @@
-// Random cron expressions beside croniter (PyPI): the same times, but for what is listed here with its
-// reason. `MOCRA_CRON_EXPRESSIONS` says how many; 10,000 take a minute.
+// Compares random cron expressions with croniter, apart from the known differences in `isExplained`.
+// `MOCRA_CRON_EXPRESSIONS` sets their number; 10,000 take a minute.
 
 import Foundation
 import TestSupport
@@ -18,11 +18,12 @@ struct CronPeerTests {
     private struct Question {
         let expression: String
         let second: Int64
-        /// The next three and the previous one; nil where we refuse the expression.
+        /// The next three times and the previous one, or nil if mocra refuses the expression.
         let answer: [Int64]?
     }
 
-    @Test func sameTimesInUTC() async throws {
+    @Test("random cron expressions give the same UTC times as croniter")
+    func sameTimesInUTC() async throws {
         let differences = try await differences(zone: "UTC", seed: 1, Self.count)
         #expect(differences.isEmpty, "\(differences.prefix(20).joined(separator: "\n"))")
     }
@@ -49,9 +50,9 @@ struct CronPeerTests {
         }
     }
 
-    /// Where croniter means something else: `17-17` is every value to it; a day of the month beside `FRI#2`
-    /// or `L5` has to match as well, while crontab(5) asks for either; and a field of days that has all of
-    /// them in other words, as `*/1`, is to it one that leaves some out.
+    /// Whether croniter is known to differ. It reads `17-17` as every value. With `FRI#2` or `L5` it requires
+    /// the day of the month to match too, while crontab(5) accepts either. It also treats a day field such as
+    /// `*/1` as restricted.
     private static func isExplained(_ text: String) throws -> Bool {
         let hasSame = text.split { " ,/".contains($0) }.contains { range in
             let ends = range.split(separator: "-")
@@ -66,7 +67,7 @@ struct CronPeerTests {
     }
 
     private func times(_ text: String, _ zone: TimeZoneRules, _ second: Int64) -> [Int64]? {
-        // What we refuse never comes: croniter finds none either.
+        // A refused expression never matches, so croniter must find no time either.
         guard let expression = try? CronExpression(text, timeZone: zone) else { return nil }
         let start = WallClockInstant(milliseconds: second * 1_000)
         var found: [Int64] = []

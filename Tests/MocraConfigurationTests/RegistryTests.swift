@@ -130,7 +130,8 @@ import Testing
         #expect(try faults("[downloaders.browser]").contains("downloaders.browser: no such downloader"))
     }
 
-    @Test func checkThatNeverReturnsHasFailed() async {
+    @Test("a readiness check that never returns fails at its timeout")
+    func checkThatNeverReturnsHasFailed() async {
         let (held, release) = AsyncStream.makeStream(of: Void.self)
         defer { release.finish() }
         let check = ReadinessCheck(timeoutMs: 1, allowsPrivate: false) { _ in }

@@ -1,4 +1,4 @@
-// The pure core without any socket: chance, compression, spelling of links, robots rules, determinism.
+// Tests the demo site without sockets: random numbers, compression, links, robots rules and determinism.
 import Foundation
 import MocraDemoSite
 import Testing
@@ -14,7 +14,8 @@ import Testing
         return DemoWeb(scenario: scenario, seed: seed, pages: pages, authorities: authorities, hosts: hosts)
     }
 
-    /// Every planned URL with its bytes; for the first three tries where their number counts.
+    /// The response to every planned URL. It has three attempts for a URL whose response depends on the
+    /// attempt.
     static func bytes(_ web: DemoWeb) -> [String: [WireStep]] {
         let ordinary = web.authorities.indices.flatMap { site in
             (0..<web.pageCounts[site]).map { web.ordinaryURL(site, $0) }
@@ -31,7 +32,7 @@ import Testing
         return all
     }
 
-    // MARK: - Chance and compression
+    // MARK: - Random numbers and compression
 
     /// The first numbers for the seed 1234567, as published with the reference implementation.
     @Test func splitMixGivesTheReferenceNumbers() {
@@ -40,7 +41,8 @@ import Testing
         #expect(numbers == [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423])
     }
 
-    @Test func crcIsThatOfTheStandardsCheckValue() {
+    @Test("CRC-32 gives the standard check value")
+    func crcIsThatOfTheStandardsCheckValue() {
         #expect(Compression.crc32(Array("123456789".utf8)) == 0xCBF4_3926)
     }
 
@@ -61,7 +63,7 @@ import Testing
         ]
         for text in texts {
             #expect(try Self.gunzip(Compression.gzip(text)) == text)
-            // The zlib wrapping around the same stream: two bytes before it, the Adler sum after it.
+            // zlib wraps the same deflate stream in a two-byte header and an Adler-32 checksum.
             let zlib = Compression.zlib(text)
             let stream = Compression.gzip(text).dropFirst(10).dropLast(8)
             #expect(zlib.dropFirst(2).dropLast(4).elementsEqual(stream))
@@ -69,8 +71,9 @@ import Testing
         }
     }
 
-    /// RFC 1950's Adler sum of a text whose value is widely published.
-    @Test func theAdlerSumIsRight() {
+    /// The checksum of this text is widely published. RFC 1950 defines the algorithm.
+    @Test("zlib output ends with the correct Adler-32 checksum")
+    func theAdlerSumIsRight() {
         #expect(Array(Compression.zlib(Array("Wikipedia".utf8)).suffix(4)) == [0x11, 0xE6, 0x03, 0x98])
     }
 
@@ -78,7 +81,7 @@ import Testing
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent(UUID().uuidString)
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer {
-            // A folder that stays behind in the system's temporary place does no harm.
+            // A leftover temporary directory is harmless.
             try? FileManager.default.removeItem(at: folder)
         }
         let input = folder.appendingPathComponent("input.gz")
@@ -98,11 +101,13 @@ import Testing
 
     // MARK: - Links
 
-    @Test(arguments: [
-        ("/a/b/c.html", "/a/b/d.html", "d.html"), ("/a/b/c.html", "/a/x/d.html", "../x/d.html"),
-        ("/a/b/c.html", "/", "../../"), ("/a/b/c.html", "/a/b/", "./"), ("/", "/x", "x"),
-        ("/a/b/c.html", "/a/b/c.html?q=1", "c.html?q=1"), ("/x", "/y/z?u=/v/w", "y/z?u=/v/w"),
-    ])
+    @Test(
+        "a relative link gives the path from its page to its target",
+        arguments: [
+            ("/a/b/c.html", "/a/b/d.html", "d.html"), ("/a/b/c.html", "/a/x/d.html", "../x/d.html"),
+            ("/a/b/c.html", "/", "../../"), ("/a/b/c.html", "/a/b/", "./"), ("/", "/x", "x"),
+            ("/a/b/c.html", "/a/b/c.html?q=1", "c.html?q=1"), ("/x", "/y/z?u=/v/w", "y/z?u=/v/w"),
+        ])
     func relativeLinks(_ page: String, _ target: String, _ expected: String) {
         let authorities = [Authority(host: "127.0.0.1", port: 80)]
         #expect(Href.text(.relative, DemoURL(0, target), from: DemoURL(0, page), authorities) == expected)
@@ -114,7 +119,7 @@ import Testing
         #expect(Href.text(.absolute, DemoURL(0, "/a"), from: DemoURL(0, "/"), authorities) == expected)
     }
 
-    @Test(arguments: HrefForm.allCases)
+    @Test("every form of a link resolves to its target", arguments: HrefForm.allCases)
     func everySpellingMeansItsTarget(_ form: HrefForm) throws {
         let authorities = (1...2).map { Authority(host: "127.0.0.\($0)", port: 8080) }
         let pages = ["/", "/a/b/c.html", "/a/caf%C3%A9/"]
@@ -134,28 +139,32 @@ import Testing
 
     // MARK: - Robots
 
-    @Test(arguments: [
-        (DemoRobots.standard, "/private/secret.html", false), (.standard, "/private/open/inside.html", true),
-        (.standard, "/private/openness.html", true), (.standard, "/private/ope", false),
-        (.standard, "/reports/a.secret", false), (.standard, "/reports/a.secret.html", true),
-        (.standard, "/reports/a.secret?x=1", true), (.standard, "/verboten-%C3%BC/x", false),
-        (.standard, "/verboten-%C3%BD/x", true), (.standard, "/", true), (.ownGroup, "/", true),
-        (.ownGroup, "/private/a", false), (.ownGroup, "/mocra-only/a", false),
-        (.ownGroup, "/second-group/a", false),
-        (.missing, "/private/secret.html", true), (.failing, "/", false), (.failing, "/robots.txt", true),
-        (.open, "/private/secret.html", true), (.otherPort, "/private/secret.html", true),
-        (.otherPort, "/port-private/x", false),
-    ])
+    @Test(
+        "the demo site's robots rules agree with an independent parser",
+        arguments: [
+            (DemoRobots.standard, "/private/secret.html", false),
+            (.standard, "/private/open/inside.html", true),
+            (.standard, "/private/openness.html", true), (.standard, "/private/ope", false),
+            (.standard, "/reports/a.secret", false), (.standard, "/reports/a.secret.html", true),
+            (.standard, "/reports/a.secret?x=1", true), (.standard, "/verboten-%C3%BC/x", false),
+            (.standard, "/verboten-%C3%BD/x", true), (.standard, "/", true), (.ownGroup, "/", true),
+            (.ownGroup, "/private/a", false), (.ownGroup, "/mocra-only/a", false),
+            (.ownGroup, "/second-group/a", false),
+            (.missing, "/private/secret.html", true), (.failing, "/", false), (.failing, "/robots.txt", true),
+            (.open, "/private/secret.html", true), (.otherPort, "/private/secret.html", true),
+            (.otherPort, "/port-private/x", false),
+        ])
     func robotsDecide(_ robots: DemoRobots, _ target: String, _ expected: Bool) {
         #expect(robots.allows(target, product: "mocra") == expected)
         #expect(robots.allows(target, product: "MOCRA") == expected)
-        // The same rules, read from the text by other code.
+        // The tests' own parser reads the served text.
         var response = PlainResponse(status: robots.status)
         response.body = Array(robots.text(sitemap: "http://127.0.0.1/sitemap.xml").utf8)
         #expect(PlainRobots(response).allows(target) == expected)
     }
 
-    @Test func otherCrawlersAreShutOutOfTheSiteWithAnOwnGroup() {
+    @Test("a robots.txt with a group for mocra disallows other crawlers")
+    func otherCrawlersAreShutOutOfTheSiteWithAnOwnGroup() {
         #expect(!DemoRobots.ownGroup.allows("/", product: "othercrawler"))
         #expect(!DemoRobots.ownGroup.allows("/", product: "unheard-of"))
         #expect(!DemoRobots.ownGroup.allows("/", product: "mocrabot"))
@@ -170,8 +179,8 @@ import Testing
         #expect(Self.bytes(Self.web(scenario)) != Self.bytes(Self.web(scenario, seed: 2)))
     }
 
-    /// A port of another length must change nothing but itself.
-    @Test(arguments: Scenario.allCases)
+    /// The two ports have different numbers of digits.
+    @Test("pages served on different ports differ only in the port number", arguments: Scenario.allCases)
     func thePortChangesNothingElse(_ scenario: Scenario) {
         let short = Self.web(scenario, port: 90)
         let long = Self.web(scenario, port: 60_090)
@@ -192,16 +201,20 @@ import Testing
         #expect(sizes.contains { $0 < 6000 } && sizes.contains { $0 > 20_000 })
     }
 
-    @Test(arguments: [
-        "/docs/0/007.html", "/docs/0/+7.html", "/docs/1/7.html", "/docs/0/-1.html", "/docs/0/0.html",
-        "/docs/0/99999999999999999999.html", "/docs//1.html", "/docs/0/1.html/", "/docs/", "/docs/0/1/1.html",
-        "*", "",
-    ])
+    @Test(
+        "a non-canonical spelling of a demo page's path gives 404",
+        arguments: [
+            "/docs/0/007.html", "/docs/0/+7.html", "/docs/1/7.html", "/docs/0/-1.html", "/docs/0/0.html",
+            "/docs/0/99999999999999999999.html", "/docs//1.html", "/docs/0/1.html/", "/docs/",
+            "/docs/0/1/1.html",
+            "*", "",
+        ])
     func otherSpellingsOfPagesDoNotExist(_ target: String) {
         #expect(Self.web(.mixed).plan(DemoURL(0, target)).status == 404)
     }
 
-    @Test func trapsGoOnForever() throws {
+    @Test("each crawler trap keeps linking to new pages")
+    func trapsGoOnForever() throws {
         let web = Self.web(.traps)
         for prefix in web.trapURLPrefixes {
             let hub = try #require(web.special[DemoURL(prefix.site, "/hub/traps.html")])

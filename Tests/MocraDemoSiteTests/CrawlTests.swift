@@ -1,4 +1,4 @@
-// The truth against a real crawl: what the server publishes is what an independent crawler finds.
+// Compares the demo site's truth, its published list of expected results, with an independent crawl.
 import MocraDemoSite
 import TestSupport
 import Testing
@@ -16,7 +16,7 @@ import Testing
         Set(truth.startURLs.map { String($0.dropFirst(7).dropLast()) })
     }
 
-    /// On a thread of its own: the crawler blocks.
+    /// Runs the crawler on its own thread, because it blocks.
     private func crawl(_ starts: [String], _ truth: DemoTruth) async throws -> PlainCrawler.Findings {
         let scope = scope(truth)
         return try await onThread { try PlainCrawler.crawl(starts, scope: scope) }
@@ -33,7 +33,9 @@ import Testing
         #expect(found.disallowed == Set(truth.disallowed))
     }
 
-    @Test(arguments: [Scenario.plain, .mixed], TestSize.pick([2], full: [1, 2, 8]))
+    @Test(
+        "an independent crawl finds exactly the URLs that the demo site lists",
+        arguments: [Scenario.plain, .mixed], TestSize.pick([2], full: [1, 2, 8]))
     func aCorrectCrawlReachesExactlyTheTruth(_ scenario: Scenario, _ hosts: Int) async throws {
         let site = try await start(scenario, hosts: hosts)
         let truth = site.truth
@@ -42,18 +44,19 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func theFirstIndexAloneLeadsEverywhere() async throws {
+    @Test("a crawl from the first index page alone finds every listed URL")
+    func theFirstIndexAloneLeadsEverywhere() async throws {
         let site = try await start(.mixed)
         try await check(crawl([site.startURL], site.truth), site.truth)
         await site.shutdown()
     }
 
-    @Test func aHostileSiteIsReachedBesideItsBrokenAnswers() async throws {
+    @Test("a crawl of the hostile site finds its listed pages and broken responses")
+    func aHostileSiteIsReachedBesideItsBrokenAnswers() async throws {
         let site = try await start(.hostile)
         let truth = site.truth
         let found = try await crawl(truth.startURLs, truth)
-        // This client neither limits headers nor decodes codings, so it takes three of the answers for good
-        // ones.
+        // This client neither limits headers nor decompresses, so it accepts three of the broken responses.
         let unnoticed = truth.broken.filter {
             ["endless-header", "two-lengths", "bad-gzip"].contains($0.kind)
         }
@@ -63,7 +66,7 @@ import Testing
         await site.shutdown()
     }
 
-    /// The server's own log shows that the crawler kept to the rules, and would show it if it had not.
+    /// Checks in the server's request log that the crawler obeyed the rules.
     private func checkLog(_ site: DemoSite) {
         let requested = site.requestLog.map { "http://\($0.host):\($0.port)\($0.path)" }
         let truth = site.truth
@@ -75,7 +78,8 @@ import Testing
         #expect(site.requestsDropped == 0)
     }
 
-    @Test func aCrawlerThatIgnoresRulesIsSeen() async throws {
+    @Test("requests for disallowed URLs appear in the demo site's log")
+    func aCrawlerThatIgnoresRulesIsSeen() async throws {
         let site = try await start(.mixed)
         let forbidden = site.truth.forbidden[0] + "x.html"
         for url in [site.truth.disallowed[0], forbidden] {

@@ -1,5 +1,5 @@
-// The fast path and SwiftNIO in one process: the demo site serves with NIO's event loops, a fetcher asks it
-// with its own, and either may end first.
+// Runs the fast path and SwiftNIO in one process. The demo site uses NIO's event loops, and the fetcher its
+// own.
 import MocraDemoSite
 import MocraFastPath
 import NIOCore
@@ -21,7 +21,8 @@ import Testing
         return try Fetcher(configuration, loops: 2)
     }
 
-    @Test(arguments: [true, false])
+    @Test(
+        "a fetcher and a NIO server share a process, and shut down in either order", arguments: [true, false])
     func bothWorkAndEitherEndsFirst(_ fetcherEndsFirst: Bool) async throws {
         let site = try await site()
         let fetcher = try fetcher()

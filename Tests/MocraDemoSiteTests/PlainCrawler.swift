@@ -1,5 +1,5 @@
-// A small crawler that obeys robots.txt, follows ten redirects and retries three times, to check the truth of
-// the site against what its server really answers.
+// A small crawler that obeys robots.txt, follows ten redirects and retries three times. The tests compare its
+// findings with the demo site's published truth.
 
 struct PlainCrawler {
     struct Findings {
@@ -9,7 +9,7 @@ struct PlainCrawler {
         var heals: [String: Int] = [:]
         var nonHTML: Set<String> = []
         var disallowed: Set<String> = []
-        /// What the client said of each.
+        /// The client's error for each URL.
         var broken: [String: String] = [:]
     }
 

@@ -10,9 +10,9 @@ struct ClientError: Error, CustomStringConvertible {
 struct PlainResponse {
     var status = 0
     var head = ""
-    /// After the framing is taken off; content codings stay.
+    /// The body without its transfer framing. It may still be compressed.
     var body: [UInt8] = []
-    /// When bytes came, in milliseconds since the request was sent, and how many in all at that time.
+    /// For each read, the milliseconds since the request and the total bytes so far.
     var arrivals: [(ms: Int, bytes: Int)] = []
 
     func field(_ name: String) -> String? {
@@ -44,7 +44,7 @@ enum PlainHTTPClient {
         return try parse(exchange(host, port, Array((lines.joined(separator: "\r\n") + "\r\n\r\n").utf8)))
     }
 
-    /// All bytes that come back for `bytes`, with their times.
+    /// Sends `bytes`, and returns the response with its arrival times.
     static func exchange(
         _ host: String, _ port: Int, _ bytes: [UInt8]
     ) throws -> (bytes: [UInt8], arrivals: [(ms: Int, bytes: Int)]) {
@@ -67,7 +67,7 @@ enum PlainHTTPClient {
                 unsafe recv(descriptor, $0.baseAddress, $0.count, 0)
             }
             if count == 0 { return (received, arrivals) }
-            // Work that the kernel does for a ring of this process interrupts a call that has a time limit.
+            // Kernel work for an io_uring in this process interrupts a call that has a timeout.
             if count < 0 && errno == EINTR { continue }
             guard count > 0 else {
                 throw ClientError(description: "recv: errno \(errno) after \(received.count) bytes")
@@ -116,7 +116,7 @@ enum PlainHTTPClient {
         }
     }
 
-    /// Listens on a port of `host` and answers nothing.
+    /// Listens on a port of `host`, and never responds.
     static func occupy(_ host: String, port: Int) throws -> CInt {
         let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
         var address = sockaddr_in()

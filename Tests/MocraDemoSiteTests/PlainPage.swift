@@ -1,7 +1,6 @@
-// URLs, links and robots rules as the tests' own crawler understands them, from the received bytes alone.
-// Written apart from the site, which knows its links as data and never parses them.
+// The test crawler's parsers for URLs, links and robots.txt. They share no code with the demo site.
 
-/// An http URL in canonical form, or nothing.
+/// An http URL in canonical form.
 struct PlainURL: Hashable {
     var host: String
     var port: Int
@@ -215,7 +214,7 @@ struct PlainRobots {
         return best.isEmpty || best.contains { $0.isAllow }
     }
 
-    /// The set of places in the pattern that fit what was read so far.
+    /// Matches by tracking every pattern position that the bytes so far can reach.
     private static func matches(_ pattern: [UInt8], _ target: [UInt8]) -> Bool {
         let isAnchored = pattern.last == UInt8(ascii: "$")
         let body = isAnchored ? Array(pattern.dropLast()) : pattern

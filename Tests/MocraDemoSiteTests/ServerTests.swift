@@ -1,5 +1,5 @@
-// The server over real sockets: framings, codings, pauses, counters, control places, bad requests, start and
-// end.
+// Tests the demo server over real sockets: framing, compression, delays, control routes, bad requests,
+// start-up and shutdown.
 import Foundation
 import MocraDemoSite
 import TestSupport
@@ -30,9 +30,11 @@ import Testing
 
     // MARK: - Delivery
 
-    @Test(arguments: [
-        ("gzip", "gzip"), ("gzip-chunked", "gzip"), ("deflate", "deflate"), ("large-gzip", "gzip"),
-    ])
+    @Test(
+        "a response is compressed only if the client accepts that encoding",
+        arguments: [
+            ("gzip", "gzip"), ("gzip-chunked", "gzip"), ("deflate", "deflate"), ("large-gzip", "gzip"),
+        ])
     func codingsAreSentToThoseWhoAcceptThem(_ name: String, _ coding: String) async throws {
         let site = try await start()
         let target = "/served/\(name).html"
@@ -49,7 +51,8 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func framings() async throws {
+    @Test("demo pages use chunked, close-delimited and fixed-length framing as named")
+    func framings() async throws {
         let site = try await start()
         let chunked = try get(site, "/served/chunked.html")
         #expect(chunked.field("transfer-encoding") == "chunked" && chunked.field("content-length") == nil)
@@ -69,7 +72,8 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func slowAndDrippingPagesTakeTheirTime() async throws {
+    @Test("slow and dripping pages take at least their configured time")
+    func slowAndDrippingPagesTakeTheirTime() async throws {
         let site = try await start(timing: DemoTiming(slowFirstByteMs: 120, dripTotalMs: 200))
         let slow = try get(site, "/served/slow.html")
         #expect(try #require(slow.arrivals.first).ms >= 119)
@@ -81,7 +85,8 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func faultsHealAfterTheirNumberOfTries() async throws {
+    @Test("a transient error page succeeds after its set number of attempts")
+    func faultsHealAfterTheirNumberOfTries() async throws {
         let site = try await start(timing: DemoTiming(retryAfterSeconds: 7))
         let expected: [String: [Int]] = [
             "heals-after-1": [500, 200, 200], "heals-after-2": [500, 500, 200],
@@ -104,7 +109,7 @@ import Testing
         await site.shutdown()
     }
 
-    @Test(arguments: Breakage.allCases)
+    @Test("each hostile page sends its defect, and the server keeps working", arguments: Breakage.allCases)
     func brokenAnswersAreBroken(_ breakage: Breakage) async throws {
         let site = try await start(.hostile)
         let target = "/broken/\(breakage.rawValue).html"
@@ -137,7 +142,7 @@ import Testing
                 "HTTP/1.1 421"))
         #expect(try exchange(site, "this is no request\r\n\r\n").hasPrefix("HTTP/1.1 400"))
         #expect(try get(site, "/unknown?x=1").status == 404)
-        // The site is alive after all of it.
+        // The server still works after the bad requests.
         #expect(try get(site, "/?").status == 200)
         await site.shutdown()
     }
@@ -176,7 +181,8 @@ import Testing
         var requests: [Entry]
     }
 
-    @Test func theTruthAndTheLogArePublished() async throws {
+    @Test("the demo site serves its expected results and its request log")
+    func theTruthAndTheLogArePublished() async throws {
         let logPath = FileManager.default.temporaryDirectory.appendingPathComponent(
             "demo-\(UUID().uuidString).jsonl"
         ).path
@@ -204,7 +210,8 @@ import Testing
         try FileManager.default.removeItem(atPath: logPath)
     }
 
-    @Test func theControlPlacesAreOnTheFirstHostOnly() async throws {
+    @Test("only the first host serves the control routes")
+    func theControlPlacesAreOnTheFirstHostOnly() async throws {
         let site = try await DemoSite.start(DemoSiteConfiguration(hosts: 2, pages: 10, scenario: .plain))
         for target in ["/_truth.json", "/_log.json"] {
             #expect(try PlainHTTPClient.get("127.0.0.2", site.port, target).status == 404)
@@ -213,7 +220,8 @@ import Testing
         await site.shutdown()
     }
 
-    @Test func theLogIsBounded() throws {
+    @Test("a full request log drops further entries and counts them")
+    func theLogIsBounded() throws {
         let log = try RequestLog(path: nil, capacity: 3)
         for number in 1...5 {
             log.append(
@@ -234,9 +242,10 @@ import Testing
         await site.shutdown()
     }
 
-    // MARK: - Start and end
+    // MARK: - Start-up and shutdown
 
-    @Test func aTakenPortIsAnErrorAndIsFreeAfterTheEnd() async throws {
+    @Test("a port in use is an error, and is free again after shutdown")
+    func aTakenPortIsAnErrorAndIsFreeAfterTheEnd() async throws {
         let site = try await start(port: Int(try FreePort.next()))
         let taken = DemoSiteError.portTaken(host: "127.0.0.1", port: site.port)
         await #expect(throws: taken) { try await start(port: site.port) }
@@ -268,14 +277,17 @@ import Testing
         await works.shutdown()
     }
 
-    @Test(arguments: [
-        DemoSiteConfiguration(port: 70_000), DemoSiteConfiguration(port: -1), DemoSiteConfiguration(hosts: 0),
-        DemoSiteConfiguration(hosts: 4_001, pages: 10_000), DemoSiteConfiguration(pages: 0),
-        DemoSiteConfiguration(names: 7),
-        DemoSiteConfiguration(pages: 8),
-        DemoSiteConfiguration(extraPorts: 17), DemoSiteConfiguration(threads: 0),
-        DemoSiteConfiguration(timing: DemoTiming(slowFirstByteMs: -1)),
-    ])
+    @Test(
+        "the demo site refuses settings that are out of range",
+        arguments: [
+            DemoSiteConfiguration(port: 70_000), DemoSiteConfiguration(port: -1),
+            DemoSiteConfiguration(hosts: 0),
+            DemoSiteConfiguration(hosts: 4_001, pages: 10_000), DemoSiteConfiguration(pages: 0),
+            DemoSiteConfiguration(names: 7),
+            DemoSiteConfiguration(pages: 8),
+            DemoSiteConfiguration(extraPorts: 17), DemoSiteConfiguration(threads: 0),
+            DemoSiteConfiguration(timing: DemoTiming(slowFirstByteMs: -1)),
+        ])
     func badNumbersAreRefused(_ configuration: DemoSiteConfiguration) async {
         let error = await #expect(throws: DemoSiteError.self) { try await DemoSite.start(configuration) }
         guard case .invalidConfiguration(let problem)? = error else {
@@ -287,7 +299,8 @@ import Testing
                 || problem.contains("need one"))
     }
 
-    @Test func manySitesShareHostsByName() async throws {
+    @Test("many named sites share a few addresses through the Host header")
+    func manySitesShareHostsByName() async throws {
         let site = try await DemoSite.start(
             DemoSiteConfiguration(
                 hosts: 2, pages: 1_000, scenario: .plain, timing: DemoTiming(dripTotalMs: 50), names: 400,
@@ -303,7 +316,7 @@ import Testing
         let slow = try ask("127.0.0.1", "site1.test")
         #expect(slow.status == 200 && (slow.arrivals.last?.ms ?? 0) >= 40)
         #expect(try ask("127.0.0.1", "site399.test").status == 200)
-        // On the other address, and nowhere.
+        // A name on the wrong address, and an unknown name.
         #expect(try ask("127.0.0.2", "site399.test").status == 421)
         #expect(try ask("127.0.0.1", "site401.test").status == 421)
         let further = try #require(site.truth.startURLs.last)
@@ -321,7 +334,8 @@ import Testing
         #expect(error == .logFile(path: "/nowhere/log.jsonl", reason: "No such file or directory"))
     }
 
-    @Test func aShutdownEndsAnswersThatAreUnderWay() async throws {
+    @Test("shutdown aborts responses that are in flight")
+    func aShutdownEndsAnswersThatAreUnderWay() async throws {
         let site = try await start(timing: DemoTiming(slowFirstByteMs: 600_000))
         let port = site.port
         let client = Task.detached { try PlainHTTPClient.get("127.0.0.1", port, "/served/slow.html") }

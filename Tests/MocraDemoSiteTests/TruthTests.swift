@@ -1,4 +1,4 @@
-// The truth against the plan it was computed from, without sockets.
+// Compares the demo site's truth, its list of expected results, with its planned responses.
 import MocraDemoSite
 import Testing
 
@@ -24,7 +24,7 @@ import Testing
         return DemoURL(site, String(rest[slash...]))
     }
 
-    @Test(arguments: sizes)
+    @Test("each URL that the demo site lists responds as listed", arguments: sizes)
     private func everyURLIsWhatTheTruthSays(_ size: Size) throws {
         let web = CoreTests.web(size.scenario, pages: size.pages, hosts: size.hosts)
         let truth = TruthWalk.truth(of: web)
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test(arguments: sizes)
+    @Test("every link on a reachable page is in exactly one list of expected results", arguments: sizes)
     private func everyLinkIsClassifiedOnce(_ size: Size) throws {
         let web = CoreTests.web(size.scenario, pages: size.pages, hosts: size.hosts)
         let truth = TruthWalk.truth(of: web)
@@ -84,7 +84,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [(1, 2), (3, 300), (8, 400)])
+    @Test("every page of the plain scenario is reachable", arguments: [(1, 2), (3, 300), (8, 400)])
     func aPlainWebIsReachableAsAWhole(_ hosts: Int, _ pages: Int) {
         let truth = TruthWalk.truth(of: CoreTests.web(.plain, pages: pages, hosts: hosts))
         #expect(truth.reachable.count == pages)
@@ -93,7 +93,8 @@ import Testing
         )
     }
 
-    @Test func theMixedWebHasAllThereIs() {
+    @Test("the mixed scenario has redirects, errors, robots rules and sitemap-only pages")
+    func theMixedWebHasAllThereIs() {
         let truth = TruthWalk.truth(of: CoreTests.web(.mixed, pages: 400))
         #expect(truth.crawlDelay == ["127.0.0.5": 1])
         #expect(truth.heals.map(\.after).sorted() == [1, 1, 1, 2])
@@ -104,7 +105,7 @@ import Testing
         #expect(truth.beyondRedirectLimit.count == 5)
         #expect(truth.nonHTML.count == 3 && truth.sitemapOnly.count == 21 && truth.traps.isEmpty)
         #expect(truth.startURLs.count == 9)
-        // The site whose robots.txt fails gives nothing at all, not even as an orphan.
+        // A site whose robots.txt fails has no reachable page, not even through a sitemap.
         let closed = (truth.reachable + truth.sitemapOnly + truth.redirects.map(\.url)).filter {
             $0.hasPrefix("http://127.0.0.4:")
         }

@@ -1,12 +1,12 @@
-// Writing into the caller's memory and reading where the bytes lie need nothing from the heap. That the
-// counter counts is shown by QueueAllocationTests.
+// Tests that encoding into a caller's buffer and reading in place do not allocate. QueueAllocationTests
+// verifies the allocation counter.
 
 import CAllocationCount
 import MocraFastPath
 import TestSupport
 import Testing
 
-/// What the calling thread allocates while `body` runs a thousand times, after once that does not count.
+/// Counts this thread's allocations in 1,000 calls of `body`, after one warm-up call.
 private func allocations(_ body: () -> Void) -> Int {
     body()
     let before = mocra_allocation_count_thread()
@@ -32,18 +32,20 @@ private func sample() -> Envelope {
         if: mocra_allocation_count_available(),
         "allocations cannot be counted: a sanitizer has malloc for itself, or the C library is not glibc"))
 struct CodecAllocationTests {
-    @Test func anEnvelopeIsWrittenWithoutAny() throws {
+    @Test("encoding an envelope into the caller's buffer does not allocate")
+    func anEnvelopeIsWrittenWithoutAny() throws {
         let envelope = sample()
         var buffer = [UInt8](repeating: 0, count: 1024)
         var count = 0
         let found = allocations { count = (try? envelope.encode(into: buffer.mutableSpan)) ?? -1 }
         #expect(found == 0)
         #expect(count == envelope.encodedByteCount)
-        // Planted: with memory of its own it takes some.
+        // As a control, encoding into a new array does allocate.
         #expect(allocations { count = envelope.encodedMessagePack().count } >= 1000)
     }
 
-    @Test func viewAndRouteAreReadWithoutAny() throws {
+    @Test("reading an envelope's view or route does not allocate")
+    func viewAndRouteAreReadWithoutAny() throws {
         let bytes = sample().encodedMessagePack()
         var sum = 0
         let view = allocations { sum += (try? EnvelopeView(bytes.span).payload.count) ?? -1000 }
@@ -55,7 +57,8 @@ struct CodecAllocationTests {
         #expect(owned >= 1000, "a value of its own has strings of its own")
     }
 
-    @Test func scalarsAndSkippingNeedNone() {
+    @Test("writing and skipping MessagePack values does not allocate")
+    func scalarsAndSkippingNeedNone() {
         var buffer = [UInt8](repeating: 0, count: 256)
         let found = allocations {
             var writer = MessagePackWriter(buffer.mutableSpan)

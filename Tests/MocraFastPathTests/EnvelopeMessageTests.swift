@@ -9,7 +9,7 @@ private func envelope(_ kind: EnvelopeKind) -> Envelope {
     Envelope(kind, namespace: "n", module: "m", node: "d", id: UUIDv7(high: 1, low: 2), created: 3)
 }
 
-/// A store that fails as it is told.
+/// A blob store whose operations always fail.
 private struct BrokenStore: BlobStore {
     func put(_ content: Span<UInt8>, as hash: ContentHash) throws(EnvelopeError) {
         throw .blobStore("cannot write: no space left on device")
@@ -48,14 +48,21 @@ private struct BrokenStore: BlobStore {
         }
     }
 
-    @Test func tasksComeBack() throws { try comesBack(TaskMessage.random) }
-    @Test func requestsComeBack() throws { try comesBack(RequestMessage.random) }
-    @Test func responsesComeBack() throws { try comesBack(ResponseMessage.random) }
-    @Test func parsesComeBack() throws { try comesBack(ParseMessage.random) }
-    @Test func errorsComeBack() throws { try comesBack(ErrorMessage.random) }
-    @Test func deadLettersComeBack() throws { try comesBack(DeadLetterMessage.random) }
+    @Test("task messages survive a round trip in both codecs")
+    func tasksComeBack() throws { try comesBack(TaskMessage.random) }
+    @Test("request messages survive a round trip in both codecs")
+    func requestsComeBack() throws { try comesBack(RequestMessage.random) }
+    @Test("response messages survive a round trip in both codecs")
+    func responsesComeBack() throws { try comesBack(ResponseMessage.random) }
+    @Test("parse messages survive a round trip in both codecs")
+    func parsesComeBack() throws { try comesBack(ParseMessage.random) }
+    @Test("error messages survive a round trip in both codecs")
+    func errorsComeBack() throws { try comesBack(ErrorMessage.random) }
+    @Test("dead-letter messages survive a round trip in both codecs")
+    func deadLettersComeBack() throws { try comesBack(DeadLetterMessage.random) }
 
-    @Test func messagesAreReadableInJSON() throws {
+    @Test("a JSON envelope embeds its message as a JSON object")
+    func messagesAreReadableInJSON() throws {
         var carrier = envelope(.request)
         var message = RequestMessage()
         message.url = "https://example.com/?a=\"1\"&b=\n"
@@ -68,7 +75,8 @@ private struct BrokenStore: BlobStore {
                     + #""headers":[["Accept","*/*"]]}}"#), "\(text)")
     }
 
-    @Test func newerFieldsArePassedOver() throws {
+    @Test("a message's unknown fields are skipped")
+    func newerFieldsArePassedOver() throws {
         let bytes = encoded { writer in
             writer.writeMapHeader(count: 3)
             writer.write(0)
@@ -84,14 +92,16 @@ private struct BrokenStore: BlobStore {
         #expect(try RequestMessage(Array(json.utf8).span).method == "GET")
     }
 
-    @Test(arguments: [
-        #"{"method":"GET"}"#, #"{"url":"a","method":"GET","depth":-1}"#, #"{"url":1,"method":"GET"}"#,
-        #"{"url":"a","method":"GET","headers":[["a"]]}"#,
-        #"{"url":"a","method":"GET","headers":[["a","b","c"]]}"#,
-        #"{"url":"a","method":"GET","headers":["a","b"]}"#, #"{"url":"a","method":"GET","parent":"x"}"#,
-        #"{"url":"a","method":"GET","limit_keys":["a",]}"#, #"{"url":"a","method":"GET","body":"="}"#,
-        #"{"url":"a","method":"GET","dont_filter":1}"#, #"{"url":"a","method":"GET","dont_filter":null}"#,
-    ])
+    @Test(
+        "a request message with a missing or invalid field is refused",
+        arguments: [
+            #"{"method":"GET"}"#, #"{"url":"a","method":"GET","depth":-1}"#, #"{"url":1,"method":"GET"}"#,
+            #"{"url":"a","method":"GET","headers":[["a"]]}"#,
+            #"{"url":"a","method":"GET","headers":[["a","b","c"]]}"#,
+            #"{"url":"a","method":"GET","headers":["a","b"]}"#, #"{"url":"a","method":"GET","parent":"x"}"#,
+            #"{"url":"a","method":"GET","limit_keys":["a",]}"#, #"{"url":"a","method":"GET","body":"="}"#,
+            #"{"url":"a","method":"GET","dont_filter":1}"#, #"{"url":"a","method":"GET","dont_filter":null}"#,
+        ])
     func wrongMessagesAreRefused(_ text: String) {
         let bytes = Array(text.utf8)
         #expect(throws: EnvelopeError.self) { _ = try RequestMessage(bytes.span) }
@@ -108,7 +118,8 @@ private struct BrokenStore: BlobStore {
         #expect(throws: EnvelopeError.unordered(field: 0, offset: 6)) { _ = try RequestMessage(bytes.span) }
     }
 
-    @Test func otherKindsAreRefused() {
+    @Test("reading an envelope's message as another kind is an error")
+    func otherKindsAreRefused() {
         #expect(throws: EnvelopeError.otherKind(expected: .task, found: .parse)) {
             _ = try envelope(.parse).message(as: TaskMessage.self)
         }
@@ -116,7 +127,8 @@ private struct BrokenStore: BlobStore {
 
     // MARK: Payloads
 
-    @Test func sizeDecidesWhereThePayloadGoes() throws {
+    @Test("a payload is inline, compressed or a blob, depending on its size")
+    func sizeDecidesWhereThePayloadGoes() throws {
         let folder = try TemporaryDirectory()
         let store = try FileBlobStore(folder: folder.file("blobs"))
         let limits = EnvelopeLimits(
@@ -145,7 +157,8 @@ private struct BrokenStore: BlobStore {
         }
     }
 
-    @Test func whatDoesNotPackIsNotPacked() throws {
+    @Test("an incompressible payload stays inline")
+    func whatDoesNotPackIsNotPacked() throws {
         var random = SeededRandom(seed: 2)
         let noise = (0..<2000).map { _ in UInt8.random(in: 0...255, using: &random) }
         var carrier = envelope(.task)
@@ -153,7 +166,8 @@ private struct BrokenStore: BlobStore {
         #expect(carrier.payload == .inline(noise))
     }
 
-    @Test func liesAboutSizesAreRefused() throws {
+    @Test("a compressed payload that is truncated or declares a wrong size is refused")
+    func liesAboutSizesAreRefused() throws {
         var carrier = envelope(.task)
         let content = [UInt8](repeating: 7, count: 100_000)
         try carrier.setPayload(content)
@@ -178,7 +192,8 @@ private struct BrokenStore: BlobStore {
 
     // MARK: Blobs
 
-    @Test func blobsAreWhatWasPut() throws {
+    @Test("the blob store returns stored content, and detects and repairs damage")
+    func blobsAreWhatWasPut() throws {
         let folder = try TemporaryDirectory()
         let store = try FileBlobStore(folder: folder.file("blobs"))
         let content = Array("some content".utf8)
@@ -194,7 +209,7 @@ private struct BrokenStore: BlobStore {
         let path = folder.file("blobs/29/\(hash)")
         try folder.write("blobs/29/\(hash)", Array("some CONTENT".utf8))
         #expect(throws: EnvelopeError.damagedBlob(hash)) { try store.get(hash, bytesMax: 100) }
-        // What was damaged is written again, and so is a file that was cut.
+        // Storing the blob again repairs a corrupt or truncated file.
         try store.put(content.span, as: hash)
         #expect(try store.get(hash, bytesMax: 100) == content)
         try folder.write("blobs/29/\(hash)", Array("some".utf8))
@@ -206,7 +221,8 @@ private struct BrokenStore: BlobStore {
         #expect(throws: EnvelopeError.missingBlob(hash)) { try store.get(hash, bytesMax: 100) }
     }
 
-    @Test func manyPutTheSameBlobAtOnce() async throws {
+    @Test("concurrent writes of the same blob all succeed")
+    func manyPutTheSameBlobAtOnce() async throws {
         let folder = try TemporaryDirectory()
         let store = try FileBlobStore(folder: folder.file("blobs"))
         let content = [UInt8](repeating: 5, count: 50_000)
@@ -222,7 +238,8 @@ private struct BrokenStore: BlobStore {
         }
     }
 
-    @Test func aStoreThatFailsSaysSo() throws {
+    @Test("a failing or missing blob store gives an error and leaves the payload unchanged")
+    func aStoreThatFailsSaysSo() throws {
         let folder = try TemporaryDirectory()
         let path = folder.file("blobs")
         #expect(
@@ -241,7 +258,7 @@ private struct BrokenStore: BlobStore {
         carrier.payload = .blob(ContentHash(of: [1].span), byteCount: 1)
         #expect(throws: EnvelopeError.noBlobStore) { try carrier.payloadContent() }
 
-        // More than the envelope says: what lies there is not what was put.
+        // A blob that is larger than the envelope declares counts as damaged.
         let store = try FileBlobStore(folder: folder.file("other") + "/")
         let hash = ContentHash(of: [1, 2, 3].span)
         try store.put([1, 2, 3].span, as: hash)

@@ -4,7 +4,9 @@ import Testing
 
 @Suite("Envelopes beside Python's libraries")
 struct EnvelopePeerTests {
-    @Test("envelopes are MessagePack like any other", arguments: ["msgpack", "ormsgpack"])
+    @Test(
+        "Python's MessagePack libraries re-encode envelopes to the same bytes",
+        arguments: ["msgpack", "ormsgpack"])
     func envelopes(library: String) async throws {
         let seed = UInt64.random(in: 0 ... .max)
         var random = SeededRandom(seed: seed)

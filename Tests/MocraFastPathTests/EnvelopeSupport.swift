@@ -1,9 +1,9 @@
-// What the tests of envelopes share: random ones, with every field there or not.
+// Generates random envelopes and messages, in which each optional field may be absent.
 
 import MocraFastPath
 import TestSupport
 
-/// What `write` writes, in a buffer that is as large as it has to be.
+/// Returns the bytes that `write` produces.
 func encoded(_ write: (inout MessagePackWriter) -> Void) -> [UInt8] {
     var none: [UInt8] = []
     var measure = MessagePackWriter(none.mutableSpan)
@@ -19,7 +19,7 @@ func copied(_ bytes: Span<UInt8>) -> [UInt8] {
     unsafe bytes.withUnsafeBufferPointer { unsafe Array($0) }
 }
 
-/// The lengths of strings and binaries up to 16 bits: longer ones are MessagePack's own tests' matter.
+/// A length that needs at most 16 bits. The MessagePack tests cover longer ones.
 private func someLength(_ random: inout SeededRandom) -> Int {
     switch Int.random(in: 0..<40, using: &random) {
     case 0: [255, 256, 257].randomElement(using: &random)!
@@ -41,7 +41,7 @@ func randomID(_ random: inout SeededRandom) -> UUIDv7 {
     UUIDv7(high: random.next(), low: random.next())
 }
 
-/// Nought as often as not, and every width of number as likely as another.
+/// Zero half of the time. Otherwise, every bit width is equally likely.
 func randomNumber<Value: FixedWidthInteger & UnsignedInteger>(
     _ random: inout SeededRandom, as type: Value.Type = Value.self
 ) -> Value {

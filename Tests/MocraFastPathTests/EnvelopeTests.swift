@@ -1,4 +1,4 @@
-// Envelopes in both codecs: what goes in comes out, and what is no envelope ends in an error.
+// Tests round trips and invalid input for envelopes in MessagePack and JSON.
 
 import MocraFastPath
 import TestSupport
@@ -22,10 +22,10 @@ private func fault(of bytes: [UInt8]) -> EnvelopeError? {
     }
 }
 
-/// A key and what writes its value.
+/// A map key and a closure that writes its value.
 private typealias Pair = (Int, @Sendable (inout MessagePackWriter) -> Void)
 
-/// The pairs of a map, in this order.
+/// Encodes a map with these pairs, in order.
 private func map(_ pairs: [Pair]) -> [UInt8] {
     encoded { writer in
         writer.writeMapHeader(count: pairs.count)
@@ -43,7 +43,7 @@ private let id: Pair =
 private let created: Pair = (15, { $0.write(5) })
 
 @Suite struct EnvelopeTests {
-    @Test(arguments: EnvelopeCodec.allCases)
+    @Test("random envelopes survive a round trip", arguments: EnvelopeCodec.allCases)
     func anyEnvelopeComesBack(_ codec: EnvelopeCodec) throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
@@ -51,7 +51,7 @@ private let created: Pair = (15, { $0.write(5) })
             let envelope = randomEnvelope(&random)
             let bytes = envelope.encoded(codec)
             let back = try Envelope(bytes.span)
-            // By their bytes too: equal strings may have different ones.
+            // Compares the bytes too, because equal Swift strings can have different bytes.
             guard back == envelope, back.encoded(codec) == bytes, EnvelopeCodec(of: bytes.span) == codec
             else {
                 Issue.record("seed \(seed), round \(round): \(envelope) came back as \(back)")
@@ -60,7 +60,8 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test(arguments: EnvelopeCodec.allCases)
+    @Test(
+        "an envelope that is truncated or has a trailing byte is refused", arguments: EnvelopeCodec.allCases)
     func anyCutFailsCleanly(_ codec: EnvelopeCodec) throws {
         var random = SeededRandom(seed: 4)
         for _ in 0..<TestSize.pick(12, full: 60) {
@@ -79,7 +80,8 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test func anyChangeIsReadOrRefused() throws {
+    @Test("a mutated envelope is refused, or survives a round trip")
+    func anyChangeIsReadOrRefused() throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
         var refused = 0
@@ -103,15 +105,16 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(refused > 1000, "seed \(seed): a reader that takes anything is none")
     }
 
-    /// Fields in the form in which they are written are read by another way than the rest. Its first key in a
-    /// longer form sends a whole envelope the general way.
-    @Test func bothWaysOfReadingAgree() throws {
+    /// Fields in their shortest encoding take a fast path. A longer encoding of the first key forces the
+    /// whole envelope onto the general path.
+    @Test("the fast and general envelope decoders give the same values and errors")
+    func bothWaysOfReadingAgree() throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
         var refused = 0
         for _ in 0..<20_000 {
             var written = randomEnvelope(&random).encodedMessagePack()
-            // Behind the map's header, which is longer from 16 fields on.
+            // The first key follows the map header, which has three bytes for 16 fields or more.
             let key = written[0] == 0xde ? 3 : 1
             for _ in 0..<Int.random(in: 0...2, using: &random) {
                 let at = Int.random(in: (key + 1)..<min(written.count, 200), using: &random)
@@ -143,7 +146,7 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(refused > 1000, "seed \(seed)")
     }
 
-    /// - Parameter later: what is added to the offset of an error.
+    /// - Parameter later: The number of bytes to add to an error's offset.
     private func outcome(of bytes: [UInt8], later: Int) -> Result<Envelope, EnvelopeError> {
         do throws(EnvelopeError) {
             return .success(try Envelope(messagePack: bytes.span))
@@ -156,8 +159,9 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test func whatStandsBehindTheMapIsNoField() throws {
-        // Two fields are announced: what looks like a third is the next message.
+    @Test("bytes after an envelope's map are not read as a field")
+    func whatStandsBehindTheMapIsNoField() throws {
+        // The header declares two fields, so what looks like a third is trailing data.
         let bytes = Array(map([version, kind]) + [4, 0xa1, 0x61])
         let route = try EnvelopeRoute(bytes.span)
         let namespace = copied(route.namespace)
@@ -177,8 +181,9 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(throws: MessagePackError(.noRoom, at: count)) { try envelope.encode(into: small.mutableSpan) }
     }
 
-    /// The bytes are a promise to other programs and to what lies in queues.
-    @Test func theFormIsFixed() {
+    /// Other programs and queued messages depend on these exact bytes.
+    @Test("an envelope's MessagePack and JSON encodings are stable")
+    func theFormIsFixed() {
         var form: [UInt8] = [0x89, 0x00, 0x01, 0x01, 0x02, 0x02, 0xfd]
         form += [0x04, 0xa4] + Array("demo".utf8)
         form += [0x05, 0xa9] + Array("catalogue".utf8)
@@ -195,7 +200,8 @@ private let created: Pair = (15, { $0.write(5) })
                 + #""payload":"AQID"}"#)
     }
 
-    @Test func whatIsNotThereIsEmpty() throws {
+    @Test("an envelope's absent optional fields decode as empty")
+    func whatIsNotThereIsEmpty() throws {
         let envelope = try Envelope(map([version, kind, id, created]).span)
         #expect(envelope.kind == .request)
         #expect(envelope.created == 5)
@@ -206,7 +212,8 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(try Envelope(json: Array(json.utf8).span).kind == .task)
     }
 
-    @Test func whatIsNotKnownIsPassedOver() throws {
+    @Test("an envelope's unknown fields are skipped")
+    func whatIsNotKnownIsPassedOver() throws {
         let more: Pair =
             (
                 40,
@@ -225,7 +232,8 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(try Envelope(json: Array(json.utf8).span).created == 3)
     }
 
-    @Test func wrongMapsAreRefused() {
+    @Test("a MessagePack envelope with missing, unordered or invalid fields is refused")
+    func wrongMapsAreRefused() {
         #expect(fault(of: map([kind, version, id, created])) == .unordered(field: 0, offset: 3))
         #expect(fault(of: map([version, kind, kind, id, created])) == .unordered(field: 1, offset: 5))
         #expect(fault(of: map([version, kind, created])) == .missing("id"))
@@ -258,31 +266,34 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(fault(of: [0xdf, 0xff, 0xff, 0xff, 0xff]) != nil, "2³² fields")
     }
 
-    @Test(arguments: [
-        #"{}"#, #"{"version":1}"#, #"{"version":2,"kind":"task","created":0,"id":"ID"}"#,
-        #"{"version":1.0,"kind":"task","created":0,"id":"ID"}"#,
-        #"{"version":01,"kind":"task","created":0,"id":"ID"}"#,
-        #"{"version":1,"kind":"tusk","created":0,"id":"ID"}"#,
-        #"{"version":1,"kind":"task","created":-1,"id":"ID"}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","id":"ID"}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","payload":"AQI"}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","payload":"AQJ="}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","payload":"AQ==","message":{}}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","message":[]}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","trace_parent":"00-0-0-0"}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","node":"\ud800"}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID","node":"\x"}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID",}"#,
-        #"{"version":1,"kind":"task","created":0,"id":"ID"} x"#,
-        #"{"version":1,"kind":"task","created":0,"id":"IDx"}"#,
-        "{\"version\":1,\"kind\":\"task\",\"created\":0,\"id\":\"ID\",\"node\":\"\n\"}",
-    ])
+    @Test(
+        "a malformed JSON envelope is refused",
+        arguments: [
+            #"{}"#, #"{"version":1}"#, #"{"version":2,"kind":"task","created":0,"id":"ID"}"#,
+            #"{"version":1.0,"kind":"task","created":0,"id":"ID"}"#,
+            #"{"version":01,"kind":"task","created":0,"id":"ID"}"#,
+            #"{"version":1,"kind":"tusk","created":0,"id":"ID"}"#,
+            #"{"version":1,"kind":"task","created":-1,"id":"ID"}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","id":"ID"}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","payload":"AQI"}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","payload":"AQJ="}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","payload":"AQ==","message":{}}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","message":[]}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","trace_parent":"00-0-0-0"}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","node":"\ud800"}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID","node":"\x"}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID",}"#,
+            #"{"version":1,"kind":"task","created":0,"id":"ID"} x"#,
+            #"{"version":1,"kind":"task","created":0,"id":"IDx"}"#,
+            "{\"version\":1,\"kind\":\"task\",\"created\":0,\"id\":\"ID\",\"node\":\"\n\"}",
+        ])
     func wrongJSONIsRefused(_ text: String) {
         let text = text.replacing("ID", with: plain().id.description)
         #expect(fault(of: Array(text.utf8)) != nil)
     }
 
-    @Test func wrongJSONIsNamed() {
+    @Test("the error for an invalid JSON envelope names the field or value")
+    func wrongJSONIsNamed() {
         let id = plain().id
         let lines: [(String, EnvelopeError)] = [
             (#""version":1,"kind":"tusk","created":0,"id":"\#(id)""#, .unknownKind("tusk")),
@@ -299,15 +310,18 @@ private let created: Pair = (15, { $0.write(5) })
         for (line, expected) in lines { #expect(fault(of: Array("{\(line)}".utf8)) == expected, "\(line)") }
     }
 
-    /// Two names that are equal as texts and not as bytes are two names.
-    @Test func namesAreComparedByTheirBytes() throws {
+    /// Swift's strings would treat these two names as equal.
+    @Test("canonically equivalent JSON names are not duplicates")
+    func namesAreComparedByTheirBytes() throws {
         let names = "\"\u{e9}\":1,\"e\u{301}\":2"
         let json = "{\(names),\"version\":1,\"kind\":\"task\",\"created\":3,\"id\":\"\(plain().id)\"}"
         #expect(try Envelope(json: Array(json.utf8).span).created == 3)
     }
 
-    /// Found by their place, by a comparison of each with each, and by hashing; escapes or not.
-    @Test(arguments: [0, 1, 20, 47, 48, 49, 500])
+    /// The sizes cover lookup by position, by pairwise comparison and by hashing.
+    @Test(
+        "a JSON envelope's fields may be in any order, but not repeated",
+        arguments: [0, 1, 20, 47, 48, 49, 500])
     func namesMayStandOnceAndInAnyOrder(others: Int) throws {
         var members = (0..<others).map { "\"\($0)\":[\($0),{}]" }
         members += ["\"\\u0076ersion\":1", "\"kind\":\"task\"", "\"created\":3", "\"id\":\"\(plain().id)\""]
@@ -336,11 +350,12 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(fault(of: Array("{\"a\":\"".utf8) + [0xff, 0x22, 0x7d]) == .json(.invalidString, offset: 0))
     }
 
-    @Test func theRouteIsReadAlone() throws {
+    @Test("an envelope's route is read without decoding the rest")
+    func theRouteIsReadAlone() throws {
         var envelope = plain()
         envelope.notBefore = 9
         var bytes = envelope.encodedMessagePack()
-        // What comes behind the route is not looked at.
+        // The truncation is after the route's fields, so it goes unnoticed.
         bytes.removeLast(10)
         let route = try EnvelopeRoute(bytes.span)
         let (namespace, module, node) = (
@@ -360,7 +375,8 @@ private let created: Pair = (15, { $0.write(5) })
         }
     }
 
-    @Test func routeAndViewAgree() throws {
+    @Test("the route of a random envelope matches the envelope's fields")
+    func routeAndViewAgree() throws {
         var random = SeededRandom(seed: 11)
         for _ in 0..<1000 {
             let envelope = randomEnvelope(&random)

@@ -3,7 +3,9 @@ import Testing
 
 @Suite("Blame for failed fetches")
 struct FetchBlameTests {
-    @Test("kinds of failed fetches have someone to blame", arguments: FetchErrorKind.allCases)
+    @Test(
+        "each kind of fetch error is blamed on the target, the network path or mocra",
+        arguments: FetchErrorKind.allCases)
     func kinds(kind: FetchErrorKind) {
         let expected: Blame =
             switch kind {

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("OpenSSL at process exit")
 struct OpenSSLExitTests {
-    @Test("Its state is not freed, because other threads may still use it")
+    @Test("OpenSSL's state is not freed at exit, when other threads may still use it")
     func stateOutlivesExitHandlers() async {
         await #expect(processExitsWith: .success) {
             // Exit handlers run in reverse order, so this one runs after any that OpenSSL registers.

@@ -1,5 +1,4 @@
-// Queues at work need no memory from the heap: the count of each thread before and after, and no difference.
-// The counter is linked into the test program (CAllocationCount); a planted allocation shows that it counts.
+// Tests that queue operations do not allocate, with the per-thread counter of CAllocationCount.
 
 import CAllocationCount
 import Glibc
@@ -18,8 +17,8 @@ private struct Message: ~Copyable, Sendable {
     }
 }
 
-/// What the calling thread allocates while `body` runs. The first run is not counted: it makes what is made
-/// once, such as metadata of types.
+/// Counts this thread's allocations in `body`. A warm-up call excludes one-time work, such as creating type
+/// metadata.
 private func allocations(_ body: () -> Void) -> Int {
     body()
     let before = mocra_allocation_count_thread()
@@ -42,14 +41,16 @@ struct QueueAllocationTests {
     private static let limits = QueueLimits(messagesMax: 64, bytesMax: 40_000, lanes: 3)
     private static let bytes: @Sendable (borrowing Message) -> Int = { _ in 500 }
 
-    @Test func aPlantedAllocationIsSeen() {
+    @Test("the allocation counter detects deliberate allocations")
+    func aPlantedAllocationIsSeen() {
         let found = allocations {
             for number in 0..<1_000 { _ = [UInt8](repeating: UInt8(number % 200), count: 500 + number) }
         }
         #expect(found >= 1_000)
     }
 
-    @Test func theLocalFormNeedsNone() {
+    @Test("LocalQueue sends, receives and sheds without allocating")
+    func theLocalFormNeedsNone() {
         var queue = LocalQueue<Message>(Self.limits, size: Self.bytes, pressureChanged: { _ in })
         var ring = RingBuffer<Message>(capacity: 32)
         var shed = RingBuffer<Message>(capacity: 4)
@@ -75,7 +76,8 @@ struct QueueAllocationTests {
         #expect(statistics.refusedCount > 1_000 && statistics.pressuredCount > 1_000)
     }
 
-    @Test func theSharedFormNeedsNoneWithoutWaits() {
+    @Test("BoundedQueue's non-waiting operations do not allocate")
+    func theSharedFormNeedsNoneWithoutWaits() {
         let queue = BoundedQueue<Message>(Self.limits, size: Self.bytes)
         var ring = RingBuffer<Message>(capacity: 32)
         var shed = RingBuffer<Message>(capacity: 4)
@@ -107,14 +109,15 @@ struct QueueAllocationTests {
     private static let warmUp = 20_000
     private static let measured = 50_000
 
-    @Test(arguments: [1, 4])
+    @Test("passing messages between two loops does not allocate, even with waits", arguments: [1, 4])
     func handingOnBetweenLoopsNeedsNone(batch: Int) async throws {
         let counts = try await handOn(batch: batch, plants: false)
         #expect(counts.sender == 0 && counts.receiver == 0)
         #expect(counts.waits > 100, "waiting is a part of it")
     }
 
-    @Test func anAllocationAMessageIsSeenOnItsThread() async throws {
+    @Test("a sender's allocations are counted only on the sender's thread")
+    func anAllocationAMessageIsSeenOnItsThread() async throws {
         let counts = try await handOn(batch: 4, plants: true)
         #expect(counts.sender >= UInt64(Self.measured))
         #expect(counts.receiver == 0)
@@ -138,7 +141,7 @@ struct QueueAllocationTests {
         return counts
     }
 
-    /// What this thread allocated after the warm-up.
+    /// Returns this thread's allocations after the warm-up.
     private static func send(to queue: BoundedQueue<Message>, batch: Int, plants: Bool) async -> UInt64 {
         defer { queue.close() }
         var ring = RingBuffer<Message>(capacity: batch)
@@ -172,7 +175,7 @@ struct QueueAllocationTests {
                 guard await queue.receive() != nil else { break }
                 count += 1
             } else {
-                // No more than up to where counting begins.
+                // The warm-up can end in the middle of a batch.
                 guard await queue.receiveBatch(into: &ring) > 0 else { break }
                 while ring.popFirst() != nil {
                     count += 1

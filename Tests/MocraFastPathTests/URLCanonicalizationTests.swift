@@ -1,4 +1,4 @@
-// The rules of canonicalisation that are off unless asked for, and that any set of rules is idempotent.
+// Tests the optional rules of URL canonicalisation, and that every set of rules is idempotent.
 
 import TestSupport
 import Testing
@@ -17,37 +17,43 @@ struct URLCanonicalizationTests {
         return url.href
     }
 
-    @Test(arguments: [
-        ("http://h/%7euser/%41%2d%5F%2e%30", "http://h/~user/A-_.0"),
-        ("http://%75:%70%2F@h:81/?%61=%62&c%3D#%7E", "http://u:p%2F@h:81/?a=b&c%3D#~"),
-        ("http://h/a%2fb%20%c3%bc%25", "http://h/a%2fb%20%c3%bc%25"),
-        // A stray percent sign takes no digits from what is decoded behind it.
-        ("http://h/%%34%31", "http://h/%%341"), ("http://h/%4%31", "http://h/%4%31"),
-        ("http://h/%%41", "http://h/%%41"), ("http://h/%%7e1", "http://h/%~1"),
-        ("http://h/%g%41", "http://h/%gA"), ("http://h/%", "http://h/%"), ("http://h/%4", "http://h/%4"),
-        ("http://h/%2%65%2%65", "http://h/%2%65%2%65"), ("http://h/%2541", "http://h/%2541"),
-        ("http://h/a", "http://h/a"),
-    ])
+    @Test(
+        "the unreserved rule decodes only escapes of unreserved characters",
+        arguments: [
+            ("http://h/%7euser/%41%2d%5F%2e%30", "http://h/~user/A-_.0"),
+            ("http://%75:%70%2F@h:81/?%61=%62&c%3D#%7E", "http://u:p%2F@h:81/?a=b&c%3D#~"),
+            ("http://h/a%2fb%20%c3%bc%25", "http://h/a%2fb%20%c3%bc%25"),
+            // Decoding must not turn a stray percent sign into a new escape.
+            ("http://h/%%34%31", "http://h/%%341"), ("http://h/%4%31", "http://h/%4%31"),
+            ("http://h/%%41", "http://h/%%41"), ("http://h/%%7e1", "http://h/%~1"),
+            ("http://h/%g%41", "http://h/%gA"), ("http://h/%", "http://h/%"), ("http://h/%4", "http://h/%4"),
+            ("http://h/%2%65%2%65", "http://h/%2%65%2%65"), ("http://h/%2541", "http://h/%2541"),
+            ("http://h/a", "http://h/a"),
+        ])
     func unreserved(_ text: String, _ expected: String) throws {
         #expect(try canonical(text, .unreserved) == expected)
     }
 
-    @Test(arguments: [
-        ("http://h/?b=2&a=1&b=1&a", "http://h/?a=1&a&b=2&b=1"), ("http://h/?b&&a&", "http://h/?a&b"),
-        ("http://h/?&&", "http://h/"), ("http://h/?", "http://h/?"), ("http://h/", "http://h/"),
-        ("http://h/?ab=1&a=2#b", "http://h/?a=2&ab=1#b"), ("http://h/?=2&=1&a", "http://h/?=2&=1&a"),
-        ("http://h/?a==2&a=1", "http://h/?a==2&a=1"),
-    ])
+    @Test(
+        "the query-order rule sorts parameters by name, and keeps the order of equal names",
+        arguments: [
+            ("http://h/?b=2&a=1&b=1&a", "http://h/?a=1&a&b=2&b=1"), ("http://h/?b&&a&", "http://h/?a&b"),
+            ("http://h/?&&", "http://h/"), ("http://h/?", "http://h/?"), ("http://h/", "http://h/"),
+            ("http://h/?ab=1&a=2#b", "http://h/?a=2&ab=1#b"), ("http://h/?=2&=1&a", "http://h/?=2&=1&a"),
+            ("http://h/?a==2&a=1", "http://h/?a==2&a=1"),
+        ])
     func queryOrder(_ text: String, _ expected: String) throws {
         #expect(try canonical(text, .queryOrder) == expected)
     }
 
-    @Test func orderDoesNotHangOnTheCaseOfDigits() throws {
+    @Test("query order does not depend on the case of percent escapes")
+    func orderDoesNotHangOnTheCaseOfDigits() throws {
         let rules: URLCanonicalization = [.queryOrder, .percentCase]
         #expect(try canonical("http://h/?%c3=1&%D3=2&%C2=3", rules) == "http://h/?%C2=3&%C3=1&%D3=2")
     }
 
     @Test(
+        "the tracking rule removes tracking parameters and keeps the others",
         arguments: [
             ("http://h/?utm_source=x&a=1&utm_Medium=y&gclid=z", "http://h/?a=1"),
             ("http://h/?utm_source=x", "http://h/"), ("http://h/?utm_source=x#f", "http://h/#f"),
@@ -60,7 +66,8 @@ struct URLCanonicalizationTests {
         #expect(try canonical(text, .trackingParameters) == expected ?? text)
     }
 
-    @Test func trackingParametersAreTheCallers() throws {
+    @Test("a custom list of tracking parameters replaces the default one")
+    func trackingParametersAreTheCallers() throws {
         let own = URLTrackingParameters(["SID", "trk*"])
         let url = try WebURL("http://h/?sid=1&trk_a=2&utm_source=3&tr=4")
         #expect(url.canonicalized(.trackingParameters, tracking: own).href == "http://h/?utm_source=3&tr=4")
@@ -70,16 +77,20 @@ struct URLCanonicalizationTests {
         #expect(own.contains("Sid") && own.contains("TRK") && !own.contains("s"))
     }
 
-    @Test(arguments: [
-        ("http://h/a/", "http://h/a"), ("http://h/a//", "http://h/a"), ("http://h/", "http://h/"),
-        ("http://h//", "http://h/"), ("http://h/a/?b/", "http://h/a?b/"), ("http://h/a/#b/", "http://h/a#b/"),
-        ("http://h/a", "http://h/a"),
-    ])
+    @Test(
+        "the trailing-slash rule trims a path but keeps the root",
+        arguments: [
+            ("http://h/a/", "http://h/a"), ("http://h/a//", "http://h/a"), ("http://h/", "http://h/"),
+            ("http://h//", "http://h/"), ("http://h/a/?b/", "http://h/a?b/"),
+            ("http://h/a/#b/", "http://h/a#b/"),
+            ("http://h/a", "http://h/a"),
+        ])
     func trailingSlash(_ text: String, _ expected: String) throws {
         #expect(try canonical(text, .trailingSlash) == expected)
     }
 
-    @Test func allTogether() throws {
+    @Test("all canonicalisation rules can apply to one URL together")
+    func allTogether() throws {
         let rules = URLCanonicalization.default.union(.rewriting)
         let text = "HTTP://%55:p@Ex.org:80/%7ea/./b/?z=%e9&utm_campaign=%2f&a=%41#x"
         #expect(try canonical(text, rules) == "http://U:p@ex.org/~a/b?a=A&z=%E9")

@@ -1,5 +1,4 @@
-// The URL Standard's own test data: what parses, what fails, and every part of the result.
-// Every case of every file is run; those of other schemes than http and https against URLRecord alone.
+// Runs every case of the URL Standard's test data. Only URLRecord parses schemes other than http and https.
 
 import Foundation
 import TestSupport
@@ -24,7 +23,7 @@ struct URLTestCase: Decodable, Sendable {
     var hash: String?
 }
 
-/// A list that mixes cases with comments: what does not decode as a case is left out.
+/// An entry in a list that mixes cases with comments. `element` is nil for a comment.
 struct Lenient<Element: Decodable>: Decodable {
     var element: Element?
 
@@ -110,12 +109,12 @@ struct URLDataTests {
         if let origin = test.origin { #expect(url.origin ?? "null" == origin, "\(input)") }
     }
 
-    /// The parser of the hot path, for which every base and result is http or https.
+    /// WebURL is the parser on the hot path, and supports only http and https.
     @Test func everyHTTPCaseParsesAsTheStandardSays() throws {
         var parsed = 0, failed = 0, refused = 0
         for test in try urlTestCases("urltestdata.json", as: URLTestCase.self) {
             let input = test.input.debugDescription
-            let base = test.base.flatMap { try? WebURL($0) }  // One of another scheme stands for no base.
+            let base = test.base.flatMap { try? WebURL($0) }  // A non-HTTP base becomes nil.
             let isHTTP = test.href.map { $0.hasPrefix("http:") || $0.hasPrefix("https:") }
             do {
                 let url = try WebURL(test.input, base: base)
@@ -124,7 +123,7 @@ struct URLDataTests {
                 if isHTTP == true { compare(url, with: test) }
             } catch {
                 #expect(isHTTP != true, "\(input): \(error), expected \(test.href ?? "")")
-                // What the Standard parses is refused for its scheme, or for a base that cannot be given.
+                // A valid URL may be refused only for its own scheme or its base's.
                 switch error {
                 case _ where isHTTP == nil: failed += 1
                 case .unsupportedScheme(let scheme):
@@ -159,11 +158,12 @@ struct URLDataTests {
         #expect(url.requestTarget == url.path + (url.query.map { "?" + $0 } ?? ""), "\(input)")
     }
 
-    @Test func parsingTheSerialisationGivesItBack() throws {
+    @Test("a serialised URL parses to the same URL")
+    func parsingTheSerialisationGivesItBack() throws {
         var parsed = 0
         for test in try urlTestCases("urltestdata.json", as: URLTestCase.self) {
             for text in [test.input, test.href, test.base].compactMap({ $0 }) {
-                // Failures are the other tests' matter.
+                // The other tests cover URLs that fail to parse.
                 if let record = try? URLRecord(text) { #expect(try URLRecord(record.href) == record) }
                 guard let url = try? WebURL(text) else { continue }
                 let again = try WebURL(url.href)
@@ -186,7 +186,7 @@ struct URLDataTests {
         var output: String?
     }
 
-    /// The bytes that would end a host, or be taken out of a URL, as a URL has to spell them.
+    /// Percent-encodes the characters that would end a host or be stripped from a URL.
     private func spelled(_ host: String) -> String {
         host.unicodeScalars.reduce(into: "") { text, scalar in
             if scalar.value <= 0x20 || "/\\?#@:%".unicodeScalars.contains(scalar) {
@@ -202,12 +202,12 @@ struct URLDataTests {
         let tests = try urlTestCases(file, as: ToASCIICase.self)
         for test in tests {
             guard !test.input.isEmpty else {
-                // Mapped to nothing, as the data says; but a URL's host may not be empty.
+                // IDNA accepts the empty name, but a URL's host must not be empty.
                 #expect(String(decoding: try IDNA.toASCII("".unicodeScalars), as: UTF8.self) == test.output)
                 #expect(throws: MocraFastPath.URLError.invalidHost("")) { try WebURL("https:///") }
                 continue
             }
-            // A failure is an outcome here.
+            // The data gives an expected failure as nil.
             let domain = try? URLParser.domainToASCII(Array(test.input.utf8), "")
             let name = domain.map { String(decoding: $0, as: UTF8.self) }
             #expect(name == test.output, "\(test.input.debugDescription)")
@@ -224,7 +224,8 @@ struct URLDataTests {
         var output: [String: String]
     }
 
-    @Test func queriesAreEncodedAsTheirPageIs() throws {
+    @Test("queries in legacy encodings match the URL Standard's test data")
+    func queriesAreEncodedAsTheirPageIs() throws {
         let tests = try urlTestCases("percent-encoding.json", as: PercentCase.self)
         var columns = 0
         for test in tests {
@@ -244,7 +245,7 @@ struct URLDataTests {
     }
 }
 
-/// What the attributes of the Standard's `URL` interface show of a record (§6.2).
+/// A record's values for the attributes of the Standard's `URL` interface (§6.2).
 struct URLAttributes {
     private let values: [String: String]
 

@@ -1,5 +1,5 @@
-// Hosts made to cost time or memory: long runs of everything that mapping, normalising and Punycode touch.
-// Each must end in a URL or in a typed error; how long that takes is measured elsewhere.
+// Tests hosts that are expensive to map, normalise or encode as Punycode. Each must give a URL or a typed
+// error.
 
 import TestSupport
 import Testing
@@ -25,7 +25,9 @@ struct URLHostileHostTests {
         }
     }
 
-    @Test(arguments: TestSize.first(4, of: pieces)) func longRunsEnd(_ piece: String) {
+    @Test(
+        "a huge repetitive host gives a valid URL or a short error", arguments: TestSize.first(4, of: pieces))
+    func longRunsEnd(_ piece: String) {
         let room = WebURL.lengthBytesMax - 20
         let run = String(repeating: piece, count: room / piece.utf8.count)
         for text in ["http://\(run)/", "http://a\(run)", "http://é.\(run)/", "http://\(run)é/"] { end(text) }
@@ -33,8 +35,9 @@ struct URLHostileHostTests {
         end("http://a" + String(repeating: encoded, count: room / encoded.utf8.count) + "/")
     }
 
-    /// The most that one label may cost: all code points different, ascending or descending, both ways.
-    @Test func labelsOfDifferentCodePointsEnd() throws {
+    /// Distinct code points, ascending or descending, are the worst case for Punycode.
+    @Test("the longest labels of distinct code points are processed without hanging")
+    func labelsOfDifferentCodePointsEnd() throws {
         let codes = (0x4E00..<(0x4E00 + UInt32(WebURL.labelScalarsMax))).compactMap(Unicode.Scalar.init)
         for label in [codes, codes.reversed()] {
             let text = label.reduce(into: "") { $0.unicodeScalars.append($1) }
@@ -44,7 +47,8 @@ struct URLHostileHostTests {
         }
     }
 
-    @Test func marksAreOrderedWithoutEnd() {
+    @Test("normalisation puts 20,000 combining marks in canonical order")
+    func marksAreOrderedWithoutEnd() {
         var random = SeededRandom(seed: 5)
         let marks = (0x300..<0x370 as Range<UInt32>).filter { $0 != 0x34F }
         let codes = [0x61] + (0..<20_000).map { _ in marks.randomElement(using: &random) ?? 0x300 }
@@ -54,7 +58,8 @@ struct URLHostileHostTests {
         #expect(zip(classes, classes.dropFirst()).allSatisfy { $0 <= $1 })
     }
 
-    @Test func megabytesAreRefusedUnread() {
+    @Test("a megabyte of input is refused as too long for a URL")
+    func megabytesAreRefusedUnread() {
         let long = String(repeating: "é", count: 1 << 19)
         for text in [long, "http://" + long, "http://h/" + long, "http://h/?" + long, "http://h#" + long] {
             #expect(throws: URLError.tooLong) { try WebURL(text) }
@@ -63,6 +68,7 @@ struct URLHostileHostTests {
     }
 
     @Test(
+        "a host with invalid UTF-8 is refused",
         arguments: [
             [0xED, 0xA0, 0x80], [0xED, 0xB0, 0x80], [0xED, 0xA0, 0x80, 0xED, 0xB0, 0x80], [0xFF], [0xC3],
             [0xE2, 0x80], [0xF4, 0x90, 0x80, 0x80], [0xC0, 0xAF], [0xF0, 0x9F, 0x98],
@@ -76,7 +82,7 @@ struct URLHostileHostTests {
     }
 }
 
-/// Both parsers on the same random text: what one takes, the other takes as the same.
+/// Compares WebURL with URLRecord on the same random input.
 @Suite("The two URL parsers")
 struct URLParserTwinTests {
     private static let alphabet = Array(
@@ -88,7 +94,9 @@ struct URLParserTwinTests {
         "http://xn--mnchen-3ya.ü/",
     ]
 
-    @Test(arguments: TestSize.first(1, of: [UInt64(31), 32, 33])) func agree(_ seed: UInt64) throws {
+    @Test(
+        "WebURL and URLRecord agree on mutated URLs", arguments: TestSize.first(1, of: [UInt64(31), 32, 33]))
+    func agree(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let place = "https://u:p@base.example:8443/x/y/z?q#f"
         let (fastBase, plainBase) = (try WebURL(place), try URLRecord(place))
@@ -106,7 +114,7 @@ struct URLParserTwinTests {
             }
             let text = String(String.UnicodeScalarView(scalars))
             for hasBase in [false, true] {
-                let fast = try? WebURL(text, base: hasBase ? fastBase : nil)  // A refusal is an answer.
+                let fast = try? WebURL(text, base: hasBase ? fastBase : nil)  // Refusals must match too.
                 let plain = try? URLRecord(text, base: hasBase ? plainBase : nil)
                 let isHTTP = plain.map { $0.scheme == "http" || $0.scheme == "https" } ?? false
                 guard fast?.href == (isHTTP ? plain?.href : nil) else {

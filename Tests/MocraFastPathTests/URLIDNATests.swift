@@ -1,5 +1,5 @@
-// UTS #46 by tables of our own: what each fault is called, Punycode's samples, and the tables and NFC against
-// what Swift's own library knows of the code points that both versions of Unicode have.
+// Tests UTS #46 mapping and Punycode. It also compares mocra's Unicode tables and NFC with Swift's, for the
+// code points that both know.
 
 import Foundation
 import TestSupport
@@ -9,16 +9,18 @@ import Testing
 
 @Suite("Hosts outside ASCII")
 struct URLIDNATests {
-    @Test(arguments: [
-        ("münchen.de", "xn--mnchen-3ya.de"), ("M%C3%BCNCHEN.de", "xn--mnchen-3ya.de"),
-        ("mu\u{308}nchen.de", "xn--mnchen-3ya.de"), ("bücher。example", "xn--bcher-kva.example"),
-        ("faß.de", "xn--fa-hia.de"), ("１２７.０.０.１", "127.0.0.1"), ("①②⑦.1", "127.0.0.1"),
-        ("０ｘ７ｆ.1", "127.0.0.1"), ("ＷＷＷ.example", "www.example"), ("日本語.jp", "xn--wgv71a119e.jp"),
-        ("ü.xn--mnchen-3ya", "xn--tda.xn--mnchen-3ya"), ("ü..de.", "xn--tda..de."),
-        ("\u{1112}\u{1161}\u{11AB}.kr", "xn--6q8b.kr"), ("\u{D558}\u{11AB}.kr", "xn--6q8b.kr"),
-        ("\u{5D0}1.\u{5D1}", "xn--1-zhc.xn--5db"), ("a\u{94D}\u{200D}b.x", "xn--ab-fsf014u.x"),
-        ("-ü_.x", "xn---_-xka.x"), ("a\u{AD}b", "ab"),
-    ])
+    @Test(
+        "international host names map to their ASCII form",
+        arguments: [
+            ("münchen.de", "xn--mnchen-3ya.de"), ("M%C3%BCNCHEN.de", "xn--mnchen-3ya.de"),
+            ("mu\u{308}nchen.de", "xn--mnchen-3ya.de"), ("bücher。example", "xn--bcher-kva.example"),
+            ("faß.de", "xn--fa-hia.de"), ("１２７.０.０.１", "127.0.0.1"), ("①②⑦.1", "127.0.0.1"),
+            ("０ｘ７ｆ.1", "127.0.0.1"), ("ＷＷＷ.example", "www.example"), ("日本語.jp", "xn--wgv71a119e.jp"),
+            ("ü.xn--mnchen-3ya", "xn--tda.xn--mnchen-3ya"), ("ü..de.", "xn--tda..de."),
+            ("\u{1112}\u{1161}\u{11AB}.kr", "xn--6q8b.kr"), ("\u{D558}\u{11AB}.kr", "xn--6q8b.kr"),
+            ("\u{5D0}1.\u{5D1}", "xn--1-zhc.xn--5db"), ("a\u{94D}\u{200D}b.x", "xn--ab-fsf014u.x"),
+            ("-ü_.x", "xn---_-xka.x"), ("a\u{AD}b", "ab"),
+        ])
     func mapped(_ text: String, _ expected: String) throws {
         let url = try WebURL("http://\(text)/x")
         #expect(url.host == expected)
@@ -27,6 +29,7 @@ struct URLIDNATests {
     }
 
     @Test(
+        "an invalid international host is refused with its IDNA error",
         arguments: [
             ("a\u{200D}b", .joiner), ("\u{200C}", .joiner), ("\u{644}\u{200C}a", .joiner),
             ("\u{200D}\u{94D}", .joiner), ("\u{300}a", .leadingMark(0x300)),
@@ -35,7 +38,7 @@ struct URLIDNATests {
             ("xn--a.ß", .disallowed(0x80)), ("xn--ü", .punycode), ("ü.xn--", .punycode),
             ("ü.xn--abc-", .punycode),
             ("ü.xn---abc", .punycode), ("ü.xn--99999999", .punycode), ("ü.xn--a-ecp", .disallowed(0x2488)),
-            // "u" and a diaeresis, which would be written as one; and a label that spells a prefix once more.
+            // One label decodes to text that is not in NFC, and the other to a second "xn--" prefix.
             ("ü.xn--u-ccb", .punycode), ("ü.xn--xn---epa", .punycode),
             ("\u{378}.net", .disallowed(0x378)), ("a\u{FFFD}", .disallowed(0xFFFD)),
             ("a\u{E0001}b", .disallowed(0xE0001)), ("\u{10FFFF}", .disallowed(0x10FFFF)),
@@ -48,13 +51,16 @@ struct URLIDNATests {
         #expect(URLError.internationalHost(text, fault).description.contains("host"))
     }
 
-    /// Mapping can make delimiters of a URL, and can leave nothing.
-    @Test(arguments: ["a\u{FF0F}b", "a\u{FF03}", "\u{FF05}41", "\u{AD}", "\u{FF1F}", "\u{2100}", "a\u{A0}b"])
+    /// Mapping can produce a URL delimiter or an empty host.
+    @Test(
+        "a host that maps to a forbidden character or to nothing is refused",
+        arguments: ["a\u{FF0F}b", "a\u{FF03}", "\u{FF05}41", "\u{AD}", "\u{FF1F}", "\u{2100}", "a\u{A0}b"])
     func forbiddenAfterMapping(_ text: String) {
         #expect(throws: MocraFastPath.URLError.invalidHost(text)) { try WebURL("http://\(text)/x") }
     }
 
-    @Test func labelsAreBounded() throws {
+    @Test("the label length limit applies only to international labels")
+    func labelsAreBounded() throws {
         let most = WebURL.labelScalarsMax
         let long = String(repeating: "é", count: most)
         #expect(try WebURL("http://\(long)/").host.utf8.count > most)
@@ -66,17 +72,17 @@ struct URLIDNATests {
         #expect(throws: MocraFastPath.URLError.self) {
             try WebURL("http://é.xn--" + String(repeating: "a", count: most) + "/")
         }
-        // Labels of ASCII are not read as anything, so they may be as long as the URL.
+        // ASCII labels need no conversion, so only the URL's length limits them.
         let plain = String(repeating: "a", count: 5_000)
         #expect(try WebURL("http://\(plain).é/").host == plain + ".xn--9ca")
     }
 
-    /// The output's room is reckoned from the input, and one code point may become eighteen.
-    @Test(arguments: [1, 10, 50])
+    /// The output buffer is sized from the input, but one code point can map to eighteen.
+    @Test("a host that grows under IDNA mapping does not overflow the URL's buffer", arguments: [1, 10, 50])
     func expandingHostsFit(_ count: Int) throws {
         let phrase = String(repeating: "\u{FDFA}", count: count)
         for url in ["http://\(phrase)/", "http://\(phrase)/\(phrase)?\(phrase)#\(phrase)"] {
-            // The phrase has spaces, so it is no host; a ligature and a unit's name are ones.
+            // This character maps to a phrase with spaces, which a host must not contain.
             #expect(throws: MocraFastPath.URLError.self) { try WebURL(url) }
         }
         let squared = String(repeating: "\u{3316}", count: count)  // One code point, six in katakana.
@@ -90,16 +96,18 @@ struct URLIDNATests {
     }
 
     /// RFC 3492 §7.1.
-    @Test(arguments: [
-        (
-            "\u{644}\u{64A}\u{647}\u{645}\u{627}\u{628}\u{62A}\u{643}\u{644}\u{645}\u{648}\u{634}\u{639}"
-                + "\u{631}\u{628}\u{64A}\u{61F}", "egbpdaj6bu4bxfgehfvwxn"
-        ),
-        ("他们为什么不说中文", "ihqwcrb4cv8a8dqg056pqjye"),
-        ("Pročprostěnemluvíčesky", "Proprostnemluvesky-uyb24dma41a"),
-        ("3年B組金八先生", "3B-ww4c5e180e575a65lsy2b"), ("-> $1.00 <-", "-> $1.00 <--"), ("", ""),
-        ("ü", "tda"), ("-ü", "--eha"),
-    ])
+    @Test(
+        "Punycode encodes and decodes the samples of RFC 3492",
+        arguments: [
+            (
+                "\u{644}\u{64A}\u{647}\u{645}\u{627}\u{628}\u{62A}\u{643}\u{644}\u{645}\u{648}\u{634}\u{639}"
+                    + "\u{631}\u{628}\u{64A}\u{61F}", "egbpdaj6bu4bxfgehfvwxn"
+            ),
+            ("他们为什么不说中文", "ihqwcrb4cv8a8dqg056pqjye"),
+            ("Pročprostěnemluvíčesky", "Proprostnemluvesky-uyb24dma41a"),
+            ("3年B組金八先生", "3B-ww4c5e180e575a65lsy2b"), ("-> $1.00 <-", "-> $1.00 <--"), ("", ""),
+            ("ü", "tda"), ("-ü", "--eha"),
+        ])
     func punycode(_ text: String, _ encoded: String) {
         let codes = text.unicodeScalars.map(\.value)
         var output: [UInt8] = []
@@ -108,12 +116,13 @@ struct URLIDNATests {
         #expect(Punycode.decoded(encoded.unicodeScalars.map(\.value)[...]) == codes)
     }
 
-    @Test(arguments: ["-a", "a_b", "99999999999", "ab-\u{20}", "A", "é"])
+    @Test("invalid Punycode is refused", arguments: ["-a", "a_b", "99999999999", "ab-\u{20}", "A", "é"])
     func punycodeRefuses(_ text: String) {
         #expect(Punycode.decoded(text.unicodeScalars.map(\.value)[...]) == nil)
     }
 
-    @Test(arguments: [UInt64(11), 12]) func punycodeComesBack(_ seed: UInt64) {
+    @Test("random code points survive a round trip through Punycode", arguments: [UInt64(11), 12])
+    func punycodeComesBack(_ seed: UInt64) {
         var random = SeededRandom(seed: seed)
         for _ in 0..<2_000 {
             let codes = (0..<Int.random(in: 0...40, using: &random)).map { _ -> UInt32 in
@@ -129,11 +138,12 @@ struct URLIDNATests {
 
 @Suite("Tables of Unicode")
 struct IDNATablesTests {
-    /// Scalars that were there long before either version, whose properties no later one may change.
+    /// The scalars up to Unicode 12, which both mocra's tables and Swift's include.
     private static let settled: [Unicode.Scalar] = (UInt32(0)..<0x34000).compactMap(Unicode.Scalar.init)
         .filter { scalar in scalar.properties.age.map { $0.major <= 12 } == true }
 
-    @Test func agreeWithSwiftsOwn() {
+    @Test("the IDNA tables agree with Swift on marks and combining classes")
+    func agreeWithSwiftsOwn() {
         let tables = IDNATables.shared
         var marks = 0, combining = 0
         for scalar in Self.settled {
@@ -142,7 +152,7 @@ struct IDNATablesTests {
             let category = scalar.properties.generalCategory
             let isMark = [.nonspacingMark, .spacingMark, .enclosingMark].contains(category)
             let combiningClass = scalar.properties.canonicalCombiningClass.rawValue
-            // An expectation for each of so many would take seconds.
+            // One `#expect` per scalar would take seconds.
             if properties.isMark != isMark || properties.combiningClass != combiningClass {
                 Issue.record("U+\(String(scalar.value, radix: 16)): \(properties)")
             }
@@ -152,7 +162,8 @@ struct IDNATablesTests {
         #expect(Self.settled.count > 137_000 && marks > 1_800 && combining > 700)
     }
 
-    @Test func mapAndRefuse() {
+    @Test("the IDNA tables classify mapped, valid, ignored and disallowed code points")
+    func mapAndRefuse() {
         let tables = IDNATables.shared
         #expect(tables.mapping(0x41) == [0x61] && tables.mapping(0x61).isEmpty)
         #expect(tables.mapping(0xFDFA).count == 18)
@@ -175,9 +186,10 @@ struct IDNATablesTests {
         }
     }
 
-    /// Three vowels of Tibetan are starters that decompose into marks; Swift's library does not put those
-    /// into their order, so the values are Python's (`unicodedata.normalize`), of two versions of Unicode.
+    /// Three Tibetan vowels are starters that decompose into marks. Foundation does not reorder those marks,
+    /// so the expected values come from Python's `unicodedata.normalize`.
     @Test(
+        "marks from a decomposed Tibetan vowel are put in canonical order",
         arguments: [
             ([0x3233, 0x339, 0xF81], [0x3233, 0xF71, 0xF80, 0x339]),
             ([0x339, 0xF73], [0xF71, 0xF72, 0x339]),

@@ -1,5 +1,4 @@
-// Queries in other encodings than UTF-8 inside of URLs: which URLs, hostile text, both parsers, many threads.
-// What the characters become is URLQueryEncodingTests' part.
+// Tests how both URL parsers apply legacy encodings to queries. URLQueryEncodingTests covers the encoders.
 
 import TestSupport
 import Testing
@@ -33,7 +32,8 @@ struct URLQueryEncodingParserTests {
         #expect(try WebURL(text, base: WebURL(base), queryEncoding: Self.latin1).href == expected)
     }
 
-    @Test func aSetterWritesUTF8() throws {
+    @Test("setting a query uses UTF-8, whatever encoding the URL was parsed with")
+    func aSetterWritesUTF8() throws {
         var record = try URLRecord("http://h/?ü", queryEncoding: Self.latin1)
         record.setQuery("ü")
         #expect(record.query == "%C3%BC")
@@ -48,7 +48,8 @@ struct URLQueryEncodingParserTests {
         }
     }
 
-    @Test func brokenUTF8IsReplacedFirst() throws {
+    @Test("invalid UTF-8 in a query becomes U+FFFD before it is encoded")
+    func brokenUTF8IsReplacedFirst() throws {
         let lost = "%26%2365533%3B"
         let cases: [([UInt8], String)] = [
             ([0xFF], lost), ([0xE9], lost), ([0xED, 0xA0, 0x80], lost + lost + lost),
@@ -64,9 +65,11 @@ struct URLQueryEncodingParserTests {
         #expect(try WebURL("http://h/?" + lone, queryEncoding: Self.latin1).query == "a\(lost)b\(lost)")
     }
 
-    @Test(arguments: URLQueryEncoding.all.filter { $0 != .utf8 })
+    @Test(
+        "a query of unmappable characters may expand only up to the URL length limit",
+        arguments: URLQueryEncoding.all.filter { $0 != .utf8 })
     func longQueriesOfCharactersThatAreNotThere(_ encoding: URLQueryEncoding) throws {
-        // A character that is in none of them but gb18030, where it takes four bytes; and one more than fits.
+        // Only gb18030 has U+0700, as four bytes. The others write a character reference.
         let piece = encoding.name == "gb18030" ? "%811%996" : "%26%231792%3B"
         let count = (WebURL.lengthBytesMax - 10) / piece.utf8.count
         let fits = "http://h/?" + String(repeating: "\u{700}", count: count)
@@ -81,15 +84,17 @@ struct URLQueryEncodingParserTests {
         }
     }
 
-    @Test func aLongQueryBehindALongHostHasRoom() throws {
+    @Test("an expanding query is complete after a long international host")
+    func aLongQueryBehindALongHostHasRoom() throws {
         let controls = String(repeating: "\u{E}", count: 4_000)
         let host = (0..<20).map { "é\($0)" }.joined(separator: ".")
         let url = try WebURL("http://\(host)/?\(controls)x", queryEncoding: Self.iso2022JP)
         #expect(url.query?.utf8.count == 14 * 4_000 + 1)
     }
 
-    /// The parsers share the encoder, but find the query each in its own way.
-    @Test func bothParsersAgree() throws {
+    /// The parsers share the encoder, but each finds the query in its own way.
+    @Test("WebURL and URLRecord agree on random URLs in every query encoding")
+    func bothParsersAgree() throws {
         let seed = UInt64.random(in: 0 ... .max)
         var random = SeededRandom(seed: seed)
         let pieces = [
@@ -114,19 +119,20 @@ struct URLQueryEncodingParserTests {
             guard let url else { continue }
             parsed += 1
             #expect(url.href.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F }, "seed \(seed), \(encoding)")
-            // What comes out is final: in no encoding does it change again.
+            // Parsing the result again does not change it.
             #expect(try WebURL(url.href, queryEncoding: encoding) == url, "seed \(seed), \(encoding)")
         }
         #expect(parsed > 5_000, "seed \(seed): \(parsed) parsed")
     }
 
-    @Test func manyTasksShareTheIndexes() async {
+    @Test("concurrent tasks share the encoding indexes and get the same results")
+    func manyTasksShareTheIndexes() async {
         let text = "a日é가一\u{E5E5}𠕇ў¥"
         let results = await withTaskGroup(of: [[UInt8]].self) { group in
             for task in 0..<16 {
                 group.addTask {
                     var all = [[UInt8]](repeating: [], count: URLQueryEncoding.all.count)
-                    // Each begins elsewhere, so that some meet at an index that is not there yet.
+                    // Pairs of tasks start at different encodings, so that they race to build an index.
                     for step in all.indices {
                         let slot = (step + task / 2 * 5) % all.count
                         all[slot] = URLQueryEncoder.encode(text, as: URLQueryEncoding.all[slot])
@@ -146,11 +152,14 @@ struct URLQueryEncodingParserTests {
 
     // MARK: Where iconv has no such charset
 
-    @Test func aCharsetThatIsNowhereHasNoIndex() {
+    @Test("a charset that iconv lacks has no encoding index")
+    func aCharsetThatIsNowhereHasNoIndex() {
         #expect(URLQueryIndex.make(.windows1252, charset: "NO-SUCH-CHARSET") == nil)
     }
 
-    @Test(arguments: URLQueryEncoding.all.filter { $0.name != "x-user-defined" })
+    @Test(
+        "a query falls back to UTF-8 if its encoding has no index",
+        arguments: URLQueryEncoding.all.filter { $0.name != "x-user-defined" })
     func withoutAnIndexQueriesAreUTF8(_ encoding: URLQueryEncoding) {
         let bytes = URLQueryEncoder.encode("é '\u{E}日", as: encoding) { _ in nil }
         #expect(String(decoding: bytes, as: UTF8.self) == "%C3%A9%20%27%0E%E6%97%A5")

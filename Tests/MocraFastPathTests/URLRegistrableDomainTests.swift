@@ -1,4 +1,4 @@
-// The registrable domain of a URL's host, by a table of our own.
+// Tests the registrable domain of a URL's host.
 
 import Testing
 
@@ -7,12 +7,13 @@ import Testing
 @Suite("Registrable domain")
 struct URLRegistrableDomainTests {
     @Test(
+        "a host's registrable domain follows the Public Suffix List",
         arguments: [
             ("example.com", "example.com"), ("www.example.com", "example.com"),
             ("www.example.com.", "example.com"), ("a.b.example.co.uk", "example.co.uk"), ("co.uk", nil),
             ("com", nil), ("localhost", nil), ("github.io", nil), ("mocra.github.io", "mocra.github.io"),
             ("a.mocra.github.io", "mocra.github.io"),
-            // An exception to a wildcard, and what the wildcard takes.
+            // The rule *.ck, and its exception www.ck.
             ("www.ck", "www.ck"), ("a.www.ck", "www.ck"), ("b.ck", nil), ("a.b.ck", "a.b.ck"),
             ("a.b.unlisted-name", "b.unlisted-name"), ("127.0.0.1", nil), ("[2001:db8::1]", nil),
             ("0x7f.1", nil), ("食狮.公司.cn", "xn--85x722f.xn--55qx5d.cn"),
@@ -24,7 +25,8 @@ struct URLRegistrableDomainTests {
         #expect(url.registrableDomain.map { String($0) } == expected)
     }
 
-    @Test func aNameLongerThanDNSHasNone() throws {
+    @Test("a host over the DNS length limit has no registrable domain")
+    func aNameLongerThanDNSHasNone() throws {
         let most = String(repeating: "a.", count: 125) + "com"
         #expect(most.utf8.count == 253)
         #expect(try WebURL("http://\(most)/").registrableDomain == "a.com")

@@ -1,4 +1,4 @@
-// Random and mangled bytes against WebURL: it ends, never traps, and accepts its own output unchanged.
+// Tests that WebURL never hangs or traps on random and mutated bytes, and accepts its own output unchanged.
 
 import MocraFastPath
 import TestSupport
@@ -14,7 +14,8 @@ struct URLRobustnessTests {
         "http://0x7f.1/", "http://[::ffff:1.2.3.4]/", "https:a/b",
     ]
 
-    @Test(arguments: [UInt64(1), 2, 3, 4]) func neverTrapsAndIsIdempotent(_ seed: UInt64) throws {
+    @Test("random bytes are refused, or give a URL that parses to itself", arguments: [UInt64(1), 2, 3, 4])
+    func neverTrapsAndIsIdempotent(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let base = try WebURL("https://u:p@base.example:8443/x/y/z?q#f")
         var accepted = 0
@@ -61,7 +62,8 @@ struct URLRobustnessTests {
         #expect(accepted > 5_000, "seed \(seed): \(accepted) accepted")
     }
 
-    @Test func everyTruncationIsRefusedOrStable() throws {
+    @Test("a truncated URL is refused, or gives a URL that parses to itself")
+    func everyTruncationIsRefusedOrStable() throws {
         for seed in Self.seeds {
             let bytes = Array(seed.utf8)
             for count in 0...bytes.count {
@@ -72,6 +74,7 @@ struct URLRobustnessTests {
     }
 
     @Test(
+        "long repetitive input is refused, or gives a URL that parses to itself",
         arguments: TestSize.first(
             5, of: ["../", "%", "@", "0.", "é", "/", "\\", ":", ".", "[", "?", "#", "%2e/", "::", "\t"]))
     func longRunsAreRefusedOrStable(_ piece: String) throws {

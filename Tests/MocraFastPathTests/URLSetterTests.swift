@@ -1,4 +1,4 @@
-// Changing one part of a URL, by the URL Standard's own test data and by bounds of our own.
+// Tests URL setters against the URL Standard's test data and mocra's length limit.
 
 import Foundation
 import TestSupport
@@ -55,7 +55,7 @@ struct URLSetterTests {
         }
     }
 
-    /// The cases of one attribute; the file's comment is a list of texts.
+    /// The cases of one attribute. The file's "comment" entry has only strings, and so no cases.
     private struct Setters: Decodable {
         var cases: [Setter]
 
@@ -64,7 +64,8 @@ struct URLSetterTests {
         }
     }
 
-    @Test func whatIsNotTakenChangesNothing() throws {
+    @Test("a setter that refuses its value leaves the URL unchanged")
+    func whatIsNotTakenChangesNothing() throws {
         let url = try URLRecord("https://u:p@h:81/a?b#c")
         let long = String(repeating: "{", count: WebURL.lengthBytesMax / 2)
         let changes: [(inout URLRecord) -> Bool] = [
@@ -85,7 +86,8 @@ struct URLSetterTests {
         #expect(opaque.href == "mailto:a@b")
     }
 
-    @Test func partsGoAway() throws {
+    @Test("setting a URL component to the empty string removes it")
+    func partsGoAway() throws {
         var url = try URLRecord("https://u:p@h:81/a?b#c")
         #expect(url.setUsername("") && url.setPassword("") && url.setPort("") && url.setPath(""))
         #expect(url.setQuery("") && url.setFragment("") && url.href == "https://h/")

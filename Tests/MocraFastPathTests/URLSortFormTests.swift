@@ -1,4 +1,4 @@
-// The sort-friendly form of a URL, by a table of our own and by what it is for.
+// Tests the sort form of a URL, which web archives use as an index key.
 
 import Testing
 
@@ -6,20 +6,23 @@ import Testing
 
 @Suite("URL sort form")
 struct URLSortFormTests {
-    @Test(arguments: [
-        ("http://www.example.com/path?query", "com,example,www)/path?query"),
-        ("https://user:secret@WWW.Example.com:8443/a?b#c", "com,example,www:8443)/a?b"),
-        ("http://example.com.:80/", "com,example)/"), ("http://localhost/?", "localhost)/?"),
-        ("http://127.1:81/x", "127.0.0.1:81)/x"), ("http://[::1]:81/x#y", "[::1]:81)/x"),
-        ("http://a..b/", "b,,a)/"), ("http://./", ",)/"),
-        ("http://münchen.de/ü", "de,xn--mnchen-3ya)/%C3%BC"),
-        ("http://1.a2/", "a2,1)/"),
-    ])
+    @Test(
+        "a URL's sort form reverses its host labels, as in web archives",
+        arguments: [
+            ("http://www.example.com/path?query", "com,example,www)/path?query"),
+            ("https://user:secret@WWW.Example.com:8443/a?b#c", "com,example,www:8443)/a?b"),
+            ("http://example.com.:80/", "com,example)/"), ("http://localhost/?", "localhost)/?"),
+            ("http://127.1:81/x", "127.0.0.1:81)/x"), ("http://[::1]:81/x#y", "[::1]:81)/x"),
+            ("http://a..b/", "b,,a)/"), ("http://./", ",)/"),
+            ("http://münchen.de/ü", "de,xn--mnchen-3ya)/%C3%BC"),
+            ("http://1.a2/", "a2,1)/"),
+        ])
     func isAsInWebArchives(_ text: String, _ expected: String) throws {
         #expect(try WebURL(text).sortForm == expected)
     }
 
-    @Test func hostsOfADomainAreNeighbours() throws {
+    @Test("the hosts of one domain sort next to each other")
+    func hostsOfADomainAreNeighbours() throws {
         let hosts = [
             "example.com", "a.example.com", "b.a.example.com", "z.example.com", "example-a.com",
             "examplea.com", "a.examplea.com", "example.org",

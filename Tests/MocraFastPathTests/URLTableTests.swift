@@ -1,4 +1,4 @@
-// WebURL's parts, relative resolution, canonical form, errors and fingerprint, by tables of our own.
+// Tests WebURL's components, relative resolution, canonical form, errors and fingerprint.
 
 import Testing
 
@@ -6,7 +6,8 @@ import Testing
 
 @Suite("WebURL")
 struct URLTableTests {
-    @Test func showsEveryPart() throws {
+    @Test("a parsed URL exposes each of its normalised components")
+    func showsEveryPart() throws {
         let url = try WebURL(" HTTPS://User:p%40ss@Example.COM:8443/a/./b/../c?x=1&y='#Frag ment\n")
         #expect(url.href == "https://User:p%40ss@example.com:8443/a/c?x=1&y=%27#Frag%20ment")
         #expect(url.description == url.href)
@@ -25,7 +26,8 @@ struct URLTableTests {
         #expect(url.requestTarget == "/a/c?x=1&y=%27")
     }
 
-    @Test func showsAbsentParts() throws {
+    @Test("a URL distinguishes absent components from empty ones")
+    func showsAbsentParts() throws {
         let url = try WebURL("http://h")
         #expect(url.href == "http://h/")
         #expect(!url.isSecure)
@@ -38,15 +40,17 @@ struct URLTableTests {
         #expect(empty.effectivePort == 443)
     }
 
-    @Test(arguments: [
-        ("user@h", "user", "", "http://user@h/"),
-        ("user:@h", "user", "", "http://user@h/"),
-        (":secret@h", "", "secret", "http://:secret@h/"),
-        (":@h", "", "", "http://h/"),
-        ("@h", "", "", "http://h/"),
-        ("a@b:c:d@h", "a%40b", "c%3Ad", "http://a%40b:c%3Ad@h/"),
-        ("a@@h", "a%40", "", "http://a%40@h/"),
-    ])
+    @Test(
+        "a URL's user name and password are split and percent-encoded",
+        arguments: [
+            ("user@h", "user", "", "http://user@h/"),
+            ("user:@h", "user", "", "http://user@h/"),
+            (":secret@h", "", "secret", "http://:secret@h/"),
+            (":@h", "", "", "http://h/"),
+            ("@h", "", "", "http://h/"),
+            ("a@b:c:d@h", "a%40b", "c%3Ad", "http://a%40b:c%3Ad@h/"),
+            ("a@@h", "a%40", "", "http://a%40@h/"),
+        ])
     func credentials(_ authority: String, _ username: String, _ password: String, _ href: String) throws {
         let url = try WebURL("http://" + authority)
         #expect(url.href == href)
@@ -55,6 +59,7 @@ struct URLTableTests {
 
     /// RFC 3986 §5.4's reference resolution examples, with the results that the URL Standard gives.
     @Test(
+        "relative references resolve as the URL Standard specifies",
         arguments: [
             ("g", "http://a/b/c/g"), ("./g", "http://a/b/c/g"), ("g/", "http://a/b/c/g/"),
             ("/g", "http://a/g"),
@@ -98,6 +103,7 @@ struct URLTableTests {
     }
 
     @Test(
+        "IPv4, IPv6 and domain hosts are normalised, and invalid ones are refused",
         arguments: [
             ("127.1", "127.0.0.1"), ("0x7f000001", "127.0.0.1"), ("017700000001", "127.0.0.1"),
             ("2130706433", "127.0.0.1"), ("1.2.3", "1.2.0.3"), ("0x", "0.0.0.0"), ("1.0X.08x", "1.0x.08x"),
@@ -125,6 +131,7 @@ struct URLTableTests {
     }
 
     @Test(
+        "each kind of invalid URL throws its own error",
         arguments: [
             ("", .empty), (" \t\n ", .empty), ("a/b", .missingScheme), ("//h/", .missingScheme),
             ("#x", .missingScheme),
@@ -147,6 +154,7 @@ struct URLTableTests {
     }
 
     @Test(
+        "a port is parsed as a number, and omitted if it is the scheme's default",
         arguments: [
             ("http://h:80/", nil), ("https://h:443/", nil), ("http://h:443/", 443), ("https://h:80/", 80),
             ("http://h:/", nil), ("http://h:00081/", 81), ("http://h:0/", 0), ("http://h:65535/", 65535),
@@ -165,7 +173,8 @@ struct URLTableTests {
         #expect(long == .invalidHost(String(repeating: "<", count: 256)))
     }
 
-    @Test func lengthsAreBounded() throws {
+    @Test("the URL length limit also applies after encoding and resolution")
+    func lengthsAreBounded() throws {
         let room = WebURL.lengthBytesMax - "http://h/".utf8.count
         let fitting = "http://h/" + String(repeating: "a", count: room)
         #expect(try WebURL(fitting).href == fitting)
@@ -210,14 +219,16 @@ struct URLTableTests {
 
 @Suite("URL canonicalisation and fingerprint")
 struct URLIdentityTests {
-    @Test(arguments: [
-        ("http://h/a%2fb%c3%A9?x=%e9#f%aa", "http://h/a%2Fb%C3%A9?x=%E9"),
-        ("http://h/a?", "http://h/a"), ("http://h/a?#", "http://h/a"), ("http://h/a?#x", "http://h/a"),
-        ("http://h/a#", "http://h/a"), ("http://h/a%zz%2", "http://h/a%zz%2"),
-        ("http://h/%%2f", "http://h/%%2F"),
-        ("http://h:80/./a/../b", "http://h/b"), ("http://u%3a@h/", "http://u%3A@h/"),
-        ("http://h/a?b", "http://h/a?b"),
-    ])
+    @Test(
+        "default canonicalisation drops fragments and empty queries, and capitalises escapes",
+        arguments: [
+            ("http://h/a%2fb%c3%A9?x=%e9#f%aa", "http://h/a%2Fb%C3%A9?x=%E9"),
+            ("http://h/a?", "http://h/a"), ("http://h/a?#", "http://h/a"), ("http://h/a?#x", "http://h/a"),
+            ("http://h/a#", "http://h/a"), ("http://h/a%zz%2", "http://h/a%zz%2"),
+            ("http://h/%%2f", "http://h/%%2F"),
+            ("http://h:80/./a/../b", "http://h/b"), ("http://u%3a@h/", "http://u%3A@h/"),
+            ("http://h/a?b", "http://h/a?b"),
+        ])
     func byDefault(_ text: String, _ expected: String) throws {
         let url = try WebURL(text).canonicalized()
         #expect(url.href == expected)
@@ -227,7 +238,8 @@ struct URLIdentityTests {
         #expect(url.username == parsed.username && url.host == parsed.host)
     }
 
-    @Test func byRule() throws {
+    @Test("each canonicalisation rule changes only its own part of a URL")
+    func byRule() throws {
         let url = try WebURL("http://h/%2f?#%2f")
         #expect(url.canonicalized([]).href == "http://h/%2f?#%2f")
         #expect(url.canonicalized(.fragment).href == "http://h/%2f?")

@@ -1,4 +1,4 @@
-// Frames of WebSockets: every cut, every length, and what is no frame.
+// Tests reading and writing WebSocket frames, including split and invalid ones.
 import Testing
 
 @testable import MocraFastPath
@@ -26,7 +26,7 @@ import Testing
         return events
     }
 
-    @Test("however they are cut, the same comes of them")
+    @Test("WebSocket frames give the same events wherever the bytes are split")
     func cuts() throws {
         let bytes =
             frame(0x01, Array("he".utf8)) + frame(0x89, [1]) + frame(0x00, Array("l".utf8))
@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test(
-        "what is none is refused",
+        "an invalid WebSocket frame is refused with its reason",
         arguments: [
             ([0xC1, 0], .reservedBits), ([0x83, 0], .unknownKind(3)), ([0x81, 0x80], .masked),
             ([0x09, 0], .control), ([0x89, 126], .control), ([0x80, 0], .order),
@@ -56,7 +56,9 @@ import Testing
         #expect(throws: fault) { try read([bytes], max: 100) }
     }
 
-    @Test("our frames are masked, and say what was meant", arguments: [0, 1, 125, 126, 65_535, 65_536])
+    @Test(
+        "written WebSocket frames are masked, and decode to their payload",
+        arguments: [0, 1, 125, 126, 65_535, 65_536])
     func writing(count: Int) throws {
         let payload = (0..<count).map { UInt8(truncatingIfNeeded: $0) }
         var bytes = WebSocketWriter.frame(.binary(payload))

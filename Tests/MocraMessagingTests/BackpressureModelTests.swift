@@ -1,5 +1,5 @@
-// A million random steps through the backpressure machines: whatever comes in whatever order, what they
-// promise holds. Times jump, stand still and go back; answers come late, early and never.
+// Checks the invariants of the backpressure machines over a million random steps. The clock jumps, stops and
+// goes back, and responses arrive late, early or never.
 
 import MocraMessaging
 import TestSupport
@@ -9,7 +9,7 @@ private let seeds = 0..<5 as Range<UInt64>
 
 @Suite("Backpressure: random steps")
 struct BackpressureModelTests {
-    /// Time that mostly goes on by a little, sometimes by much, and now and then back.
+    /// Usually advances the clock a little. Rarely, it jumps far ahead or goes back.
     private static func move(_ now: inout UInt64, _ random: inout SeededRandom) {
         switch Int.random(in: 0..<1_000, using: &random) {
         case 0: now &+= UInt64.random(in: 0...200_000_000_000, using: &random)
@@ -18,8 +18,8 @@ struct BackpressureModelTests {
         }
     }
 
-    /// 60,000 steps a seed.
-    @Test("the limit stays within its bounds, and what is in flight below it", arguments: seeds)
+    /// Runs 60,000 steps per seed.
+    @Test("the concurrency limit stays in bounds and admits nothing beyond it", arguments: seeds)
     func concurrency(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let limitMin = Int.random(in: 1...5, using: &random)
@@ -33,7 +33,7 @@ struct BackpressureModelTests {
         for step in 0..<60_000 {
             Self.move(&now, &random)
             let before = machine.limit
-            // Long stretches of plenty and of little to do.
+            // Alternates long periods of high and low demand.
             let isBusy = step / 3_000 % 3 != 2
             if Int.random(in: 0..<100, using: &random) < (isBusy ? 60 : 40) {
                 let wasFree = machine.inFlight < machine.limit
@@ -60,7 +60,7 @@ struct BackpressureModelTests {
             lowest = min(lowest, machine.limit)
             highest = max(highest, machine.limit)
         }
-        // It is not a machine that stands still.
+        // A limit that never changed would pass the checks above.
         #expect(changes > 20 || limitMin == limitMax, "seed \(seed): \(changes), \(lowest)...\(highest)")
     }
 
@@ -77,7 +77,7 @@ struct BackpressureModelTests {
         }
     }
 
-    /// 50,000 steps a seed.
+    /// Runs 50,000 steps per seed.
     @Test("retries stay within every budget, and waits within their bounds", arguments: seeds)
     func retries(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -138,8 +138,8 @@ struct BackpressureModelTests {
         #expect(given > 100 && refused > 100, "seed \(seed): \(given) given, \(refused) refused")
     }
 
-    /// 50,000 steps a seed.
-    @Test("a call ends once, and copies stay within their budget", arguments: seeds)
+    /// Runs 50,000 steps per seed.
+    @Test("a hedged call ends once, and hedges stay within their budget", arguments: seeds)
     func hedges(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let ratio = Double.random(in: 0.01...0.3, using: &random)
@@ -172,7 +172,7 @@ struct BackpressureModelTests {
                 sent += 1
             case .win(id, copy, let other) where other != copy:
                 won += 1
-                // What comes after the end does nothing.
+                // Events after the call has ended have no effect.
                 var over = open.remove(at: index)
                 guard machine.due(&over, at: instant) == nil,
                     machine.answered(&over, .first, at: instant) == nil,
@@ -199,8 +199,8 @@ struct BackpressureModelTests {
         #expect(sent > 50, "seed \(seed): \(sent) copies of \(started)")
     }
 
-    /// 40,000 steps a seed: a breaker in front of a limiter, as a caller of one target has them.
-    @Test("breaker and limiter together lose no place and no probe", arguments: seeds)
+    /// Runs 40,000 steps per seed, with one breaker and one limiter for the same target.
+    @Test("calls that the breaker refuses leak no slot of the limiter", arguments: seeds)
     func together(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var breaker = CircuitBreakerMachine(

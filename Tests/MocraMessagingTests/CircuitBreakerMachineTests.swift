@@ -1,4 +1,4 @@
-// The circuit breaker's rules, with virtual time; then random histories against what it promises.
+// Tests the circuit breaker on virtual time, with scripted and random histories.
 
 import MocraMessaging
 import TestSupport
@@ -24,17 +24,17 @@ struct CircuitBreakerMachineTests {
     private let quick = Breaker.Configuration(
         window: 10, failuresMin: 3, failureRate: 0.5, openMs: 100, openMsMax: 350, probesMax: 2)
 
-    @Test("opens at enough failures that are often enough")
+    @Test("the breaker opens when failures reach both the minimum count and the rate")
     func opens() throws {
         var breaker = Breaker(quick)
-        // Two of two are too few.
+        // Two failures are below the minimum count.
         for _ in 0..<2 { try breaker.call(.failure, at: at(0)) }
         #expect(breaker.state == .closed)
-        // Three of seven are too seldom.
+        // Three failures in seven calls are below the rate.
         for _ in 0..<4 { try breaker.call(.success, at: at(0)) }
         try breaker.call(.failure, at: at(0))
         #expect(breaker.state == .closed)
-        // What says nothing changes nothing.
+        // An unknown outcome does not count.
         try breaker.call(.unknown, at: at(0))
         #expect(breaker.state == .closed)
         try breaker.call(.failure, at: at(7))
@@ -42,7 +42,7 @@ struct CircuitBreakerMachineTests {
         #expect(breaker.admit(at: at(106)) == .refuse(until: at(107)))
     }
 
-    @Test("failures that the window has left behind are forgotten")
+    @Test("failures older than the window do not open the breaker")
     func window() throws {
         var breaker = Breaker(quick)
         for _ in 0..<2 { try breaker.call(.failure, at: at(0)) }
@@ -53,7 +53,7 @@ struct CircuitBreakerMachineTests {
         #expect(breaker.state == .open(until: at(100)))
     }
 
-    @Test("half open, a few probes pass; as many successes close it")
+    @Test("a half-open breaker admits limited probes, and closes when they succeed")
     func closes() throws {
         var breaker = Breaker(quick)
         for _ in 0..<3 { try breaker.call(.failure, at: at(0)) }
@@ -62,18 +62,18 @@ struct CircuitBreakerMachineTests {
         #expect(breaker.admit(at: at(100)) == .refuse(until: nil))
         breaker.ended(first, .success, at: at(110))
         #expect(breaker.admit(at: at(110)) == .refuse(until: nil))
-        // A probe that was cancelled gives its place to another.
+        // A cancelled probe frees its slot.
         breaker.ended(second, .unknown, at: at(110))
         breaker.ended(try breaker.pass(at: at(110)), .success, at: at(120))
         #expect(breaker.state == .closed)
-        // It starts anew: neither the old failures nor the long wait count.
+        // Closing resets the failure count and the backoff.
         for _ in 0..<2 { try breaker.call(.failure, at: at(130)) }
         #expect(breaker.state == .closed)
         try breaker.call(.failure, at: at(130))
         #expect(breaker.state == .open(until: at(230)))
     }
 
-    @Test("each time in a row it stays open twice as long, up to the limit")
+    @Test("each failed probe doubles the breaker's open time, up to the maximum")
     func backsOff() throws {
         var breaker = Breaker(quick)
         for _ in 0..<3 { try breaker.call(.failure, at: at(0)) }
@@ -88,7 +88,7 @@ struct CircuitBreakerMachineTests {
         #expect(patient.admit(at: at(1 << 40)) != .refuse(until: nil))
     }
 
-    @Test("calls of an earlier state count for nothing")
+    @Test("the breaker ignores results of calls admitted before its state changed")
     func lateEnds() throws {
         var breaker = Breaker(quick)
         let early = try breaker.pass(at: at(0))
@@ -102,7 +102,7 @@ struct CircuitBreakerMachineTests {
     }
 
     @Test(
-        "whatever happens, probes are bounded and no call waits for ever",
+        "in random histories, the breaker bounds its probes and its open time",
         arguments: TestSize.first(4, of: 0..<20 as Range<UInt64>))
     func promises(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
@@ -126,7 +126,7 @@ struct CircuitBreakerMachineTests {
                         Issue.record("seed \(seed), step \(step): refused without a reason")
                         return
                     }
-                    // One of them ends some time.
+                    // A probe is in flight, so the refusals end when it does.
                     #expect(probes > 0 && probes + successes == probesMax && open.count >= probes)
                 }
             } else if let index = open.indices.randomElement(using: &random) {

@@ -1,5 +1,5 @@
-// The adaptive limit beside its promise about steps: noise, refusals, idle targets, outliers, drift, bounds.
-// The origin is a model in virtual time.
+// Tests the adaptive limit under noise, refusals, low demand, outliers and drift, against a simulated origin.
+// ConcurrencyLimitSettlingTests covers sudden changes of capacity.
 
 import MocraMessaging
 import TestSupport
@@ -8,7 +8,7 @@ import Testing
 private typealias Limiter = ConcurrencyLimitMachine
 private let second = OriginModel.second
 
-/// A limiter and its requests, all answered after the same time.
+/// A limiter whose requests all have the same latency.
 private struct AnswerRig {
     private(set) var machine = Limiter()
     private var tickets: [Limiter.Ticket] = []
@@ -40,7 +40,7 @@ private struct AnswerRig {
 
 @Suite("Concurrency limit")
 struct ConcurrencyLimitMachineTests {
-    @Test("no more than the limit are in flight; a place that is given back is taken again")
+    @Test("a full limiter refuses requests until one finishes")
     func acquire() throws {
         var machine = Limiter(.init(limitInitial: 3))
         let tickets = (0..<5).map { _ in machine.acquire() }
@@ -51,11 +51,10 @@ struct ConcurrencyLimitMachineTests {
         #expect(machine.limit == 3 && machine.baseLatencyNs == nil)
     }
 
-    /// Each latency is exponentially distributed, as noisy as can be: one round trip of 64 answers says no
-    /// more than ±12 %. So what is promised is what is left on average, after time to measure; single runs
-    /// may be worse.
+    /// Latencies are exponentially distributed, so the mean of 64 responses is accurate to only ±12%. The
+    /// strict bounds therefore apply to the average of all seeds, and single runs may be worse.
     @Test(
-        "finds its place in noise, and again after a step",
+        "with noisy latencies, the limit follows the origin's capacity",
         arguments: [(64, 64), (64, 16), (64, 128), (16, 16)])
     func noise(workers: Int, later: Int) {
         var goodputs: [Double] = []
@@ -79,10 +78,10 @@ struct ConcurrencyLimitMachineTests {
     }
 
     private static func exponential(_ random: inout SeededRandom) -> Double {
-        // -ln(u) without a mathematical library: the waiting time of a coin that is thrown very often.
+        // Samples -ln(u) without a maths library.
         var whole = 0.0
         while true {
-            // Von Neumann's comparison method (1951): the length of the first run that falls.
+            // Von Neumann's comparison method (1951) uses the length of the first descending run.
             let first = Double.random(in: 0..<1, using: &random)
             var last = first
             var length = 1
@@ -97,7 +96,7 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("refusals lower it by a quarter, once for all that were in flight")
+    @Test("refusals of concurrent requests lower the limit by a quarter only once")
     func overload() {
         var machine = Limiter(.init(limitMin: 3, limitInitial: 40))
         var tickets = (0..<40).compactMap { _ in machine.acquire() }
@@ -112,7 +111,7 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("a refusal at little load lowers it by a quarter, not to that load")
+    @Test("a refusal under light load lowers the limit by a quarter, not to that load")
     func overloadAtLittleLoad() {
         var machine = Limiter(.init(limitInitial: 20))
         for expected in [15, 11, 8] {
@@ -122,10 +121,10 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("an origin that refuses what is too much is used, and seldom refuses")
+    @Test("an origin that refuses excess requests stays busy, with few refusals")
     func refusing() {
         var model = OriginModel(workers: 100)
-        // It takes fifty at a time, and says so without any change of latency.
+        // The origin refuses more than 50 concurrent requests, and its latency gives no warning.
         model.refusesAbove = 50
         var machine = Limiter()
         model.run(&machine, until: 400 * second)
@@ -141,13 +140,13 @@ struct ConcurrencyLimitMachineTests {
         var machine = Limiter()
         model.run(&machine, until: 300 * second)
         #expect(model.answers.count > 250 && model.limits.allSatisfy { $0.limit <= 20 })
-        // When there is more to do, it grows at once.
+        // The limit grows quickly once demand rises.
         model.demand = .max
         model.run(&machine, until: 340 * second)
         #expect(machine.limit > 100)
     }
 
-    @Test("an outlier or two does not make it collapse", arguments: [50, 1_000_000] as [UInt64])
+    @Test("one or two latency outliers do not collapse the limit", arguments: [50, 1_000_000] as [UInt64])
     func outliers(factor: UInt64) {
         for count in 1...2 as ClosedRange<UInt64> {
             var model = OriginModel(workers: 32)
@@ -167,14 +166,14 @@ struct ConcurrencyLimitMachineTests {
         }
     }
 
-    @Test("a target that becomes slower for everyone is not throttled for ever", arguments: [2, 5, 10])
+    @Test("the limit recovers after the origin's base latency rises", arguments: [2, 5, 10])
     func slower(factor: UInt64) {
         var model = OriginModel(workers: 32)
         model.changes = [.init(at: 60 * second, serviceNs: factor * second)]
         var machine = Limiter()
         let end = 60 * second + 80 * factor * second
         model.run(&machine, until: end)
-        // From thirty of the new round trips on.
+        // Allows 30 round trips at the new latency to settle.
         let settled = 60 * second + 30 * factor * second
         let limits = model.limitsInForce(settled, end)
         #expect(limits.allSatisfy { abs($0 - 32) <= 4 }, "\(limits)")
@@ -182,7 +181,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(Double(machine.baseLatencyNs!) > 0.95 * Double(factor * second))
     }
 
-    @Test("and one that becomes faster is followed")
+    @Test("the limit stays near capacity after the origin's base latency falls")
     func faster() {
         var model = OriginModel(workers: 32)
         model.changes = [.init(at: 60 * second, serviceNs: second / 4)]
@@ -193,7 +192,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.goodput(70 * second, 100 * second) > 0.9)
     }
 
-    @Test("a slow drift, to three times the latency and back")
+    @Test("the limit keeps the origin busy while its latency slowly triples and returns")
     func drift() {
         var model = OriginModel(workers: 32)
         for step in 0..<200 as Range<UInt64> {
@@ -209,14 +208,14 @@ struct ConcurrencyLimitMachineTests {
             least = min(least, model.goodput(from, to))
             #expect(model.limit(from, to) < 96)
         }
-        // The goodput is that for the service time at the end of each part, which is less when it grows.
+        // Goodput is relative to the service time at the end of each interval, so it is approximate.
         #expect(least > 0.5)
         model.run(&machine, until: 560 * second)
         #expect(model.goodput(500 * second, 560 * second) > 0.9)
         #expect(model.limit(500 * second, 560 * second) < 40)
     }
 
-    @Test("pinned at its bounds, it stays within them, and leaves them when it can")
+    @Test("the limit moves from its minimum to its maximum when capacity rises")
     func bounds() {
         var model = OriginModel(workers: 2)
         model.changes = [.init(at: 200 * second, workers: 500)]
@@ -228,13 +227,13 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.inFlightMost <= 100)
     }
 
-    @Test("after a long rest what was measured counts for less")
+    @Test("after an idle hour, the limit adapts to an origin that became slower")
     func rest() {
         var model = OriginModel(workers: 32)
         var machine = Limiter()
         model.run(&machine, until: 60 * second)
         let before = machine.limit
-        // Nothing for an hour, and a slower origin then.
+        // The origin gets no requests for an hour, and is slower afterwards.
         model.demand = 0
         model.run(&machine, until: 3_600 * second)
         #expect(machine.limit <= before + 1 && machine.inFlight == 0)
@@ -244,10 +243,10 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.goodput(3_700 * second, 3_800 * second) > 0.9)
     }
 
-    /// What was in flight when the limit changed says nothing about the new one, and neither does its end: so
-    /// the new limit is judged after one round trip of its own, whatever became of the others.
+    /// Requests in flight at a change say nothing about the new limit. It is evaluated after one round trip
+    /// of its own, however those requests end.
     @Test(
-        "requests from before a change that end without an answer do not use up later ones",
+        "failed requests from before a limit change do not delay the next change",
         arguments: [ConcurrencyLimitMachine.Outcome.unknown, .overload])
     func endsWithoutAnswer(outcome: ConcurrencyLimitMachine.Outcome) {
         var rig = AnswerRig()
@@ -268,8 +267,8 @@ struct ConcurrencyLimitMachineTests {
         #expect(rig.machine.limit > limit)
     }
 
-    /// Those that fail at once, at the new limit, do not stand for the slow ones from before.
-    @Test("requests from after a change that end without an answer leave the others to be passed over")
+    /// Requests that fail quickly at the new limit must not be mistaken for the slow, older ones.
+    @Test("responses from before a limit change stay ignored when newer requests end first")
     func newOnesEndWithoutAnswer() {
         var rig = AnswerRig()
         rig.answerUntilChange()
@@ -277,7 +276,7 @@ struct ConcurrencyLimitMachineTests {
         rig.fill()
         #expect(rig.inFlight > old)
         while rig.inFlight > old { rig.endNewest(.unknown) }
-        // All that was in flight, and then a round trip.
+        // The next change needs all older responses, and then a full round trip.
         for answer in 1..<(old + limit) {
             rig.answerOldest()
             #expect(rig.machine.limit == limit, "after \(answer)")
@@ -286,7 +285,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(rig.machine.limit > limit)
     }
 
-    @Test("latencies of nothing and of for ever")
+    @Test("zero and maximal latencies neither overflow nor raise an unused limit")
     func extremes() throws {
         for latency in [0, 1, .max] as [UInt64] {
             var machine = Limiter(.init(limitMax: 1_000_000, limitInitial: 4))

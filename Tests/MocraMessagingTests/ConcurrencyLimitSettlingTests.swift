@@ -1,5 +1,4 @@
-// Whether the adaptive limit finds the best fixed one after the origin's capacity has changed, and how soon.
-// The origin is a model in virtual time.
+// Tests how soon the adaptive limit reaches the best fixed one after a simulated origin's capacity changes.
 
 import MocraMessaging
 import TestSupport
@@ -21,18 +20,14 @@ struct ConcurrencyLimitSettlingTests {
         Origin(workers: 24, network: 3), Origin(workers: 40, network: 1),
     ]
 
-    /// The promise: settled within 20 round trips of a step.
+    /// A round trip is the latency without load. The 20 round trips include draining the queue after a drop
+    /// in capacity. `OriginModel.bestFixed` finds the best fixed limit by search.
     ///
-    /// - A round trip is the latency without load, the shortest there is; the queue of a step down, which
-    ///   must be worked off first, is paid for in these.
-    /// - The best fixed limit is found by trying (`OriginModel.bestFixed`): the one of greatest power.
-    /// - Settled means that from then on, for thirty round trips more, *every* limit in force is within 10 %
-    ///   of the best fixed one (or one request, where that is more: limits are whole), the looks below the
-    ///   knee included; and that goodput in these thirty is at least 90 % of the best fixed limit's, and the
-    ///   latency no further above its than the limit may be.
-    /// - The step comes at several phases, since rounds of measuring are under way.
+    /// The limit has settled if it stays within 10% of the best one, or within one request, for 30 more round
+    /// trips. That includes its downward probes. Goodput must then be at least 90%, and latency has the same
+    /// tolerance as the limit. The change is tried at several phases of the limiter's measuring cycle.
     @Test(
-        "settles within 20 round trips after a step, within 10 % of the best fixed limit",
+        "within 20 round trips of a capacity change, the limit is within 10% of the best",
         arguments: origins, [4.0, 2.0, 0.5, 0.25])
     func steps(origin: Origin, factor: Double) {
         let network = origin.network * second
@@ -64,18 +59,20 @@ struct ConcurrencyLimitSettlingTests {
         #expect(abs(best - knee) <= max(1, 0.02 * knee))
     }
 
-    @Test("settles from any initial limit", arguments: [1, 2, 5, 20, 100, 500])
+    @Test(
+        "the limit settles at the origin's capacity from any initial value",
+        arguments: [1, 2, 5, 20, 100, 500])
     func initial(limit: Int) {
         var model = OriginModel(workers: 32)
         var machine = Limiter(Limiter.Configuration(limitInitial: limit))
-        // What was too much at first is worked off at the pace of the workers.
+        // A high initial limit builds a queue, which takes time to drain.
         let from = UInt64(100 + 3 * limit) * second
         model.run(&machine, until: from + 100 * second)
         for limit in model.limitsInForce(from, from + 100 * second) { #expect(abs(limit - 32) <= 3) }
         #expect(model.goodput(from, from + 100 * second) >= 0.9)
     }
 
-    @Test("small origins are neither starved nor queued in", arguments: [1, 2, 3, 5, 8])
+    @Test("the limit settles within one request of a small origin's capacity", arguments: [1, 2, 3, 5, 8])
     func small(workers: Int) {
         var model = OriginModel(workers: workers)
         var machine = Limiter()

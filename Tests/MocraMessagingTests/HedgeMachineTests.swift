@@ -1,4 +1,4 @@
-// Hedged requests: when the second copy goes, who wins, who is cancelled, and that the budget holds.
+// Tests when a hedge is sent, which copy wins or is cancelled, and the hedging budget.
 
 import MocraMessaging
 import TestSupport
@@ -9,7 +9,7 @@ private typealias Hedge = HedgeMachine
 private func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
 
 extension HedgeMachine {
-    /// Answers that took so long, one after the other.
+    /// Records `count` responses with a latency of `ms`.
     fileprivate mutating func learn(_ count: Int, ms: Int) {
         for id in 0..<count {
             var call = started(UInt64(id), isRepeatable: false, at: at(0))
@@ -22,7 +22,7 @@ extension HedgeMachine {
 struct HedgeMachineTests {
     private let eager = Hedge.Configuration(isEnabled: true, budgetRatio: 0.1, samplesMin: 20)
 
-    @Test("off unless switched on")
+    @Test("hedging is off by default")
     func off() {
         var machine = Hedge()
         machine.learn(1_000, ms: 10)
@@ -30,13 +30,13 @@ struct HedgeMachineTests {
         #expect(call.hedgeAt == nil && machine.delayNs == nil && machine.copiesLeft == 0)
     }
 
-    @Test("the second copy goes when the first is slow; the first answer wins, the other is cancelled")
+    @Test("a slow call is hedged, and the first response cancels the other copy")
     func wins() throws {
         var machine = Hedge(eager)
         machine.learn(100, ms: 10)
         var call = machine.started(7, isRepeatable: true, at: at(1_000))
         let hedgeAt = try #require(call.hedgeAt)
-        // An eighth of a power of two above ten milliseconds at most.
+        // The histogram rounds 10 ms up by at most one bucket.
         #expect(hedgeAt >= at(1_010) && hedgeAt <= at(1_012))
         #expect(machine.due(&call, at: at(1_009)) == nil)
         #expect(machine.due(&call, at: hedgeAt) == .hedge(call: 7))
@@ -48,7 +48,7 @@ struct HedgeMachineTests {
         #expect(machine.answered(&other, .first, at: at(1_020)) == .win(call: 7, .first, cancel: .second))
     }
 
-    @Test("one copy alone wins alone; a late timer does nothing")
+    @Test("a call that gets its response before the hedge timer is not hedged")
     func alone() {
         var machine = Hedge(eager)
         machine.learn(100, ms: 10)
@@ -58,7 +58,7 @@ struct HedgeMachineTests {
         #expect(machine.due(&call, at: at(500)) == nil)
     }
 
-    @Test("a failure waits for the other copy; the last one is the call's")
+    @Test("a hedged call fails only when both copies have failed")
     func failures() {
         var machine = Hedge(eager)
         machine.learn(100, ms: 10)
@@ -70,13 +70,13 @@ struct HedgeMachineTests {
         #expect(machine.failed(&call, .second) == .fail(call: 1, .second))
         #expect(machine.failed(&other, .second) == nil)
         #expect(machine.answered(&other, .first, at: at(200)) == .win(call: 1, .first, cancel: nil))
-        // What fails before its time is a matter for retries.
+        // A call that fails before its hedge is due is left to the retry policy.
         var early = machine.started(2, isRepeatable: true, at: at(0))
         #expect(machine.failed(&early, .first) == .fail(call: 2, .first))
         #expect(machine.due(&early, at: at(100)) == nil)
     }
 
-    @Test("not of what may not be repeated, and not before enough is known")
+    @Test("hedging needs a repeatable call and enough latency samples")
     func unrepeatable() {
         var machine = Hedge(eager)
         machine.learn(19, ms: 10)
@@ -89,7 +89,7 @@ struct HedgeMachineTests {
         #expect(known.hedgeAt != nil)
     }
 
-    @Test("however slow the target becomes, the copies stay within the budget", arguments: [0.0, 0.05, 1.0])
+    @Test("hedges stay within their budget when every call is slow", arguments: [0.0, 0.05, 1.0])
     func budget(ratio: Double) {
         var machine = Hedge(
             .init(isEnabled: true, budgetRatio: ratio, burst: 5, samplesMin: 10, delayMsMin: 0))
@@ -107,7 +107,7 @@ struct HedgeMachineTests {
         #expect(Double(copies) >= 10_000 * ratio - 1)
     }
 
-    @Test("the delay follows the latencies, and lost copies do not make it shrink")
+    @Test("the hedge delay tracks p95 latency, even when hedges win the slow calls")
     func follows() throws {
         var machine = Hedge(eager)
         var random = SeededRandom(seed: 5)
@@ -116,14 +116,14 @@ struct HedgeMachineTests {
             let ms = Int.random(in: 1...1_000, using: &random)
             latencies.append(ms)
             var call = machine.started(id, isRepeatable: true, at: at(0))
-            // The slow ones lose against a copy.
+            // A hedge wins the slow calls.
             let isHedged = ms > 800 && machine.due(&call, at: at(2_000)) != nil
             _ = machine.answered(&call, isHedged ? .second : .first, at: at(ms))
         }
         let exact = latencies.suffix(1_500).sorted()[1_425]
         let delayMs = Double(try #require(machine.delayNs)) / 1e6
         #expect(delayMs > 0.95 * Double(exact) && delayMs < 1.15 * Double(exact), "\(delayMs), \(exact)")
-        // Ten times slower, and two thousand answers later the old ones are forgotten.
+        // The target becomes ten times slower, and the old samples age out.
         for id in 0..<4_000 as Range<UInt64> {
             var call = machine.started(id, isRepeatable: false, at: at(0))
             _ = machine.answered(&call, .first, at: at(10_000))
@@ -132,8 +132,8 @@ struct HedgeMachineTests {
         #expect(slow >= 10_000_000_000 && slow < 11_300_000_000)
     }
 
-    /// The histogram halves its counts every thousand answers: what it holds then must not end the hedging.
-    @Test("hedging begins with the last answer that must be known, and stays", arguments: [1, 501, 1_000])
+    /// The histogram halves its counts every 1,000 responses, which must not turn hedging off.
+    @Test("hedging starts at the minimum sample count and stays on", arguments: [1, 501, 1_000])
     func samples(least: Int) {
         var machine = Hedge(.init(isEnabled: true, samplesMin: least))
         machine.learn(least - 1, ms: 10)
@@ -144,7 +144,7 @@ struct HedgeMachineTests {
         }
     }
 
-    @Test("more answers than are remembered cannot be asked for, nor fewer than one")
+    @Test("a minimum sample count outside 1 to 1,000 traps")
     func samplesOutOfRange() async {
         await #expect(processExitsWith: .failure) { _ = HedgeMachine.Configuration(samplesMin: 1_001) }
         await #expect(processExitsWith: .failure) { _ = HedgeMachine.Configuration(samplesMin: 0) }
@@ -156,7 +156,7 @@ struct HedgeMachineTests {
         await #expect(processExitsWith: .success) { _ = HedgeMachine(.init(samplesMin: 1_000)) }
     }
 
-    @Test("latencies at both ends of what numbers can hold")
+    @Test("maximal and negative latencies do not overflow the hedge delay")
     func extremes() throws {
         var machine = Hedge(.init(isEnabled: true, samplesMin: 1, delayMsMin: .max))
         var call = machine.started(1, isRepeatable: true, at: LoopInstant(nanoseconds: 0))

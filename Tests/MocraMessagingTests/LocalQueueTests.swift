@@ -1,17 +1,17 @@
-// The rules of a queue, seen through the form without a lock: bounds, lanes, shedding, pressure, the end.
-// What random operations compare with a model (QueueModelTests.swift) is told here case by case.
+// Tests bounds, lanes, shedding, pressure and closing on `LocalQueue`, which has no lock. QueueModelTests
+// checks the same rules with random operations.
 
 import MocraMessaging
 import TestSupport
 import Testing
 
-/// The bytes of an element are its number.
+/// A queue in which an element's value is its size in bytes.
 private func sized(_ limits: QueueLimits) -> LocalQueue<Int> {
     LocalQueue(limits, size: { $0 })
 }
 
 extension LocalQueue where Element == Int {
-    /// Takes all, one by one.
+    /// Receives until the queue is empty.
     fileprivate mutating func takeAll() -> [Int] {
         var all: [Int] = []
         while let next = tryReceive() { all.append(next) }
@@ -37,7 +37,8 @@ extension RingBuffer where Element == Int {
 struct LocalQueueTests {
     // MARK: Bounds
 
-    @Test func boundsMessages() {
+    @Test("a queue at its message limit refuses the next element")
+    func boundsMessages() {
         var queue = LocalQueue<Int>(capacity: 2)
         #expect(reason(queue.trySend(1)) == nil && reason(queue.trySend(2)) == nil)
         #expect(reason(queue.trySend(3)) == .full)
@@ -47,7 +48,8 @@ struct LocalQueueTests {
         #expect(queue.statistics.refusedCount == 1 && queue.statistics.depthMessagesMax == 2)
     }
 
-    @Test func boundsBytes() {
+    @Test("a queue refuses an element that would exceed its byte limit")
+    func boundsBytes() {
         var queue = sized(QueueLimits(messagesMax: 10, bytesMax: 100))
         #expect(reason(queue.trySend(60)) == nil)
         #expect(reason(queue.trySend(41)) == .full)
@@ -60,8 +62,9 @@ struct LocalQueueTests {
         #expect(queue.takeAll() == [40, 0, 60] && queue.bytes == 0)
     }
 
-    /// Neither taken, which would break the bound, nor made to wait, which would never end.
-    @Test func whatNeverFitsIsRefusedAtOnce() {
+    /// Accepting the element would exceed the limit, and waiting for capacity would never end.
+    @Test("an element larger than the byte limit is refused as too large")
+    func whatNeverFitsIsRefusedAtOnce() {
         var queue = sized(QueueLimits(messagesMax: 10, bytesMax: 100))
         #expect(reason(queue.trySend(101)) == .tooLarge)
         #expect(reason(queue.trySend(.max)) == .tooLarge)
@@ -72,7 +75,8 @@ struct LocalQueueTests {
         #expect(shed.isEmpty && queue.takeAll() == [100])
     }
 
-    @Test func sizesAtTheEndOfNumbersDoNotOverflow() {
+    @Test("an element of Int.max bytes does not overflow the queue's byte count")
+    func sizesAtTheEndOfNumbersDoNotOverflow() {
         var queue = sized(QueueLimits(messagesMax: 4))
         #expect(reason(queue.trySend(.max)) == nil)
         #expect(reason(queue.trySend(1)) == .full)
@@ -84,13 +88,14 @@ struct LocalQueueTests {
 
     // MARK: Lanes
 
-    @Test func aLaneKeepsItsOrderAndTheFirstGoesFirst() {
+    @Test("elements leave by lane priority, and in order within a lane")
+    func aLaneKeepsItsOrderAndTheFirstGoesFirst() {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 9, lanes: 3, laneStride: 100))
         for number in 0..<9 { #expect(reason(queue.trySend(number, lane: 2 - number % 3)) == nil) }
         #expect(queue.takeAll() == [2, 5, 8, 1, 4, 7, 0, 3, 6])
     }
 
-    /// Lane 0 always has some, and so has each lane below: each is served as often as promised, and evenly.
+    /// Every lane always has elements, so each must get its reserved turns.
     @Test(arguments: [(2, 2), (2, 8), (3, 4), (5, 2), (64, 3)])
     func noLaneStarves(lanes: Int, stride: Int) {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: lanes * 2, lanes: lanes, laneStride: stride))
@@ -115,8 +120,9 @@ struct LocalQueueTests {
         }
     }
 
-    /// One that comes late to its lane waits for no more than the window, whatever went before.
-    @Test(arguments: 0..<20) func aLateOneIsServedWithinTheWindow(_ before: Int) {
+    /// The bound holds wherever the queue is in its cycle of turns.
+    @Test("a late element in a low lane is received within one cycle of turns", arguments: 0..<20)
+    func aLateOneIsServedWithinTheWindow(_ before: Int) {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 50, lanes: 3, laneStride: 5))
         for number in 0..<40 { #expect(reason(queue.trySend(number)) == nil) }
         for _ in 0..<before { #expect(queue.tryReceive() != nil) }
@@ -141,7 +147,8 @@ struct LocalQueueTests {
         #expect(queue.takeAll() == [1, 5, 6, 7])
     }
 
-    @Test func shedsAsManyAsTheBytesNeed() {
+    @Test("a full queue sheds just enough bytes for a new element")
+    func shedsAsManyAsTheBytesNeed() {
         var queue = sized(QueueLimits(messagesMax: 10, bytesMax: 100))
         for number in [10, 20, 30, 40] { #expect(reason(queue.trySend(number)) == nil) }
         var shed = RingBuffer<Int>(capacity: 3)
@@ -159,11 +166,11 @@ struct LocalQueueTests {
     @Test(
         "a refused element sheds nothing",
         arguments: [
-            // All of lane 1 must go, and there is no room for it.
+            // All of lane 1 would have to be shed, and `shed` is too small.
             (room: 8, lane: 0, halves: 6),
-            // Half of it must go, and there is no room for that.
+            // Half of lane 1 would have to be shed, and `shed` is too small.
             (room: 8, lane: 1, halves: 1),
-            // All of it is not enough.
+            // Shedding all of lane 1 would not free enough bytes.
             (room: 1 << 20, lane: 1, halves: 6),
         ])
     func refusesToShed(room: Int, lane: Int, halves: Int) {
@@ -199,7 +206,7 @@ struct LocalQueueTests {
         #expect(queue.isPressured == false)
         #expect(reason(queue.trySend(5)) == nil)
         #expect(queue.isPressured == true, "six of eight")
-        // Between the marks nothing changes, however often it goes up and down.
+        // Pressure stays on while the level moves between the watermarks.
         for _ in 0..<3 {
             for _ in 0..<3 { #expect(queue.tryReceive() != nil && queue.isPressured) }
             for _ in 0..<3 { #expect(reason(queue.trySend(0)) == nil && queue.isPressured) }
@@ -211,7 +218,8 @@ struct LocalQueueTests {
         #expect(queue.statistics.pressuredCount == 1)
     }
 
-    @Test func bytesPressAsWell() {
+    @Test("the byte watermarks also turn pressure on and off")
+    func bytesPressAsWell() {
         var queue = sized(
             QueueLimits(messagesMax: 100, bytesMax: 1_000, highWatermark: 0.5, lowWatermark: 0.1))
         #expect(reason(queue.trySend(499)) == nil && !queue.isPressured)
@@ -228,9 +236,10 @@ struct LocalQueueTests {
         #expect(queue.tryReceive() == 1 && !queue.isPressured)
     }
 
-    // MARK: Batches and the end
+    // MARK: Batches and closing
 
-    @Test func whatDoesNotFitOfABatchStays() {
+    @Test("elements that the queue refuses stay in the sender's batch")
+    func whatDoesNotFitOfABatchStays() {
         var queue = sized(QueueLimits(messagesMax: 4, bytesMax: 100))
         var batch = ring([1, 2, 101, 3])
         #expect(queue.trySend(from: &batch) == QueueSent(count: 2, refusal: .tooLarge))
@@ -246,7 +255,8 @@ struct LocalQueueTests {
         #expect(queue.takeAll() == [1, 2, 3, 4])
     }
 
-    @Test func aBatchIsTakenAsFarAsThereIsRoom() {
+    @Test("a batch receive stops when the receiver's buffer is full")
+    func aBatchIsTakenAsFarAsThereIsRoom() {
         var queue = LocalQueue<Int>(capacity: 8)
         var batch = ring(Array(0..<8))
         #expect(queue.trySend(from: &batch).count == 8)
@@ -261,7 +271,8 @@ struct LocalQueueTests {
         #expect(queue.statistics.sentCount == 8 && queue.statistics.receivedCount == 8)
     }
 
-    @Test func aClosedQueueGivesWhatIsLeft() {
+    @Test("a closed queue refuses new elements and delivers the remaining ones")
+    func aClosedQueueGivesWhatIsLeft() {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 8, lanes: 2))
         #expect(reason(queue.trySend(1, lane: 1)) == nil && reason(queue.trySend(0)) == nil)
         queue.close()
@@ -271,7 +282,8 @@ struct LocalQueueTests {
         #expect(rest.takeAll() == [0, 1])
     }
 
-    @Test func everyElementEndsOnce() {
+    @Test("refused, shed, received and leftover elements are each destroyed once")
+    func everyElementEndsOnce() {
         let ended = Counter()
         do {
             var queue = LocalQueue<Parcel>(QueueLimits(messagesMax: 3, lanes: 2))

@@ -1,4 +1,4 @@
-// Codable types as MessagePack: what they become, that they come back, and what is refused.
+// Tests the encoding, round trips and decoding errors of Codable types.
 
 import Foundation
 import MocraMessaging
@@ -70,7 +70,7 @@ private final class Dog: Animal {
     }
 }
 
-/// Fills two nested containers by turns, and its own between.
+/// Alternates between writing to two nested containers and to their parent.
 private struct Interleaved: Encodable {
     enum Key: CodingKey { case first, second, third }
 
@@ -99,13 +99,13 @@ private enum Choice: Codable, Equatable {
     enum CodingKeys: Int, CodingKey { case first = 1, second = 2 }
 }
 
-/// Its keys are numbers; each number is its text too.
+/// A type with integer coding keys.
 private struct Numbered: Codable, Equatable {
     var one: String
     enum CodingKeys: Int, CodingKey { case one = 1 }
 }
 
-/// What kept the input from being decoded: the case of the error, and what underlies it.
+/// Returns the case of the decoding error and its underlying error, or nil if the input decodes.
 private func failure<Value: Decodable>(
     _ type: Value.Type, _ input: [UInt8], limits: MessagePackLimits = MessagePackLimits()
 ) -> (name: String, cause: MessagePackError?)? {
@@ -127,12 +127,12 @@ private func failure<Value: Decodable>(
 
 @Suite("MessagePack: Codable")
 struct MessagePackCodingTests {
-    @Test("values of every kind come back")
+    @Test("Codable values of every kind survive a round trip")
     func roundTrip() throws {
         let bytes = try MessagePackEncoder().encode(Everything())
         #expect(try MessagePackDecoder().decode(Everything.self, from: bytes) == Everything())
         #expect(try MessagePackDecoder().decode(Everything.self, from: bytes.span) == Everything())
-        // Alone, not within something else.
+        // Top-level values.
         for shape in [Shape.point, .circle(radius: 1), .named("", 0)] {
             #expect(
                 try MessagePackDecoder().decode(Shape.self, from: MessagePackEncoder().encode(shape)) == shape
@@ -146,7 +146,7 @@ struct MessagePackCodingTests {
         #expect(try MessagePackDecoder().decode(Int?.self, from: [0xc0]) == nil)
     }
 
-    @Test("Data is read from what others write as a binary, and from what is written here")
+    @Test("Data decodes from a MessagePack binary and from its own encoding")
     func data() throws {
         let data = Data([0, 1, 127, 128, 255])
         #expect(try MessagePackDecoder().decode(Data.self, from: [0xc4, 5, 0, 1, 127, 128, 255]) == data)
@@ -156,7 +156,7 @@ struct MessagePackCodingTests {
         }
     }
 
-    @Test("more than fifteen and more than 65,535 elements")
+    @Test("arrays survive a round trip at every header size, as does a large map")
     func longContainers() throws {
         for count in [0, 15, 16, 65_535, 65_536] {
             let array = Array(0..<count)
@@ -168,7 +168,7 @@ struct MessagePackCodingTests {
         #expect(try MessagePackDecoder().decode([String: Int].self, from: bytes) == dictionary)
     }
 
-    @Test("what a superclass encodes stays apart")
+    @Test("a superclass is encoded under its own key and decodes again")
     func inheritance() throws {
         let dog = Dog()
         dog.name = "Rex"
@@ -182,7 +182,7 @@ struct MessagePackCodingTests {
                 == .map([.init(.string("super"), animal), .init(.string("age"), .integer(9))]))
     }
 
-    @Test("containers may be filled by turns")
+    @Test("interleaved writes to nested containers each reach their own container")
     func interleaved() throws {
         #expect(
             try tree(MessagePackEncoder().encode(Interleaved()))
@@ -197,13 +197,13 @@ struct MessagePackCodingTests {
                 ]))
     }
 
-    @Test("a value that encodes nothing is an error alone, and nil within another")
+    @Test("a value that encodes nothing is an error at the top level, and nil when nested")
     func nothing() throws {
         #expect(throws: EncodingError.self) { try MessagePackEncoder().encode(Empty()) }
         #expect(try MessagePackEncoder().encode([Empty()]) == [0x91, 0xc0])
     }
 
-    @Test("keys may be integers, are taken in any order, and unknown ones are passed over")
+    @Test("the decoder accepts integer keys and any key order, and skips unknown keys")
     func keys() throws {
         #expect(
             try MessagePackDecoder().decode(Numbered.self, from: [0x81, 0x01, 0xa1, 0x61])
@@ -220,7 +220,7 @@ struct MessagePackCodingTests {
             $0.writeArrayHeader(count: 0)
             $0.write("unknown")
             $0.write(MessagePackValue.array([.map([.init(.nil, .nil)])]))
-            // No CodingKey can be these.
+            // No CodingKey can represent these keys.
             $0.writeNil()
             $0.write(1)
             $0.write(UInt64.max)
@@ -233,7 +233,7 @@ struct MessagePackCodingTests {
                 == Address(street: "x", number: nil, tags: []))
     }
 
-    @Test("an error says what is wrong and where")
+    @Test("invalid input throws the matching DecodingError, with its cause and offset")
     func errors() throws {
         let address = try MessagePackEncoder().encode(Address(street: "a", number: 1, tags: ["x"]))
         for cut in 0..<address.count {
@@ -251,7 +251,7 @@ struct MessagePackCodingTests {
         #expect(failure([String].self, [0x91, 0xa1, 0xff])?.cause == MessagePackError(.invalidUTF8, at: 1))
         let twice: [UInt8] = [0x82, 0xa1, 0x61, 1, 0xa1, 0x61, 2]
         #expect(failure([String: Int].self, twice)?.cause == MessagePackError(.duplicateKey, at: 4))
-        // Other bytes are another key, though Swift takes the two for equal; so is a number.
+        // Keys are compared by their bytes, so canonically equivalent strings are not duplicates.
         let alike: [UInt8] = [0x83, 0xa2, 0xc3, 0xa9, 1, 0xa3, 0x65, 0xcc, 0x81, 2, 0x01, 3]
         #expect(failure(Numbered.self, alike)?.name == "type")
         #expect(failure(Float.self, try MessagePackEncoder().encode(1e300))?.cause?.kind == .outOfRange)
@@ -278,7 +278,7 @@ struct MessagePackCodingTests {
     }
 
     @Test(
-        "keys of every length are found, and found repeated, in small and large maps", arguments: [3, 64, 65])
+        "small and large maps decode keys of any length, and refuse duplicates", arguments: [3, 64, 65])
     func keyLengths(count: Int) throws {
         var names = [0, 32, 256].map { String(repeating: "k", count: $0) }
         names += (3..<count).map { "\($0)k" }
@@ -291,7 +291,7 @@ struct MessagePackCodingTests {
         #expect(failure([String: String].self, map(names))?.cause?.kind == .duplicateKey)
     }
 
-    @Test("a type that holds itself ends at the limit of depth")
+    @Test("decoding a recursive type fails at the depth limit")
     func depth() throws {
         struct Chain: Codable { var next: [Chain] }
         func chain(_ length: Int) -> [UInt8] {

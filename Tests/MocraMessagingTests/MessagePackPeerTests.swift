@@ -1,4 +1,4 @@
-// MessagePack beside Python's libraries for it: each reads what the other writes, on random trees.
+// Exchanges random values with Python's MessagePack libraries, in both directions.
 
 import MocraMessaging
 import TestSupport
@@ -8,7 +8,7 @@ import Testing
 struct MessagePackPeerTests {
     private static let libraries = ["msgpack", "ormsgpack"]
 
-    @Test("what they write is read, and written again as the same bytes", arguments: libraries)
+    @Test("values that Python encodes are re-encoded to the same bytes", arguments: libraries)
     func theirs(library: String) async throws {
         let seed = UInt32.random(in: 0 ... .max)
         let trees = try await PythonPeer.messagePack.exchange([library, "make", "\(seed)", "500"])
@@ -21,7 +21,7 @@ struct MessagePackPeerTests {
         }
     }
 
-    @Test("what we write is read, and written again as the same bytes", arguments: libraries)
+    @Test("Python re-encodes our values to the same bytes", arguments: libraries)
     func ours(library: String) async throws {
         let seed = UInt64.random(in: 0 ... .max)
         var random = SeededRandom(seed: seed)
@@ -36,7 +36,7 @@ struct MessagePackPeerTests {
         }
     }
 
-    /// What Python can tell apart: one width of floats, each key once. ormsgpack writes no timestamps.
+    /// Limits a value to what Python preserves: 64-bit floats and unique keys. ormsgpack has no timestamps.
     private func pythonic(_ value: MessagePackValue, _ library: String) -> MessagePackValue {
         switch value {
         case .timestamp(let moment) where library == "ormsgpack": return .integer(moment.seconds)

@@ -1,4 +1,4 @@
-// Hostile input for the MessagePack reader: cut, lying, deep, not UTF-8, random.
+// Tests the MessagePack reader with truncation, false lengths, deep nesting, invalid UTF-8 and random bytes.
 
 import MocraMessaging
 import TestSupport
@@ -14,7 +14,7 @@ private func error<Value>(
         _ = try read(&reader)
         return nil
     } catch {
-        // Whoever catches the error may read the value in another way.
+        // A failed read consumes nothing, so the caller can try another type.
         #expect(reader.offset == before)
         return error
     }
@@ -28,10 +28,10 @@ private func skipped(_ input: [UInt8]) -> MessagePackError? {
     error(input) { (reader) throws(MessagePackError) in try reader.skip() }
 }
 
-@Suite("MessagePack: reading what is hostile")
+@Suite("MessagePack: hostile input")
 struct MessagePackReaderTests {
     @Test(
-        "a value that is cut anywhere is truncated, and one that is not reads back",
+        "a whole value decodes, and its prefixes are reported as truncated",
         arguments: TestSize.first(15, of: 0..<60 as Range<UInt64>))
     func everyCut(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
@@ -41,7 +41,7 @@ struct MessagePackReaderTests {
         let readBack = try reader.readValue()
         #expect(readBack == value)
         try reader.finish()
-        // Of long values the first cuts, and some behind.
+        // A long value is cut at its first 200 offsets and at 200 random ones.
         let cuts =
             whole.count <= 600
             ? Array(0..<whole.count)
@@ -68,7 +68,7 @@ struct MessagePackReaderTests {
             let passed: Void? = try? skipping.skip()
             guard let value else { continue }
             #expect(passed != nil && skipping.offset == reading.offset, "seed \(seed): \(input)")
-            // What it means is kept by writing it again, in the smallest encoding.
+            // Re-encoding keeps the value and never makes it longer.
             let again = encoded { $0.write(value) }
             #expect(again.count <= reading.offset, "seed \(seed): \(input)")
             var rereading = MessagePackReader(again.span)
@@ -94,17 +94,17 @@ struct MessagePackReaderTests {
         #expect(skipped(input)?.kind == .truncated)
     }
 
-    @Test("counts that multiply are passed over in no more steps than there are bytes")
+    @Test("skipping nested arrays with huge false counts fails early")
     func multiplied() {
         // Arrays of 65,535 arrays of 65,535 arrays …, in 3 MiB.
         let bomb = (0..<(1 << 20)).flatMap { _ in [0xdc, 0xff, 0xff] as [UInt8] }
         let error = skipped(bomb)
         #expect(error?.kind == .truncated)
-        // Where more is announced than there is left, long before its end.
+        // The error comes as soon as the declared elements outnumber the remaining bytes.
         #expect((error?.offset ?? .max) < 1_000)
     }
 
-    @Test("depth ends at the limit, and no depth matters to skipping")
+    @Test("reading stops at the depth limit, and skipping handles any depth")
     func depth() {
         let limits = MessagePackLimits(depthMax: 10)
         func nested(_ depth: Int, _ marker: UInt8) -> [UInt8] {
@@ -121,7 +121,7 @@ struct MessagePackReaderTests {
         }
     }
 
-    @Test("lengths and counts over the limits are told apart from lies")
+    @Test("a length or count over its limit is reported as too long or too many")
     func limits() {
         let limits = MessagePackLimits(lengthBytesMax: 3, countMax: 2)
         #expect(tree([0xa3, 0x61, 0x61, 0x61], limits: limits) == nil)
@@ -133,7 +133,7 @@ struct MessagePackReaderTests {
         #expect(tree([0x83, 1, 1, 1, 1, 1, 1], limits: limits)?.kind == .tooMany)
     }
 
-    @Test("an error has the offset of the value that is at fault")
+    @Test("a read error has the offset of the invalid value")
     func offsets() {
         #expect(tree([0x93, 0x01, 0x92, 0xc1, 0x01, 0x01]) == MessagePackError(.reserved, at: 3))
         #expect(tree([0x92, 0xa1, 0x61, 0xa2, 0xc3, 0x28]) == MessagePackError(.invalidUTF8, at: 3))
@@ -155,7 +155,7 @@ struct MessagePackReaderTests {
         }
     }
 
-    @Test("every kind of value is refused where another is wanted")
+    @Test("reading a value as another type reports both types")
     func mismatches() {
         let samples: [(MessagePackKind, [UInt8])] = [
             (.nil, [0xc0]), (.boolean, [0xc3]), (.integer, [0x05]),
@@ -188,7 +188,7 @@ struct MessagePackReaderTests {
         }
     }
 
-    @Test("numbers fit their type or are out of range")
+    @Test("a number that does not fit the requested integer type is out of range")
     func ranges() {
         func read<Value: FixedWidthInteger>(_ value: MessagePackValue, _ type: Value.Type) -> Value? {
             let input = encoded { $0.write(value) }
@@ -211,7 +211,7 @@ struct MessagePackReaderTests {
                 && read(.double(1e19), UInt64.self) == 10_000_000_000_000_000_000)
     }
 
-    @Test("doubles take integers that they can hold")
+    @Test("an integer is read as a Double only if the conversion is exact")
     func doubles() {
         for (value, expected) in [
             (.integer(-7), -7), (.float(0.5), 0.5), (.unsigned(1 << 63), 0x1p63),
@@ -224,7 +224,7 @@ struct MessagePackReaderTests {
     }
 
     @Test(
-        "timestamps that do not exist are refused",
+        "a timestamp with an invalid length or nanosecond count is refused",
         arguments: [
             [0xd7, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0],  // 2³⁰ − 1 nanoseconds
             [0xc7, 12, 0xff, 0x3b, 0x9a, 0xca, 0x00, 0, 0, 0, 0, 0, 0, 0, 0],  // 10⁹
@@ -251,7 +251,7 @@ struct MessagePackReaderTests {
 @Suite("MessagePack: writing")
 struct MessagePackWriterTests {
     @Test(
-        "a buffer that is too small is left as it is behind its end, and its size is told",
+        "a writer never overruns a small buffer, and reports the size that it needs",
         arguments: 0..<50 as Range<UInt64>)
     func noRoom(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -272,7 +272,7 @@ struct MessagePackWriterTests {
         }
     }
 
-    @Test("the width of a number is the smallest")
+    @Test("an integer is written in its shortest encoding")
     func widths() {
         let widths: [(Int64, Int)] = [
             (0, 1), (127, 1), (128, 2), (255, 2), (256, 3), (65_535, 3), (65_536, 5), (0xffff_ffff, 5),
@@ -300,12 +300,12 @@ struct UTF8CheckTests {
     }
 
     @Test(
-        "what the standard library takes for UTF-8, and nothing else, is UTF-8",
+        "UTF-8 validation agrees with the standard library on random damaged text",
         arguments: 0..<40 as Range<UInt64>)
     func oracle(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         for _ in 0..<500 {
-            // Text of any script, long enough for all ways through the check, then broken or cut.
+            // Generates text that is long enough for every validation path, and then damages it.
             var text: [UInt8] = []
             let length = Int.random(in: 0..<200, using: &random)
             let isASCII = Bool.random(using: &random)
@@ -332,7 +332,7 @@ struct UTF8CheckTests {
         }
     }
 
-    @Test("each sequence at each place of a block: overlong, surrogate, beyond, cut, alone")
+    @Test("UTF-8 edge cases are judged correctly on both sides of a block boundary")
     func everyPlace() {
         let sequences: [[UInt8]] = [
             [0xc0, 0x80], [0xc1, 0xbf], [0xe0, 0x9f, 0xbf], [0xed, 0xa0, 0x80], [0xed, 0xbf, 0xbf],

@@ -109,7 +109,8 @@ struct MessagePackStructArrayTests {
         #expect(try decoder.decode(Either.self, from: [0x93, 1, 0xc0, 2]).point == Point(x: 1, y: 2))
     }
 
-    @Test func whatHasNoPositionIsAnError() {
+    @Test("coding that needs key names or repeats a field fails for a struct as an array")
+    func whatHasNoPositionIsAnError() {
         let twice = Forwarding {
             var fields = $0.container(keyedBy: Key.self)
             for _ in 0..<2 { try fields.encode(1, forKey: .first) }

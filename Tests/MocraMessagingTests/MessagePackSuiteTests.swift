@@ -96,13 +96,13 @@ private func number(_ value: MessagePackValue) -> Double? {
     "MessagePack: the format's test suite",
     .enabled(if: TestData.directory("msgpack") != nil, "the msgpack test data is absent"))
 struct MessagePackSuiteTests {
-    @Test("is read as a whole")
+    @Test("all 85 cases of the public MessagePack suite are loaded")
     func count() throws {
         let cases = try suite()
         #expect(cases.count == 85 && cases.map(\.encodings.count).reduce(0, +) > 200)
     }
 
-    @Test("each encoding gives the value")
+    @Test("every encoding in the public suite decodes to its value")
     func reading() throws {
         for testCase in try suite() {
             for encoding in testCase.encodings {
@@ -139,7 +139,7 @@ struct MessagePackSuiteTests {
         for testCase in try suite() {
             let written = encoded { $0.write(testCase.value) }
             #expect(testCase.encodings.contains(written), "\(testCase): \(written)")
-            // Floats apart: an integer does not become one, and a double keeps its 64 bits.
+            // Floats are excluded: an integer is never written as one, and a double keeps its 64 bits.
             let lengths = testCase.encodings.filter { ![0xca, 0xcb].contains($0[0]) }.map(\.count)
             if let shortest = lengths.min() { #expect(written.count == shortest, "\(testCase): \(written)") }
         }

@@ -1,9 +1,9 @@
-// What the tests of MessagePack share: a growing buffer, and random trees.
+// Encoding helpers and random values for the MessagePack tests.
 
 import MocraMessaging
 import TestSupport
 
-/// What `write` writes, in a buffer that is as large as it has to be.
+/// Returns the bytes that `write` produces.
 func encoded(_ write: (inout MessagePackWriter) -> Void) -> [UInt8] {
     var none: [UInt8] = []
     var measure = MessagePackWriter(none.mutableSpan)
@@ -26,7 +26,7 @@ func copied(_ bytes: Span<UInt8>) -> [UInt8] {
     unsafe bytes.withUnsafeBufferPointer { unsafe Array($0) }
 }
 
-/// The lengths at which the encoding changes, and their neighbours, smaller ones more often.
+/// Usually a small length, and sometimes one near a boundary between encodings.
 func randomLength(_ random: inout SeededRandom) -> Int {
     switch Int.random(in: 0..<20, using: &random) {
     case 0: [255, 256, 257, 65_535, 65_536].randomElement(using: &random)!
@@ -44,7 +44,7 @@ func randomBytes(_ random: inout SeededRandom) -> [UInt8] {
     (0..<randomLength(&random)).map { _ in UInt8.random(in: 0...255, using: &random) }
 }
 
-/// Any value, with at most `depth` arrays and maps within each other.
+/// A random value that nests at most `depth` levels.
 func randomValue(_ random: inout SeededRandom, depth: Int) -> MessagePackValue {
     // Every width is as likely as the others.
     let shift = UInt64.random(in: 0..<64, using: &random)

@@ -1,15 +1,15 @@
-// A target in virtual time: so many workers, a queue in front of them, a network before that.
-// It must not know what limits its callers.
+// Simulates an origin on virtual time: a network, a queue and a pool of workers. The origin knows nothing
+// about its callers' limiter.
 
 import MocraMessaging
 import TestSupport
 
-/// Callers that always have a request ready (or `demand` of them), an origin, and what was seen.
+/// An origin, its callers and the recorded results.
 ///
-/// Work is taken in the order of its arrival. In every run the events are the same, so two runs differ by the
-/// limiter alone. Units: nanoseconds, beside `Double`s that are seconds.
+/// Requests are served in arrival order. The model is deterministic, so two runs differ only by their
+/// limiter. Times are in nanoseconds.
 struct OriginModel {
-    /// Something that happens at a time; events of one time keep their order.
+    /// Events with equal times keep their insertion order.
     private struct Event {
         var time: UInt64
         var order: Int
@@ -24,12 +24,12 @@ struct OriginModel {
     }
 
     private struct Request {
-        /// Nil: of a fixed limit.
+        /// Nil in a run with a fixed limit.
         var ticket: ConcurrencyLimitMachine.Ticket?
         var startedAt: UInt64
     }
 
-    /// A change at a time.
+    /// A scheduled change to the origin or the demand.
     struct Change {
         var at: UInt64
         var workers: Int?
@@ -40,27 +40,27 @@ struct OriginModel {
     static let second: UInt64 = 1_000_000_000
 
     var workers: Int
-    /// How long a worker takes.
+    /// The time that a worker needs for one request.
     var serviceNs = Self.second
-    /// There and back.
+    /// The network's round-trip time.
     var networkNs: UInt64 = 0
-    /// Requests that the callers have at a time.
+    /// The maximum number of requests that the callers want in flight.
     var demand = Int.max
-    /// More in the origin than that are refused at once.
+    /// The origin refuses new requests while it holds this many.
     var refusesAbove = Int.max
-    /// What a service time is multiplied with.
+    /// Returns a factor for each service time.
     var noise: (inout SeededRandom) -> Double = { _ in 1 }
-    /// What a caller adds to a latency, for example an outlier.
+    /// Maps the time and the true latency to the latency that the limiter sees.
     var outlier: (UInt64, UInt64) -> UInt64 = { _, latency in latency }
     var changes: [Change] = []
     var random = SeededRandom(seed: 1)
 
-    /// Without load.
+    /// The latency without load.
     var baseNs: UInt64 { serviceNs + networkNs }
-    /// In flight when all workers are busy and nothing waits.
+    /// The number of requests in flight at which all workers are busy and none queues.
     var knee: Double { Double(workers) * Double(baseNs) / Double(serviceNs) }
 
-    /// What was seen.
+    /// The clock, followed by the recorded results.
     private(set) var now: UInt64 = 0
     private(set) var limits: [(at: UInt64, limit: Int)] = []
     private(set) var answers: [(at: UInt64, latency: UInt64)] = []
@@ -208,7 +208,7 @@ struct OriginModel {
 }
 
 extension OriginModel {
-    /// Answers a second between two times, ÷ what the workers could give.
+    /// Responses between two times, as a fraction of the workers' capacity.
     func goodput(_ from: UInt64, _ to: UInt64) -> Double {
         let count = answers.reduce(into: 0) { count, answer in
             if answer.at >= from, answer.at < to { count += 1 }
@@ -240,8 +240,8 @@ extension OriginModel {
         }.map { limits[$0].limit }
     }
 
-    /// The best fixed limit: the one with the greatest power, throughput ÷ latency (Kleinrock 1979), found by
-    /// trying limits with this same model. Power has one maximum here, so three-way cuts find it.
+    /// Finds the fixed limit with the greatest power, throughput ÷ latency (Kleinrock 1979). Power has a
+    /// single maximum here, so a ternary search finds it.
     static func bestFixed(workers: Int, networkNs: UInt64) -> Int {
         func power(_ limit: Int) -> Double {
             var model = OriginModel(workers: workers, networkNs: networkNs)

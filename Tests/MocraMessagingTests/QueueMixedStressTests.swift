@@ -1,15 +1,15 @@
-// Every way to use a bounded queue at once, from many tasks: with lanes, bytes, shedding, cancellation,
-// draining and watching. Each element ends in one hand, once.
+// Uses one bounded queue from many tasks, with lanes, byte limits, shedding, cancellation, draining and
+// pressure watchers.
 
 import MocraMessaging
 import TestSupport
 import Testing
 
-@Suite("Bounded queue, all at once", .timeLimit(.minutes(10)))
+@Suite("Bounded queue: mixed operations", .timeLimit(.minutes(10)))
 struct QueueMixedStressTests {
     private static let perProducer = 4_000
 
-    /// Elements cannot be copied, so none is in two hands but by a fault of the queue.
+    /// Noncopyable, so only a bug in the queue can duplicate one.
     private struct Item: ~Copyable, Sendable {
         let number: Int
         var bytes: Int { number % 11 }
@@ -17,7 +17,8 @@ struct QueueMixedStressTests {
 
     private typealias Queue = BoundedQueue<Item>
 
-    @Test func eachElementEndsInOneHand() async throws {
+    @Test("under mixed concurrent use, each element is received or returned exactly once")
+    func eachElementEndsInOneHand() async throws {
         let queue = Queue(
             QueueLimits(messagesMax: 7, bytesMax: 40, lanes: 3, laneStride: 3), size: { $0.bytes })
         let producers: [@Sendable (Queue, Range<Int>) async -> [Int]] = [
@@ -51,7 +52,7 @@ struct QueueMixedStressTests {
         #expect(queue.count == 0 && queue.bytes == 0)
     }
 
-    // MARK: Producers; each gives the numbers of those that it did not get rid of.
+    // MARK: Producers, which return the numbers of refused and shed elements
 
     private static func sendOneByOne(_ queue: Queue, _ range: Range<Int>) async -> [Int] {
         var kept: [Int] = []
@@ -91,7 +92,7 @@ struct QueueMixedStressTests {
         return kept
     }
 
-    /// Half of the sends are cancelled, at whatever moment that happens to be.
+    /// Cancels half of the sends, at arbitrary moments.
     private static func sendAndCancel(_ queue: Queue, _ range: Range<Int>) async -> [Int] {
         var kept: [Int] = []
         for number in range {
@@ -118,7 +119,7 @@ struct QueueMixedStressTests {
         return []
     }
 
-    // MARK: Consumers; each gives the numbers of those that it got.
+    // MARK: Consumers, which return the numbers of received elements
 
     private static func receiveOneByOne(_ queue: Queue) async -> [Int] {
         var numbers: [Int] = []
@@ -157,7 +158,7 @@ struct QueueMixedStressTests {
         return numbers
     }
 
-    /// How often it saw pressure come or go before the end.
+    /// Counts the periods of pressure that it sees until the queue closes.
     private static func watch(_ queue: Queue) async -> Int {
         var changes = 0
         while await queue.untilPressured() {

@@ -1,9 +1,8 @@
-// What a queue should do, as plainly as it can be said: arrays, sums made anew each time, no shared storage.
-// Must not use any part of the queue but the words that it answers with.
+// A simple reference queue, built on arrays and recomputed totals. It must share no logic with the real one.
 
 import MocraMessaging
 
-/// The naive twin of `QueueMachine`.
+/// The reference model for `QueueMachine`.
 struct QueueModel {
     struct Entry: Equatable {
         var number: Int
@@ -15,7 +14,7 @@ struct QueueModel {
     private(set) var isClosed = false
     private(set) var isPressured = false
     private(set) var statistics = QueueStatistics()
-    /// Elements taken out since the start: which turn it is.
+    /// The number of elements received so far.
     private var turn = 0
 
     init(_ limits: QueueLimits) {
@@ -37,7 +36,7 @@ struct QueueModel {
         return nil
     }
 
-    /// `room`: how many may be shed.
+    /// `room` is the maximum number of elements to shed.
     mutating func add(
         _ entry: Entry, lane: Int, sheddingAtMost room: Int
     ) -> (refusal: QueueRefusal?, shed: [Entry]) {
@@ -58,7 +57,7 @@ struct QueueModel {
 
     mutating func take() -> Entry? {
         guard var lane = lanes.firstIndex(where: { !$0.isEmpty }) else { return nil }
-        // Turns are counted from 1; every stride-th is reserved: for lane 1, then 2, … and again from lane 1.
+        // Turns count from 1. Every `laneStride`-th turn is reserved for lanes 1, 2, … in rotation.
         turn += 1
         if limits.lanes > 1, turn.isMultiple(of: limits.laneStride) {
             let reserved = 1 + (turn / limits.laneStride - 1) % (limits.lanes - 1)

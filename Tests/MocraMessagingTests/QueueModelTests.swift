@@ -1,5 +1,4 @@
-// The queue's machine against its naive twin: a million random operations, each answer and each counter
-// compared. The seed of a run is its argument, and stands in every complaint.
+// Compares the results and counters of `QueueMachine` with a reference model. Each failure names its seed.
 
 import MocraMessaging
 import TestSupport
@@ -15,7 +14,9 @@ private struct Token: ~Copyable {
 struct QueueModelTests {
     private static let steps = 100_000
 
-    @Test("both answer the same", arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
+    @Test(
+        "the queue machine agrees with its model on random operations",
+        arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func agrees(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var steps = 0
@@ -29,7 +30,7 @@ struct QueueModelTests {
                     Issue.record("seed \(seed), step \(steps), \(run.model.limits): \(difference)")
                     return
                 }
-                // A closed queue has little to say.
+                // A closed queue exercises few rules, so start a new one soon.
                 if run.model.isClosed, Int.random(in: 0..<20, using: &random) == 0 { break }
             }
             if let difference = run.end() {
@@ -40,14 +41,14 @@ struct QueueModelTests {
             kinds.pressuredCount += run.model.statistics.pressuredCount
             kinds.receivedCount += run.model.statistics.receivedCount
         }
-        // The operations reach every part of the rules, or the comparison says nothing.
+        // The comparison is meaningful only if the operations exercise each rule.
         #expect(kinds.shedCount > 1_000, "seed \(seed)")
         #expect(kinds.pressuredCount > 1_000, "seed \(seed)")
         #expect(kinds.receivedCount > 10_000, "seed \(seed)")
     }
 
     private static func limits(_ random: inout SeededRandom) -> QueueLimits {
-        // Quarters, so that no rounding of fractions decides.
+        // Quarters are exact in binary, so rounding cannot affect the result.
         let high = Double(Int.random(in: 1...4, using: &random)) / 4
         let low = Double(Int.random(in: 0..<Int(high * 4), using: &random)) / 4
         return QueueLimits(
@@ -58,7 +59,7 @@ struct QueueModelTests {
     }
 }
 
-/// One machine and one model, from their making to their end.
+/// A machine and a model that get the same operations.
 private struct Run: ~Copyable {
     var model: QueueModel
     private var machine: QueueMachine<Token>
@@ -70,7 +71,7 @@ private struct Run: ~Copyable {
         machine = QueueMachine(limits)
     }
 
-    /// One random operation on both; gives what differs.
+    /// Applies one random operation to both, and describes any difference.
     mutating func step(_ random: inout SeededRandom) -> String? {
         let lane = Int.random(in: 0..<model.limits.lanes, using: &random)
         let difference: String? =
@@ -85,7 +86,7 @@ private struct Run: ~Copyable {
         return difference ?? state()
     }
 
-    /// Empties both; gives what differs.
+    /// Empties both, and describes any difference.
     mutating func end() -> String? {
         _ = close()
         while model.count > 0 {
@@ -96,7 +97,7 @@ private struct Run: ~Copyable {
 
     private mutating func next(_ random: inout SeededRandom) -> QueueModel.Entry {
         number += 1
-        // Some of no bytes, most of a few, some larger than any bound.
+        // Most elements are small, some are empty, and some exceed every finite byte limit.
         let bytes = max(0, Int.random(in: -10...60, using: &random)) * (number % 50 == 0 ? 1_000 : 1)
         return QueueModel.Entry(number: number, bytes: bytes)
     }
@@ -133,7 +134,7 @@ private struct Run: ~Copyable {
 
     private mutating func addShedding(_ lane: Int, _ random: inout SeededRandom) -> String? {
         let entry = next(&random)
-        // Sometimes there is less room for what is shed.
+        // Varies the free space in the buffer for shed elements.
         let taken = Int.random(in: 0...1, using: &random)
         for _ in 0..<taken { shed.append(Token(number: 0, bytes: 0)) }
         var slot: Token? = Token(number: entry.number, bytes: entry.bytes)

@@ -13,10 +13,12 @@ struct QueueStressTests {
         let number: Int
     }
 
-    /// How the two sides call the queue: one by one, in batches, or by attempts that yield between.
+    /// How a task uses the queue: one element at a time, in batches, or by polling.
     enum Style: CaseIterable, Sendable { case single, batch, attempts }
 
-    @Test(arguments: Style.allCases, Style.allCases)
+    @Test(
+        "four consumers get all elements of four producers, in order", arguments: Style.allCases,
+        Style.allCases)
     func fourByFour(_ sending: Style, _ receiving: Style) async throws {
         let queue = BoundedQueue<Message>(capacity: 7)
         let sums = try await withThrowingTaskGroup(of: [Int].self) { group in
@@ -68,7 +70,7 @@ struct QueueStressTests {
         }
     }
 
-    /// The sum a producer; the numbers of one producer must reach one consumer in rising order.
+    /// Returns the sum of each producer's numbers, and checks that they arrive in ascending order.
     private static func consume(_ queue: BoundedQueue<Message>, _ style: Style) async throws -> [Int] {
         var sums = [Int](repeating: 0, count: producers)
         var last = [Int](repeating: -1, count: producers)

@@ -1,12 +1,12 @@
-// BoundedQueue: order, backpressure, cancellation, closing, and what its counters say.
-// Whether a task waits is seen in the queue's own counters, never assumed from time passing.
+// Tests BoundedQueue's order, backpressure, cancellation, closing and statistics. The tests detect a waiting
+// task by the queue's counters, never by elapsed time.
 
 import MocraMessaging
 import Synchronization
 import TestSupport
 import Testing
 
-/// An element that cannot be copied and counts its end.
+/// A noncopyable element that counts its destruction.
 struct Parcel: ~Copyable, Sendable {
     let number: Int
     private let ended: Counter
@@ -33,7 +33,7 @@ final class Takings: Sendable {
     func note(_ receiver: Int, _ element: Int?) { value.withLock { $0[receiver] = element } }
 }
 
-/// The number of what was handed back or taken, which a macro cannot look at itself; nil for nothing.
+/// Extracts the number, because `#expect` cannot inspect a noncopyable value.
 func numberOf(_ parcel: consuming Parcel?) -> Int? {
     guard let parcel else { return nil }
     return parcel.number
@@ -44,13 +44,13 @@ func numberOf(_ refused: consuming Refused<Parcel>?) -> Int? {
     return refused.element.number
 }
 
-/// What was handed back; nil for nothing.
+/// The refused element, or nil if it was accepted.
 func left<Element>(_ refused: consuming Refused<Element>?) -> Element? {
     guard let refused else { return nil }
     return refused.element
 }
 
-/// Why it was handed back; nil when it was not.
+/// The reason for the refusal, or nil if the element was accepted.
 func reason<Element: ~Copyable>(_ refused: consuming Refused<Element>?) -> QueueRefusal? {
     guard let refused else { return nil }
     return refused.reason
@@ -66,7 +66,8 @@ extension BoundedQueue where Element: ~Copyable {
 
 @Suite("Ring buffer")
 struct RingBufferTests {
-    @Test func keepsOrderAroundItsEnd() {
+    @Test("a ring buffer keeps its order when it wraps around")
+    func keepsOrderAroundItsEnd() {
         var ring = RingBuffer<Int>(capacity: 3)
         var expected = 0
         var pushed = 0
@@ -82,7 +83,8 @@ struct RingBufferTests {
         }
     }
 
-    @Test func goesBackwardsAroundItsStart() {
+    @Test("pushing to the front of a ring buffer wraps around its start")
+    func goesBackwardsAroundItsStart() {
         var ring = RingBuffer<Int>(capacity: 3)
         for number in [1, 2, 3] { #expect(ring.pushFirst(number) == nil) }
         #expect(ring.pushFirst(4) == 4)
@@ -91,13 +93,15 @@ struct RingBufferTests {
         #expect([ring.popFirst(), ring.popFirst(), ring.popFirst(), ring.popFirst()] == [2, 1, 0, nil])
     }
 
-    @Test func withoutSlotsIsEmptyAndFull() {
+    @Test("a ring buffer of capacity zero is both empty and full")
+    func withoutSlotsIsEmptyAndFull() {
         var ring = RingBuffer<Int>(capacity: 0)
         #expect(ring.isEmpty && ring.isFull)
         #expect(ring.pushLast(1) == 1 && ring.pushFirst(1) == 1 && ring.popFirst() == nil)
     }
 
-    @Test func handsBackWhatDoesNotFitAndEndsWhatIsLeft() {
+    @Test("a ring buffer returns an element that does not fit, and destroys its leftovers")
+    func handsBackWhatDoesNotFitAndEndsWhatIsLeft() {
         let ended = Counter()
         do {
             var ring = RingBuffer<Parcel>(capacity: 2)
@@ -114,7 +118,8 @@ struct RingBufferTests {
 
 @Suite("Bounded queue", .timeLimit(.minutes(10)))
 struct QueueTests {
-    @Test func keepsOrder() async throws {
+    @Test("a queue delivers elements in the order that they were sent")
+    func keepsOrder() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         async let received: [Int] = {
             var all: [Int] = []
@@ -127,7 +132,8 @@ struct QueueTests {
         #expect(queue.statistics.sentCount == 1_000 && queue.statistics.receivedCount == 1_000)
     }
 
-    @Test func handsBackWhenFull() async {
+    @Test("trySend returns the element when the queue is full")
+    func handsBackWhenFull() async {
         let queue = BoundedQueue<Int>(capacity: 2)
         #expect(left(queue.trySend(1)) == nil && left(queue.trySend(2)) == nil)
         #expect(left(queue.trySend(3)) == 3)
@@ -140,7 +146,7 @@ struct QueueTests {
         #expect(queue.statistics.sendWaitCount == 0 && queue.statistics.receiveWaitCount == 0)
     }
 
-    /// The producer counts what it got rid of; it stands still at the capacity until something is taken.
+    /// The producer counts its completed sends, which never get more than the capacity ahead.
     @Test func aFullQueueHoldsItsProducer() async throws {
         let queue = BoundedQueue<Int>(capacity: 3)
         let sent = Counter()
@@ -219,7 +225,8 @@ struct QueueTests {
         #expect(queue.count == 0)
     }
 
-    @Test func cancellationIsAnErrorOfItsOwn() async throws {
+    @Test("cancelling a waiting send throws .cancelled and enqueues nothing")
+    func cancellationIsAnErrorOfItsOwn() async throws {
         let queue = BoundedQueue<Int>(capacity: 1)
         try await queue.send(0)
         let waiting = Task { () -> QueueRefusal? in
@@ -252,7 +259,8 @@ struct QueueTests {
         #expect(await last.value == 7)
     }
 
-    @Test func aCancelledTaskTakesWhatIsThere() async throws {
+    @Test("a cancelled task can still send and receive if it need not wait")
+    func aCancelledTaskTakesWhatIsThere() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         try await queue.send(1)
         let task = Task {
@@ -268,7 +276,7 @@ struct QueueTests {
         #expect(queue.tryReceive() == 2)
     }
 
-    /// Cancels at whatever moment it happens to be; every element is received, refused or left, once.
+    /// Cancels at arbitrary moments. Every element is received, refused or left in the queue, exactly once.
     @Test func racesOfCancellationLoseNothing() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         var seen: [Int] = []
@@ -327,7 +335,8 @@ struct QueueTests {
         }
     }
 
-    @Test func whatIsLeftEndsWithTheQueue() async throws {
+    @Test("destroying a queue destroys its remaining elements")
+    func whatIsLeftEndsWithTheQueue() async throws {
         let ended = Counter()
         do {
             let queue = BoundedQueue<Parcel>(capacity: 4)
@@ -341,7 +350,8 @@ struct QueueTests {
 
     // MARK: Batches
 
-    @Test func aBatchWakesOneReceiverOnce() async throws {
+    @Test("a batch that fits one waiting receiver wakes only that receiver")
+    func aBatchWakesOneReceiverOnce() async throws {
         let queue = BoundedQueue<Int>(capacity: 16)
         let first = Task { await queue.receiveBatch(max: 10) }
         #expect(try await queue.hasWaits(receivers: 1))
@@ -355,7 +365,8 @@ struct QueueTests {
         #expect(queue.statistics.receiveWaitCount == 2, "neither had to wait twice")
     }
 
-    @Test func aBatchAdmitsTheSendersThatWait() async throws {
+    @Test("receiving a batch admits the waiting senders in order")
+    func aBatchAdmitsTheSendersThatWait() async throws {
         let queue = BoundedQueue<Int>(capacity: 2)
         try await withThrowingTaskGroup(of: Void.self) { group in
             for number in 0..<5 {

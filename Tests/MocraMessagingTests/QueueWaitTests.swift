@@ -1,11 +1,11 @@
-// What waits at a bounded queue besides its first bound: large elements, lanes, pressure, the last element.
-// Whether a task waits is seen in the queue's own counters, never assumed from time passing.
+// Tests waiting for bytes, lanes, pressure and the last element of a bounded queue. The tests detect a
+// waiting task by the queue's counters, never by elapsed time.
 
 import MocraMessaging
 import TestSupport
 import Testing
 
-/// A queue whose elements have as many bytes as their number says.
+/// A queue in which an element's value is its size in bytes.
 private func sized(_ messagesMax: Int, bytes: Int, lanes: Int = 1, stride: Int = 8) -> BoundedQueue<Int> {
     BoundedQueue(
         QueueLimits(messagesMax: messagesMax, bytesMax: bytes, lanes: lanes, laneStride: stride),
@@ -16,7 +16,8 @@ private func sized(_ messagesMax: Int, bytes: Int, lanes: Int = 1, stride: Int =
 struct QueueWaitTests {
     // MARK: Bytes
 
-    @Test func bytesHoldASender() async throws {
+    @Test("a sender waits until the queue has enough free bytes")
+    func bytesHoldASender() async throws {
         let queue = sized(10, bytes: 100)
         try await queue.send(70)
         let waiting = Task { try await queue.send(40) }
@@ -27,7 +28,7 @@ struct QueueWaitTests {
         #expect(queue.bytes == 40)
     }
 
-    /// Small ones would fit all the time; they do not go before the large one that waits.
+    /// Small elements would fit, but must not overtake the large one that is waiting.
     @Test func aLargeElementIsNotStarvedBySmallOnes() async throws {
         let queue = sized(100, bytes: 100)
         for _ in 0..<10 { try await queue.send(10) }
@@ -47,7 +48,8 @@ struct QueueWaitTests {
         #expect(await queue.receiveBatch(max: 9) == [90, 1])
     }
 
-    @Test func aCancelledLargeElementLetsTheOthersGo() async throws {
+    @Test("cancelling a large waiting send admits the smaller one behind it")
+    func aCancelledLargeElementLetsTheOthersGo() async throws {
         let queue = sized(100, bytes: 100)
         try await queue.send(50)
         let large = Task { await reason(queue.offer(90)) }
@@ -60,7 +62,8 @@ struct QueueWaitTests {
         #expect(queue.bytes == 70)
     }
 
-    @Test func whatNeverFitsIsRefusedWithoutAWait() async throws {
+    @Test("a send larger than the byte limit fails without waiting")
+    func whatNeverFitsIsRefusedWithoutAWait() async throws {
         let queue = sized(10, bytes: 100)
         await #expect(throws: QueueRefusal.tooLarge) { try await queue.send(101) }
         try await queue.send(100)
@@ -95,7 +98,7 @@ struct QueueWaitTests {
         }
     }
 
-    /// Senders of lane 0 come without end; one of lane 1 gets its room within the promised turns.
+    /// Lane 0 always has waiting senders. The sender in lane 1 is still admitted within one stride.
     @Test func aWaitingSenderOfALowLaneGetsItsTurn() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 1, lanes: 2, laneStride: 4))
         try await queue.send(0)
@@ -117,7 +120,8 @@ struct QueueWaitTests {
 
     // MARK: Overflow
 
-    @Test func theThreePolicies() async throws {
+    @Test("a full queue rejects, sheds or waits according to the overflow policy")
+    func theThreePolicies() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 2, lanes: 2))
         var shed = RingBuffer<Int>(capacity: 4)
         #expect(await reason(queue.offer(1, lane: 1, overflow: .reject, shed: &shed)) == nil)
@@ -139,7 +143,8 @@ struct QueueWaitTests {
         #expect(QueueOverflow.allCases.map(\.rawValue) == ["queue", "reject", "shed"])
     }
 
-    @Test func sheddingFeedsAReceiverThatWaits() async throws {
+    @Test("a send that may shed also wakes a waiting receiver")
+    func sheddingFeedsAReceiverThatWaits() async throws {
         let queue = BoundedQueue<Int>(capacity: 1)
         let receiver = Task { await queue.receive() }
         #expect(try await queue.hasWaits(receivers: 1))
@@ -151,7 +156,8 @@ struct QueueWaitTests {
 
     // MARK: Pressure
 
-    @Test func pressureIsSeenByThoseWhoWait() async throws {
+    @Test("pressure watchers wake at the high and the low watermark")
+    func pressureIsSeenByThoseWhoWait() async throws {
         let queue = BoundedQueue<Int>(
             QueueLimits(messagesMax: 8, highWatermark: 0.75, lowWatermark: 0.25))
         #expect(await queue.untilRelieved(), "it is not pressured yet")
@@ -179,7 +185,7 @@ struct QueueWaitTests {
         #expect(queue.statistics.pressuredCount == 1)
     }
 
-    /// A receiver that empties a queue at which senders wait does not relieve it: it is full again at once.
+    /// Emptying the queue does not relieve it, because the waiting senders refill it at once.
     @Test func sendersThatWaitKeepUpThePressure() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 2, highWatermark: 1, lowWatermark: 0))
         try await queue.send(0)
@@ -198,7 +204,8 @@ struct QueueWaitTests {
         }
     }
 
-    @Test func whoWatchesLearnsOfTheEnd() async throws {
+    @Test("a pressure watcher returns false when it is cancelled or the queue closes")
+    func whoWatchesLearnsOfTheEnd() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let pressed = Task { await queue.untilPressured() }
         let cancelled = Task { await queue.untilPressured() }
@@ -217,7 +224,8 @@ struct QueueWaitTests {
 
     // MARK: Batches
 
-    @Test func aRingIsSentWithAllItsElements() async throws {
+    @Test("a batch of noncopyable elements larger than the queue arrives in order")
+    func aRingIsSentWithAllItsElements() async throws {
         let ended = Counter()
         let queue = BoundedQueue<Parcel>(capacity: 3)
         let sender = Task {
@@ -236,7 +244,9 @@ struct QueueWaitTests {
         #expect(await sender.value == 0 && ended.count == 50)
     }
 
-    @Test(arguments: [QueueRefusal.cancelled, .closed])
+    @Test(
+        "an interrupted batch send keeps its unsent elements in order",
+        arguments: [QueueRefusal.cancelled, .closed])
     func whatIsLeftOfARingStaysInOrder(_ end: QueueRefusal) async throws {
         let ended = Counter()
         let queue = BoundedQueue<Parcel>(capacity: 2)
@@ -259,7 +269,8 @@ struct QueueWaitTests {
         #expect(numberOf(attempt.popFirst()) == 5)
     }
 
-    @Test func aCancelledReceiverKeepsItsRing() async throws {
+    @Test("a cancelled batch receive leaves the receiver's buffer unchanged")
+    func aCancelledReceiverKeepsItsRing() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let receiver = Task { () -> [Int] in
             var ring = RingBuffer<Int>(capacity: 4)
@@ -273,7 +284,7 @@ struct QueueWaitTests {
         #expect(await receiver.value == [7])
     }
 
-    // MARK: The end
+    // MARK: Draining and finishing
 
     @Test func drainingTakesAllAndAdmitsThoseWhoWait() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 3, lanes: 2))

@@ -18,42 +18,42 @@ struct RateLimitMachineTests {
         #expect(limits.acquire(["a"], at: at(1_099)) == .wait(until: at(1_100)))
         #expect(limits.acquire(["b"], at: at(1_099)) == .go)
         #expect(limits.acquire(["a"], at: at(1_100)) == .go)
-        // A late one does not make the next one early.
+        // A late request does not let the next one start early.
         #expect(limits.acquire(["a"], at: at(1_250)) == .go)
         #expect(limits.acquire(["a"], at: at(1_300)) == .wait(until: at(1_350)))
     }
 
-    @Test("after a rest a burst goes ahead, and no more than that")
+    @Test("an idle key allows one burst, and then returns to its rate")
     func burst() {
         var limits = Limits(defaultLimit: .init(perSecond: 10, burst: 3))
         for _ in 0..<3 { #expect(limits.acquire(["a"], at: at(0)) == .go) }
         #expect(limits.acquire(["a"], at: at(0)) == .wait(until: at(100)))
         #expect(limits.acquire(["a"], at: at(100)) == .go)
         #expect(limits.acquire(["a"], at: at(199)) == .wait(until: at(200)))
-        // Rest enough for three; a longer one is no more.
+        // A long idle period still earns only one burst.
         for _ in 0..<3 { #expect(limits.acquire(["a"], at: at(60_000)) == .go) }
         #expect(limits.acquire(["a"], at: at(60_000)) == .wait(until: at(60_100)))
     }
 
-    @Test("all keys or none")
+    @Test("a request takes a token from all of its keys or from none")
     func severalKeys() {
         var limits = Limits()
         limits.setLimit(.init(perSecond: 1), for: "account")
         limits.setLimit(.init(perSecond: 100), for: "site")
         #expect(limits.acquire(["account", "site", "free"], at: at(0)) == .go)
-        // The account's wait is the longer one, and costs the site nothing.
+        // Waiting for the account takes no token from the site.
         #expect(limits.acquire(["account", "site"], at: at(10)) == .wait(until: at(1_000)))
         #expect(limits.acquire(["site"], at: at(10)) == .go)
         #expect(limits.acquire(["free", "free"], at: at(10)) == .go)
         #expect(limits.acquire([], at: at(10)) == .go)
-        // Twice the same key is one token.
+        // A repeated key takes one token.
         #expect(limits.acquire(["site", "site"], at: at(20)) == .go)
         #expect(limits.acquire(["site"], at: at(30)) == .go)
         limits.setLimit(nil, for: "account")
         #expect(limits.acquire(["account"], at: at(40)) == .go)
     }
 
-    @Test("limits at both ends of what numbers can hold")
+    @Test("extreme rates, bursts and times do not overflow the rate limiter")
     func extremes() {
         var limits = Limits()
         limits.setLimit(.init(perSecond: 1e-300, burst: .max), for: "seldom")
@@ -64,7 +64,7 @@ struct RateLimitMachineTests {
         #expect(limits.acquire(["seldom", "often"], at: LoopInstant(nanoseconds: .max)) == .go)
     }
 
-    @Test("keys that rest take no memory")
+    @Test("the rate limiter forgets idle keys")
     func memory() {
         var limits = RateLimitMachine<Int>(defaultLimit: .init(perSecond: 1_000))
         for key in 0..<100_000 {
@@ -74,7 +74,7 @@ struct RateLimitMachineTests {
     }
 
     @Test(
-        "no span of time holds more than its rate and one burst; whoever waits goes then",
+        "no interval exceeds the rate plus one burst, and a request passes after its wait",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)

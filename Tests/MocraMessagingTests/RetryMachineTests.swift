@@ -9,7 +9,7 @@ private func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced
 @Suite("Retries")
 struct RetryMachineTests {
     @Test(
-        "schedules",
+        "each retry schedule gives its expected delay, up to its maximum",
         arguments: [
             (RetrySchedule.none, 5, 0), (.linear(stepMs: 100, maxMs: 450), 0, 100),
             (.linear(stepMs: 100, maxMs: 450), 3, 400), (.linear(stepMs: 100, maxMs: 450), 4, 450),
@@ -17,7 +17,7 @@ struct RetryMachineTests {
             (.exponential(baseMs: 100, maxMs: 1_000), 3, 800),
             (.exponential(baseMs: 100, maxMs: 1_000), 4, 1_000),
             (.exponential(baseMs: 100, maxMs: 50), 0, 50),
-            // Both ends of what numbers can hold.
+            // Extreme and negative values.
             (.exponential(baseMs: 1, maxMs: .max), .max, .max), (.exponential(baseMs: 0, maxMs: 9), .max, 0),
             (.exponential(baseMs: .max, maxMs: .max), 1, .max),
             (.exponential(baseMs: .max, maxMs: .max), 0, .max),
@@ -33,7 +33,7 @@ struct RetryMachineTests {
         }
     }
 
-    @Test("full jitter is even between nothing and the ceiling, both included")
+    @Test("full jitter is uniform from zero to the ceiling, inclusive")
     func fullJitter() {
         let schedule = RetrySchedule.fullJitter(baseMs: 100, maxMs: 1_000)
         #expect(schedule.waitMs(retry: 1, random: 0) == 0)
@@ -55,7 +55,7 @@ struct RetryMachineTests {
         path: .init(schedule: .none, retriesMax: 2), us: .init(schedule: .none, retriesMax: 1),
         retryAfterMsMax: 5_000)
 
-    @Test("who may not or need not be tried again is given up, with the reason")
+    @Test("a failure that cannot be retried ends the request with the reason")
     func reasons() {
         var machine = RetryMachine(simple)
         typealias Failure = RetryMachine.Failure
@@ -72,7 +72,7 @@ struct RetryMachineTests {
         #expect(decide(Failure(blame: .us), 1) == .giveUp(.attempts))
     }
 
-    @Test("Retry-After is a least wait, and one that is too long ends it")
+    @Test("Retry-After sets the minimum delay, and an excessive one ends the retries")
     func retryAfter() {
         var machine = RetryMachine(simple)
         func decide(_ retryAfterMs: Int?) -> RetryMachine.Decision {
@@ -87,7 +87,7 @@ struct RetryMachineTests {
         #expect(decide(.min) == .after(ms: 100))
     }
 
-    @Test("what is not the target's fault costs its budget nothing")
+    @Test("local and network failures do not use the target's retry budget")
     func blame() {
         let scarce = RetryBudget.Configuration(ratio: 0, perSecondMin: 0.3, windowMs: 10_000)
         var machine = RetryMachine(
@@ -106,7 +106,7 @@ struct RetryMachineTests {
                     == .giveUp(.budget(blame)))
         }
         #expect(machine.remaining(.target, at: at(1)) == 3)
-        // What is given up for another reason takes nothing either.
+        // A failure that is not retried uses no budget either.
         _ = machine.failed(.init(blame: .target), retriesSoFar: 9, random: 0, at: at(1))
         _ = machine.failed(.init(blame: .target, isRetryable: false), retriesSoFar: 0, random: 0, at: at(1))
         #expect(machine.remaining(.target, at: at(1)) == 3)
@@ -129,19 +129,19 @@ struct RetryMachineTests {
                 attempts += 1
             }
         }
-        // A fifth, one a second, and one free window's worth at the start.
+        // The retries are 20% of the requests, plus one per second, plus the first window's allowance.
         #expect((7_000...7_300).contains(attempts), "\(attempts)")
     }
 }
 
 @Suite("Retry budget")
 struct RetryBudgetTests {
-    @Test("requests earn, retries cost, both expire")
+    @Test("requests add to the retry budget and retries use it, until the window passes")
     func window() {
         var budget = RetryBudget(.init(ratio: 0.5, perSecondMin: 0, windowMs: 1_000))
         #expect(budget.take(at: at(0)) == false)
         budget.began(at: at(0))
-        // Half a retry is none.
+        // One request earns only half a retry.
         #expect(budget.take(at: at(0)) == false)
         for _ in 0..<3 { budget.began(at: at(50)) }
         #expect(budget.remaining(at: at(50)) == 2)
@@ -158,7 +158,7 @@ struct RetryBudgetTests {
         #expect(budget.remaining(at: at(3_000)) == 0)
     }
 
-    @Test("a clock that stands still, goes back, or jumps to its end")
+    @Test("the retry budget tolerates a clock that stops, goes back or reaches its maximum")
     func clocks() {
         var budget = RetryBudget(.init(ratio: 1, perSecondMin: 0, windowMs: 10))
         budget.began(at: at(100))
@@ -176,7 +176,7 @@ struct RetryBudgetTests {
     }
 
     @Test(
-        "never below 0, never beyond what the window allows",
+        "in random histories, retries never exceed the window's budget",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)
@@ -200,7 +200,7 @@ struct RetryBudgetTests {
                 if taken { retries.append(nowMs) } else { refused += 1 }
             }
             guard taken(retries, nowMs) else { continue }
-            // The retries of nine tenths of a window, against the requests of a whole one.
+            // Compares the retries in 90% of a window with the requests in a whole one.
             let spent = retries.reversed().prefix { $0 > nowMs - 900 }.count
             let earned = requests.reversed().prefix { $0 > nowMs - 1_000 }.count
             #expect(

@@ -1,4 +1,4 @@
-// The watermarks: both marks of both kinds, and random levels against what they promise.
+// Tests the high and low watermarks for messages and bytes, with scripted and random levels.
 
 import MocraMessaging
 import TestSupport
@@ -9,7 +9,7 @@ struct WatermarkMachineTests {
     private let marks = WatermarkMachine.Configuration(
         messagesHigh: 10, messagesLow: 4, bytesHigh: 1_000, bytesLow: 100)
 
-    @Test("pressure at a high mark, relief at both low marks, nothing between")
+    @Test("pressure starts at either high watermark, and ends at both low ones")
     func hysteresis() {
         var machine = WatermarkMachine(marks)
         #expect(machine.level(messages: 9, bytes: 999) == nil)
@@ -24,7 +24,7 @@ struct WatermarkMachineTests {
         #expect(machine.level(messages: 0, bytes: 0) == .relieved)
     }
 
-    @Test("marks at both ends of what numbers can hold")
+    @Test("high watermarks of 1 and Int.max trigger at exactly those levels")
     func extremes() {
         var never = WatermarkMachine(.init(messagesHigh: .max))
         #expect(never.level(messages: .max - 1, bytes: .max - 1) == nil)
@@ -36,7 +36,7 @@ struct WatermarkMachineTests {
     }
 
     @Test(
-        "actions alternate, and come where they must",
+        "with random levels, pressure and relief alternate and follow the watermarks",
         arguments: TestSize.first(3, of: 0..<10 as Range<UInt64>))
     func promises(seed: UInt64) {
         var random = SeededRandom(seed: seed)

@@ -1,4 +1,4 @@
-// Cookies by the rules of browsers: what is read, who may set it, who gets it, what hostile servers can do.
+// Tests cookie parsing, scope and limits against the rules that browsers follow.
 
 import MocraFastPath
 import TestSupport
@@ -10,11 +10,11 @@ import Testing
 private let now = WallClockInstant(milliseconds: 1_767_225_600_000)  // 2026-01-01T00:00:00Z
 private let day: Int64 = 86_400_000
 
-/// A jar with one line a step: what a server sets, and what it gets back.
+/// A cookie jar with shorthands for receiving and sending cookies.
 private struct Exchange {
     var jar = CookieJar()
 
-    /// Nil where the cookie is kept.
+    /// Returns why the cookie was refused, or nil if it was stored.
     mutating func set(_ url: String, _ field: String, at moment: WallClockInstant = now) -> CookieFault? {
         do throws(CookieFault) {
             try jar.set(field, from: url.asURL, at: moment)
@@ -36,7 +36,7 @@ extension String {
     }
 }
 
-@Suite("Cookies: what a field says")
+@Suite("Cookies: parsing Set-Cookie")
 struct SetCookieTests {
     @Test(
         arguments: [
@@ -98,7 +98,7 @@ struct SetCookieTests {
 
 @Suite("Cookies: the jar")
 struct CookieJarTests {
-    /// Whose cookie goes where. Source of the rules: RFC 6265bis §5.1.3, §5.1.4, §5.8.3.
+    /// The matching rules are those of RFC 6265bis §5.1.3, §5.1.4 and §5.8.3.
     @Test(
         arguments: [
             ("https://a.test/", "x=1", "https://a.test/any?q", true),
@@ -218,7 +218,7 @@ struct CookieJarTests {
         #expect(exchange.set("https://login.a.test/", "sid=good; Secure; Domain=a.test; Path=/in") == nil)
         #expect(exchange.set("http://a.test/", "sid=bad; Path=/in/side") == .shadowsSecure)
         #expect(exchange.set("http://x.a.test/", "sid=bad; Path=/in") == .shadowsSecure)
-        // It goes elsewhere, or comes from where the first one could have come from.
+        // Allowed: a path outside the Secure cookie's, an HTTPS origin, or another site.
         #expect(exchange.set("http://a.test/", "sid=other; Path=/") == nil)
         #expect(exchange.set("https://a.test/", "sid=plain; Path=/in") == nil)
         #expect(exchange.set("http://b.test/", "sid=b; Path=/in") == nil)
@@ -271,7 +271,7 @@ struct CookieJarTests {
         #expect(field.hasPrefix("n0=v") && field.hasSuffix("last=1"))
     }
 
-    /// Whatever servers send: no trap, and what is sent back is a valid field for that host alone.
+    /// No Set-Cookie value may trap, produce an invalid Cookie header, or set a cookie for a foreign domain.
     @Test(arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>)) func `random fields do no harm`(
         seed: UInt64
     ) {

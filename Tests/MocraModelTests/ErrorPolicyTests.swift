@@ -1,17 +1,17 @@
-// The table of error kinds row by row, the operator's overrides, budgets by blame, and the thresholds.
+// Tests the default policy for each error kind, overrides, retry budgets and error thresholds.
 
 import MocraFastPath
 import Testing
 
 @testable import MocraModel
 
-/// A line of the table as people read it.
+/// The expected policy for a group of error kinds.
 private struct Line: Sendable, CustomTestStringConvertible {
     var kinds: [ErrorKind]
     var blame: Blame?
-    /// Nil: until it is up.
+    /// Nil means unlimited retries.
     var retries: Int?
-    /// The longest wait before the first retry and before one far on. Units: milliseconds.
+    /// The maximum delays before the first retry and before a late one.
     var firstMs = 0
     var lastMs = 0
     var ending: ErrorPolicyRow.Ending
@@ -72,7 +72,7 @@ struct ErrorPolicyTests {
             #expect(row.backoff.waitMs(retry: 0, random: .max) == line.firstMs)
             #expect(row.backoff.waitMs(retry: 40, random: .max) == line.lastMs)
             guard let retries = line.retries else {
-                // However often.
+                // These kinds are retried without limit.
                 let step = policy.decide(failure(kind, after: 1_000_000), random: .max).step
                 #expect(step == .wait(ms: line.lastMs))
                 continue
@@ -105,7 +105,7 @@ struct ErrorPolicyTests {
         facts.retryAfterMs = askedMs
         let step = policy.decide(facts, random: .max).step
         #expect(step == .retry(afterMs: waitMs, holdsHost: true))
-        // It is heard for these kinds alone.
+        // Retry-After applies only to 429 and 503.
         facts.kind = .http5xx
         #expect(policy.decide(facts, random: .max).step == .retry(afterMs: 5_000, holdsHost: false))
     }
@@ -149,7 +149,7 @@ struct ErrorPolicyTests {
         #expect(
             decide(failure(.connect, after: 2), { $0.backoff = .linear(stepMs: 100, maxMs: 250) }).step
                 == .retry(afterMs: 250, holdsHost: false))
-        // The table has no retry for it, and the failure itself none either; the operator knows better.
+        // An override can allow retries that both the default policy and the failure rule out.
         var bomb = failure(.bomb)
         bomb.isRetryable = false
         #expect(decide(bomb, { $0.isRetryable = true }).step == .retry(afterMs: 0, holdsHost: false))
@@ -262,7 +262,7 @@ struct ErrorPolicyTests {
         #expect(machine.postponed == 2)
         let other = machine.failed(failure(.dns), random: 0, at: now).step
         #expect(other == .retry(afterMs: 0, holdsHost: false))
-        // What ends takes nothing of a budget, and a window later there is some again.
+        // A final failure uses no budget, and the budget refills after one window.
         #expect(machine.failed(failure(.connect, after: 3), random: 0, at: now).step == .end(.item))
         let later = now.advanced(byMs: 2_100)
         #expect(
@@ -282,7 +282,7 @@ struct ErrorPolicyTests {
         #expect(!machine.hasFailures)
         #expect(machine.failed(.config, module: 0) == nil)
         #expect(machine.failed(.config, module: 0) == nil)
-        // What sites and networks do counts as little as it takes anything back.
+        // Failures of sites and networks neither add to the count nor reset it.
         #expect(machine.failed(.http5xx, module: 0) == nil && machine.failed(.dns, module: 0) == nil)
         #expect(machine.failed(.internal, module: 0) == .task(errors: 3, last: .internal))
         #expect(machine.failed(.internal, module: 0) == .task(errors: 4, last: .internal))

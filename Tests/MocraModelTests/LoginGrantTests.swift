@@ -21,7 +21,8 @@ struct LoginGrantTests {
         #expect(grants.requested(by: 1, expired: 7, at: start) == .use(session(8)))
     }
 
-    @Test func aGrantOutlivesItsEngineButNotItsTime() {
+    @Test("the holder of a login grant may ask again, and other shards wait until it expires")
+    func aGrantOutlivesItsEngineButNotItsTime() {
         var grants = LoginGrantMachine(grantMs: 1_000)
         #expect(grants.requested(by: 1, expired: nil, at: start) == .signIn)
         #expect(grants.requested(by: 1, expired: nil, at: start) == .signIn)
@@ -29,7 +30,8 @@ struct LoginGrantTests {
         #expect(grants.requested(by: 2, expired: nil, at: start.advanced(byMs: 1_000)) == .signIn)
     }
 
-    @Test func theLimitPerMinuteHoldsAcrossShards() {
+    @Test("the limit on logins per minute covers all shards together")
+    func theLimitPerMinuteHoldsAcrossShards() {
         var grants = LoginGrantMachine(grantMs: 1_000)
         for shard in 0..<10 {
             #expect(grants.requested(by: shard, expired: UInt64(shard), at: start) == .signIn)

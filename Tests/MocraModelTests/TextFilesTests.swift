@@ -23,14 +23,16 @@ struct TextFilesTests {
         "url,n\n@A,1\n\u{FEFF}url,n\n@B,2\n", "名前,リンク\nあ,@A\nい,@B\n",
     ]
 
-    @Test(arguments: layouts) func seedLayouts(layout: String) throws {
+    @Test("seed URLs are found in plain, CSV and TSV lists of many layouts", arguments: layouts)
+    func seedLayouts(layout: String) throws {
         let (first, second) = ("http://a.test/a", "http://b.test/b")
         let list = try seedList(Array(layout.replacing("@A", with: first).replacing("@B", with: second).utf8))
         #expect(list.urls.map(\.href) == [first, second])
         #expect(list.problems + list.warnings == [])
     }
 
-    @Test func domainsAndAmbiguousLists() throws {
+    @Test("bare domains get a scheme, and ambiguous seed lines are reported")
+    func domainsAndAmbiguousLists() throws {
         let rows: [(name: String, text: String, urls: String, messages: Int)] = [
             ("a", "1,a.test\n2,bücher.test", "https://a.test/ https://xn--bcher-kva.test/", 0),
             ("a", "a.test/x\n127.0.0.1:81", "https://a.test/x http://127.0.0.1:81/", 0),
@@ -57,7 +59,8 @@ struct TextFilesTests {
         }
     }
 
-    @Test func encodings() throws {
+    @Test("UTF-16 and Latin-1 text files are decoded, and binary files are refused")
+    func encodings() throws {
         let little: [UInt8] = "café\r\nb".utf16.flatMap { unit -> [UInt8] in [UInt8(unit), 0] }
         let big: [UInt8] = "café\rb".utf16.flatMap { unit -> [UInt8] in [0, UInt8(unit)] }
         let legacy = "café\nb".utf16.map { UInt8($0) }
@@ -75,20 +78,23 @@ struct TextFilesTests {
         ".com\tTRUE\t/\tFALSE\t0\tx\t1\na.test\tFALSE\t/\tFALSE\t0\tsid\t42",
     ]
 
-    @Test(arguments: cookieExports) func cookies(text: String) throws {
+    @Test("cookies are imported from variants of cookies.txt and from JSON exports", arguments: cookieExports)
+    func cookies(text: String) throws {
         let file = CookieImport(try textFile(text))
         #expect(file.cookies.count == 1 && file.problems.count == (text.hasPrefix(".com") ? 1 : 0))
         #expect(CookieFile.text(of: file.cookies).hasSuffix("a.test\tFALSE\t/\tFALSE\t0\tsid\t42\n"))
     }
 
-    @Test func cookieDomains() throws {
+    @Test("imported cookie domains are normalized, and an invalid one is reported")
+    func cookieDomains() throws {
         let domains = [".localhost", "localhost.local", ".127.0.0.1", "::1", "\"a.test\""]
         let file = CookieImport(try textFile(domains.map { "\($0)\tFALSE\t/\tFALSE\t0\ta\tb\n" }.joined()))
         #expect(file.cookies.map(\.domain) == ["localhost", "localhost", "127.0.0.1", "[::1]"])
         #expect(file.problems.count == 1)
     }
 
-    @Test func mutatedFiles() throws {
+    @Test("mutated seed and cookie files are read without trapping or inventing rows")
+    func mutatedFiles() throws {
         var random = SeededRandom(seed: 6)
         let alphabet = Array("\"\t\r\n ,;#:@/[=\u{301}\u{FEFF}".utf8)
         for sample in Self.layouts + Self.cookieExports {

@@ -1,20 +1,20 @@
-// The API beside its description: schemathesis (PyPI) makes requests of it, right and wrong ones, and holds
-// each answer against it.
+// Schemathesis generates valid and invalid requests from the OpenAPI document, and checks each response
+// against it.
 import Foundation
 import MocraEngine
 import TestSupport
 import Testing
 
-@Suite("The API beside its description")
+@Suite("The API against its OpenAPI document")
 struct APIContractTests {
     private static let python = TestData.packageRoot + "/.build/python/bin/"
     private static let effort = TestSize.pick(
         ["--phases", "fuzzing", "--max-examples", "5", "--seed", "1"],
         full: ["--phases", "coverage,fuzzing", "--max-examples", "30"])
 
-    @Test("answers nothing that its description lacks, and never with a fault of its own")
+    @Test("generated requests get only documented responses, and no server error")
     func contract() async throws {
-        // Runs that it asks for come to an end by themselves: nobody listens there.
+        // Nothing listens at the seed URL, so the runs that Schemathesis starts end by themselves.
         let node = try await TestNode(
             """
             [[modules]]
@@ -25,7 +25,7 @@ struct APIContractTests {
             fields = { title = "css:h1" }
 
             """, in: TemporaryDirectory())
-        // It leaves notes where it runs.
+        // Schemathesis writes files into its working directory.
         let folder = try TemporaryDirectory()
         defer { withExtendedLifetime(folder) {} }
         let result = try await run(
@@ -34,7 +34,7 @@ struct APIContractTests {
                 "-C", folder.path, Self.python + "schemathesis",
                 "--config-file", TestData.packageRoot + "/Tests/MocraNodeTests/support/schemathesis.toml",
                 "run", node.base + "/openapi.json", "--header", "Authorization: Bearer \(TestNode.key)",
-                // Its answer has no end.
+                // The event stream never ends.
                 "--exclude-path", "/events", "--warnings", "off", "--continue-on-failure",
                 "--request-timeout", "30",
             ] + Self.effort, withinMs: 600_000)

@@ -1,4 +1,4 @@
-// What the API refuses, and how it says so. The node stays well whatever it is sent.
+// Tests the API's errors, authentication, rate limit and event stream.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -45,7 +45,7 @@ struct APITests {
         ("POST", "/suspensions/x/resume", "{\"decision\": \"approve\"}", 404, "no_suspension"),
     ]
 
-    @Test("names what is wrong with a request, and changes nothing")
+    @Test("an invalid API request gets its status and error code, and starts no run")
     func refusals() async throws {
         let node = try await TestNode(Self.module, in: TemporaryDirectory())
         for row in Self.refused {
@@ -63,7 +63,7 @@ struct APITests {
         try await node.stop()
     }
 
-    @Test("takes bodies as they come, and cuts off one that never ends")
+    @Test("the API accepts chunked and 100-continue bodies, and refuses endless or stalled ones")
     func bodies() async throws {
         let node = try await TestNode(Self.module, in: TemporaryDirectory())
         let script = TestData.packageRoot + "/Tests/MocraNodeTests/support/api_bodies.py"
@@ -82,7 +82,7 @@ struct APITests {
         try await node.stop()
     }
 
-    @Test("lets in who has a key, as far as its role goes, and writes down what is changed")
+    @Test("an API key allows only what its role permits, and changes are audited")
     func keys() async throws {
         let folder = try TemporaryDirectory()
         let node = try await TestNode(Self.module, in: folder)
@@ -101,12 +101,12 @@ struct APITests {
         let audit = try readText(folder.file("data/audit.jsonl"))
         #expect(audit.split(separator: "\n").count == 1 && audit.contains("\"path\":\"/control/pause\""))
         #expect(!audit.contains(TestNode.key) && !node.log.value.joined().contains(TestNode.key))
-        // Everybody on the machine could read the file that this test wrote.
+        // The test's key file is world-readable, so the node warns about it.
         #expect(node.log.value.contains { $0.contains("chmod 600") })
         try await node.stop()
     }
 
-    @Test("sends away who asks too often, but answers whether it lives")
+    @Test("requests over the API's rate limit get 429, except for /live")
     func rate() async throws {
         let node = try await TestNode(
             Self.module, in: TemporaryDirectory(), environment: ["MOCRA_API__RATE_LIMIT": "5"])
@@ -122,7 +122,7 @@ struct APITests {
         try await node.stop()
     }
 
-    @Test("describes exactly the routes that it has")
+    @Test("without a key, each route responds as the OpenAPI document says")
     func description() async throws {
         let node = try await TestNode(Self.module, in: TemporaryDirectory())
         let answer = try await node.ask("/openapi.json", key: nil)
@@ -132,7 +132,7 @@ struct APITests {
         #expect(paths.count > 20)
         for (path, methods) in paths {
             for (method, route) in methods {
-                // Without a key each says what its description says of that.
+                // Exactly the routes that declare security must respond with 401.
                 let asked = path.replacing("{id}", with: "x")
                 let answer = try await node.ask(asked, method: method.uppercased(), key: nil)
                 let known = try #require(route["responses"] as? [String: Any])
@@ -143,7 +143,7 @@ struct APITests {
         try await node.stop()
     }
 
-    @Test("sends events while they happen, and ends them with the node")
+    @Test("/events streams live events, and ends when the node stops")
     func events() async throws {
         let node = try await TestNode(Self.module, in: TemporaryDirectory())
         var configuration = FetchConfiguration()

@@ -1,4 +1,4 @@
-// How the API is reached: by TLS, from pages of other sites, and at a port for metrics alone.
+// Tests the API's TLS, CORS and separate metrics port.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -7,7 +7,7 @@ import Testing
 
 @testable import MocraNode
 
-@Suite("Ways to the API")
+@Suite("API transport")
 struct APITransportTests {
     private static let module = """
         [[modules]]
@@ -19,7 +19,7 @@ struct APITransportTests {
 
         """
 
-    @Test("speaks TLS, asks callers for certificates, and takes a renewed one without a restart")
+    @Test("the API requires client certificates, and reloads its own without a restart")
     func tls() async throws {
         let folder = try TemporaryDirectory()
         let (old, new) = (
@@ -49,7 +49,7 @@ struct APITransportTests {
 
         try install(new)
         #expect(try await node.ask("/control/reload", method: "POST").status == 200)
-        // Its connection is the old one; a new one sees a certificate of no authority that it knows.
+        // A new connection gets the new certificate, which the old CA did not sign.
         var configuration = try Self.stranger()
         configuration.clientCert = own.certificatePath
         configuration.clientKey = own.keyPath
@@ -70,7 +70,7 @@ struct APITransportTests {
         return configuration
     }
 
-    /// Nil: the fetch failed.
+    /// Returns nil if the fetch fails.
     private static func status(of url: String, by fetcher: Fetcher) async -> Int? {
         guard let url = try? WebURL(url), let response = try? await fetcher.fetch(FetchRequest(url)) else {
             return nil
@@ -78,7 +78,7 @@ struct APITransportTests {
         return response.status
     }
 
-    @Test("refuses to begin with half of what TLS needs")
+    @Test("an incomplete set of the API's TLS settings is refused")
     func halfTLS() throws {
         for (key, value) in [("TLS_CERT", "cert.pem"), ("TLS_KEY", "key.pem"), ("TLS_CLIENT_CA", "ca.pem")] {
             #expect(throws: NodeError.self) {
@@ -92,7 +92,7 @@ struct APITransportTests {
         }
     }
 
-    @Test("lets pages of the sites that are named ask it, and no others")
+    @Test("CORS allows only the configured origins")
     func cors() async throws {
         let node = try await TestNode(
             Self.module, in: TemporaryDirectory(),
@@ -116,7 +116,7 @@ struct APITransportTests {
         try await node.stop()
     }
 
-    @Test("has metrics and probes at a port of their own, and nothing else there")
+    @Test("the metrics port serves metrics and probes, but not the API")
     func metricsPort() async throws {
         let node = try await TestNode(
             Self.module, in: TemporaryDirectory(),

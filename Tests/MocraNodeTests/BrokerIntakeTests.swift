@@ -137,7 +137,8 @@ private struct Simulation {
         #expect(node.unacknowledged.isEmpty && node.intake.deferredCount == 0)
     }
 
-    @Test func aTrickleForASlowHostLeavesFewParkedBatches() throws {
+    @Test("tasks that trickle in for a stalled host are parked in few batches")
+    func aTrickleForASlowHostLeavesFewParkedBatches() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: false))
         for second in 0..<200 {
             for number in 0..<20 { node.publish { single("\(second)-\(number)", host: "slow.test", at: $0) } }
@@ -171,7 +172,8 @@ private struct Simulation {
         #expect(batch.count == 50 && Set(batch.map(\.host)).count == 10)
     }
 
-    @Test func aSlowStartLeavesNoIdleTime() throws {
+    @Test("tasks deferred during a slow start finish promptly once hosts speed up")
+    func aSlowStartLeavesNoIdleTime() throws {
         var node = Simulation(intake: BrokerIntakeMachine(canPostpone: true))
         for number in 0..<2_000 { node.publish { single("\(number)", host: "h\(number % 10).test", at: $0) } }
         try node.advance(seconds: 4) { _ in 0 }
@@ -194,7 +196,9 @@ private struct Simulation {
         #expect(node.finished.allSatisfy { -2...10 ~= starts[Int($0.id) ?? 0] - $0.tick })
     }
 
-    @Test(arguments: 0..<30 as Range<UInt64>) func onlyDeliveredTasksAreReleased(seed: UInt64) throws {
+    @Test(
+        "a broker task is acknowledged only after its result is delivered", arguments: 0..<30 as Range<UInt64>
+    ) func onlyDeliveredTasksAreReleased(seed: UInt64) throws {
         var (random, machine) = (SeededRandom(seed: seed), TaskAcknowledgementMachine())
         var held: [Int: TaskKey] = [:]
         // The outbox row of each ended task's result.
@@ -231,7 +235,8 @@ private struct Simulation {
         #expect(Set(machine.finish().delivered) == Set(held.keys))
     }
 
-    @Test func damagedMessagesAreRefusedOrSurviveAnotherEncoding() throws {
+    @Test("a damaged stream message is refused, or survives a round trip")
+    func damagedMessagesAreRefusedOrSurviveAnotherEncoding() throws {
         var task = StreamTask(id: "a\"b", url: "http://a.test/", meta: ["k": "v\n"])
         (task.priority, task.notBefore) = (-7, WallClockInstant(milliseconds: 1_900_000_000_123))
         let whole = StreamMessage.encode([task, task], of: stream)

@@ -1,4 +1,4 @@
-// That keys of a node's file do what the reference says.
+// Tests that a node's configuration keys have their documented effects.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -7,9 +7,9 @@ import Testing
 
 @testable import MocraNode
 
-@Suite("Keys of a node")
+@Suite("A node's configuration keys")
 struct ConfiguredNodeTests {
-    @Test("links are one URL by the rules that are named, and a redirect is followed as it is")
+    @Test("frontier.canonicalize merges equivalent links, but leaves redirect targets alone")
     func canonicalization() async throws {
         let origin = try ScriptedOrigin { request in
             switch request.target {
@@ -45,7 +45,7 @@ struct ConfiguredNodeTests {
         try await node.stop()
     }
 
-    @Test("events have so many readers as event_bus says")
+    @Test("a reader of /events beyond event_bus.concurrency gets 429")
     func readers() async throws {
         let node = try await TestNode(
             "[event_bus]\nconcurrency = 1\n" + TestNode.titles(), in: TemporaryDirectory())
@@ -63,7 +63,7 @@ struct ConfiguredNodeTests {
         try await node.stop()
     }
 
-    @Test("the log goes to a file, and to the console while that takes nothing")
+    @Test("the log falls back to the console when its file cannot be written")
     func logFile() async throws {
         let folder = try TemporaryDirectory()
         let path = folder.file("node.log")
@@ -79,7 +79,7 @@ struct ConfiguredNodeTests {
         #expect(node.log.value.contains { $0.contains("paused: node") })
     }
 
-    @Test("a log file is put aside each day, and only its own old ones are removed")
+    @Test("daily log rotation deletes old log files and no others")
     func rotation() throws {
         let folder = try TemporaryDirectory()
         let file = LogFile(path: folder.file("a.log"), rotation: .daily, keep: 2)

@@ -1,4 +1,4 @@
-// The one-shot gates of a module that is linked in, as an operator sees and resets them.
+// Tests the routes that list and reset a Swift module's fallback gates.
 import MocraEngine
 import MocraNode
 import TestSupport
@@ -37,7 +37,7 @@ struct FallbackGateTests {
         var workflow: Workflow { Workflow { List(url: url) --> Detail() } }
     }
 
-    @Test("that were used are shown, and reset for one run or for all")
+    @Test("the API lists used fallback gates, and resets them for one run or for all")
     func reset() async throws {
         let origin = try ScriptedOrigin { _ in .html("") }
         let node = try await TestNode(

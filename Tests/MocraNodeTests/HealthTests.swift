@@ -1,4 +1,4 @@
-// How a node starts beside servers that are not there yet, and what it says of its parts.
+// Tests a node's warm-up and health report while the servers that it needs are unavailable.
 import Foundation
 import MocraEngine
 import TestSupport
@@ -16,7 +16,7 @@ struct HealthTests {
         try await node.ask("/ready", key: nil).value(NodeHealth.Readiness.self)
     }
 
-    @Test("warms up until its Postgres is there, and takes no run meanwhile")
+    @Test("a node refuses runs during warm-up, until its Postgres sink is reachable")
     func warmup() async throws {
         let folder = try TemporaryDirectory()
         let server = try await onThread { try PostgresServer() }
@@ -44,7 +44,7 @@ struct HealthTests {
         try await node.stop()
     }
 
-    @Test("begins degraded after its attempts at a silent webhook, and is well once that answers")
+    @Test("a node with an unresponsive webhook starts degraded, and recovers with it")
     func degraded() async throws {
         let isSilent = Locked(true)
         let hook = try ScriptedOrigin { _ in isSilent.value ? Script([.pause(ms: 5_000)]) : .html("") }
@@ -70,7 +70,7 @@ struct HealthTests {
         try await node.stop()
     }
 
-    @Test("stops while it warms up", .timeLimit(.minutes(3)))
+    @Test("a node can be stopped during warm-up", .timeLimit(.minutes(3)))
     func stops() async throws {
         let hook = try ScriptedOrigin { _ in Script([.pause(ms: 300_000)]) }
         let text = "[warmup]\ntimeout_ms = 300000\n[[sinks]]\ntype = \"http\"\nurl = \"\(hook.url())\"\n"
@@ -81,7 +81,7 @@ struct HealthTests {
         #expect(!node.log.value.contains { $0.contains("is ready") })
     }
 
-    @Test("asks the name servers of its file, and says when they fail")
+    @Test("/health reports DNS as degraded when the configured name servers fail")
     func names() async throws {
         let servers = try ScriptedDNS { _ in .code(2) }
         let retries = "[[policy.overrides]]\nkind = \"dns\"\nretryable = true\nbackoff = \"none\"\n"
@@ -96,7 +96,7 @@ struct HealthTests {
         try await node.stop()
     }
 
-    @Test("does not start with a port that is taken, or files that it cannot use, and says which")
+    @Test("a port in use or an unusable file stops a node's start-up with a clear error")
     func refusals() async throws {
         let other = try ScriptedOrigin { _ in .html("") }
         let folder = try TemporaryDirectory()
@@ -113,7 +113,7 @@ struct HealthTests {
             layers.read(file: file)
             let node = try NodeService(
                 layers, modules: DeclaredModule.read(path: file).map { NodeModule($0) })
-            // One that does start is to end, and fail the test.
+            // If the node wrongly starts, this makes the test fail instead of hang.
             node.stop()
             let error = await #expect(throws: NodeError.self) { try await node.run() }
             #expect(error?.description.contains(words) == true, "\(String(describing: error))")

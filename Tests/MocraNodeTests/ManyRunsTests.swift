@@ -25,7 +25,7 @@ struct ManyRunsTests {
     @Test func `a huge run and many small ones all progress, and a cancellation costs only its run`()
         async throws
     {
-        // Every page links to two new ones, so the run wants more than all connections for ever.
+        // Every page links to two new ones, so this run always wants more than the whole pool.
         let endless = try ScriptedOrigin { request in
             let page = Int(request.target.dropFirst()) ?? 1
             return [.pause(ms: 100)]
@@ -91,7 +91,7 @@ struct ManyRunsTests {
             Self.module("stuck", stuck) + Self.module("titles", origin), in: TemporaryDirectory(),
             environment: ["MOCRA_DOWNLOAD_CONFIG__MAX_BANDWIDTH": TestNode.uniqueBandwidth()],
             linked: [optsIn ? module.sharingLoops() : module])
-        // It keeps the shared loops in use, since idle ones would be lent to any run.
+        // This run keeps the shared loops in use, since idle ones would be lent to any run.
         let holder = try await node.dispatch("{\"module\": \"stuck\"}")
         try #require(try await eventually { stuck.requests.count == 1 })
         _ = try await node.crawl()

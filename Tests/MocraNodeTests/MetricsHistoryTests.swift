@@ -10,7 +10,7 @@ import Testing
 struct MetricsHistoryTests {
     private typealias Reading = MetricsHistory.Reading
 
-    @Test("turns counters into rates and keeps each step's peak queue depth")
+    @Test("the history turns counters into rates, and keeps each step's peak queue depth")
     func rates() {
         var history = MetricsHistory(.fiveMinutes)
         history.record(Reading())
@@ -27,7 +27,7 @@ struct MetricsHistoryTests {
         #expect(samples.map(\.queuedUrls) == [90, 3])
     }
 
-    @Test("computes latency percentiles from each step's own fetches")
+    @Test("the history computes latency percentiles from each step's own fetches")
     func latency() {
         var history = MetricsHistory(.fiveMinutes)
         var reading = Reading()
@@ -42,7 +42,7 @@ struct MetricsHistoryTests {
         #expect(found == expected)
     }
 
-    @Test("drops samples that are older than the range", arguments: MetricsHistory.Range.allCases)
+    @Test("the history drops samples that are older than its range", arguments: MetricsHistory.Range.allCases)
     func bounded(_ range: MetricsHistory.Range) {
         var history = MetricsHistory(range)
         for uptimeMs in stride(from: 0, through: 2 * range.spanMs, by: range.stepMs / 2) {
@@ -52,7 +52,7 @@ struct MetricsHistoryTests {
         #expect(history.samples(startMs: 0).map(\.timeMs) == Array(expected))
     }
 
-    @Test("includes a finished crawl in every range, without an API key")
+    @Test("/metrics/history shows a finished crawl in every range, without an API key")
     func route() async throws {
         struct History: Decodable { var samples: [[String: Double]] }
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
@@ -72,7 +72,7 @@ struct MetricsHistoryTests {
         try await node.stop()
     }
 
-    @Test("is not served when metrics are disabled")
+    @Test("/metrics/history is refused when metrics are disabled")
     func disabled() async throws {
         let node = try await TestNode(
             "[telemetry]\nmetrics_enabled = false\n" + TestNode.titles(), in: TemporaryDirectory())

@@ -1,4 +1,4 @@
-// What Prometheus reads of a node.
+// Tests a node's Prometheus metrics.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Metrics of a node")
 struct MetricsTests {
-    @Test("are those of the guide, and Prometheus takes them")
+    @Test("a node's metrics match the monitoring guide and pass promtool")
     func families() async throws {
         let origin = try ScriptedOrigin { request in
             switch request.target {
@@ -31,7 +31,7 @@ struct MetricsTests {
 
             """, in: TemporaryDirectory())
         _ = try await node.dispatch("{\"module\": \"titles\", \"account\": \"acme\"}")
-        // The node looks at its runs once a second.
+        // The node samples its runs once per second.
         let isCounted = try await eventually {
             let text = try await node.ask("/metrics", key: nil).text
             return text.contains("mocra_module_errors_total{")
@@ -76,7 +76,7 @@ struct MetricsTests {
         return Dictionary(uniqueKeysWithValues: rows.map { (String($0[0]), Double($0[1]) ?? .nan) })
     }
 
-    @Test("count what a crawl did, and nothing of parts that are not there")
+    @Test("metrics count a crawl's work, and omit components that are not configured")
     func counts() async throws {
         let tries = Locked(0)
         let origin = try ScriptedOrigin { request in
@@ -111,7 +111,7 @@ struct MetricsTests {
         try await node.stop()
     }
 
-    @Test("show the loops and the blocked hosts of a run that goes on")
+    @Test("metrics show the I/O loops and blocked URLs of a running crawl")
     func blocked() async throws {
         let origin = try ScriptedOrigin { _ in .html("", status: 429, headers: [("Retry-After", "600")]) }
         let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
@@ -133,7 +133,7 @@ struct MetricsTests {
         try await node.stop()
     }
 
-    @Test("count runs that meet a full queue, whose callers leave room for an operator")
+    @Test("dispatches to a full run queue are counted, and do not block a cancel request")
     func backpressure() async throws {
         let node = try await TestNode(
             "[limits]\nmax_queue_depth = 1\n" + TestNode.titles(), in: TemporaryDirectory(),

@@ -1,4 +1,4 @@
-// A node in this process, asked over its real API; pages come from a scripted origin.
+// Runs a node in the test process, and calls its HTTP API.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -39,7 +39,7 @@ final class TestNode: Sendable {
         var next: String?
     }
 
-    /// A module `titles` that follows all links from `url`; `options` are more of its lines.
+    /// A module `titles` that follows all links from `url`. `options` adds lines of TOML to it.
     static func titles(_ url: String = "http://127.0.0.1:1/", _ options: String = "") -> String {
         """
         [[modules]]
@@ -54,16 +54,16 @@ final class TestNode: Sendable {
         """
     }
 
-    /// How a node that speaks TLS is asked.
+    /// The client's settings for a node that uses TLS.
     struct TLS: Sendable {
-        /// A file with the authority of its certificate.
+        /// The path of the CA certificate to trust.
         var authority: String
-        /// The caller's own certificate.
+        /// The client certificate.
         var own: TestCertificate
     }
 
     let folder: TemporaryDirectory
-    /// The node's configuration.
+    /// The path of the node's configuration file.
     let file: String
     let log = Locked<[String]>([])
     private let scheme: String
@@ -71,7 +71,7 @@ final class TestNode: Sendable {
     private let running: Task<Void, any Error>
     private let fetcher: Fetcher
 
-    /// Starts a node whose file is `text`, with an API on a free port.
+    /// Starts a node with `text` appended to a base configuration, and its API on a free port.
     init(
         _ text: String, in folder: TemporaryDirectory, environment: [String: String] = [:], tls: TLS? = nil,
         waitsForWarmup: Bool = true, linked: [NodeModule] = [], registry: ComponentRegistry = .init()
@@ -145,7 +145,7 @@ final class TestNode: Sendable {
         return Answer(status: response.status, headers: fields, bytes: response.bodyCopy())
     }
 
-    /// Asks for a run, and says which it is.
+    /// Dispatches a run and returns its ID.
     func dispatch(_ body: String) async throws -> String {
         let answer = try await ask("/tasks/dispatch", method: "POST", body: body)
         try #require(answer.status == 202, "\(answer.text)")
@@ -154,7 +154,7 @@ final class TestNode: Sendable {
 
     func run(_ id: String) async throws -> RunRecord { try await ask("/runs/\(id)").value(RunRecord.self) }
 
-    /// The run once it is in that state; another one, or none, is an issue.
+    /// Waits for the run to reach `state`, and fails the test if it does not.
     func run(
         _ id: String, reaches state: RunRecord.State, sourceLocation: SourceLocation = #_sourceLocation
     ) async throws -> RunRecord {
@@ -170,12 +170,12 @@ final class TestNode: Sendable {
         return try await run(id, reaches: .completed)
     }
 
-    /// The items of a run's own file.
+    /// The lines of the run's items file.
     func items(_ id: String) throws -> [String] {
         try readText(folder.file("data/runs/\(id)/items.jsonl")).split(separator: "\n").map(String.init)
     }
 
-    /// Ends the node, and what it met.
+    /// Stops the node, and rethrows any error that ended it.
     func stop() async throws {
         await fetcher.shutdown()
         service.stop()

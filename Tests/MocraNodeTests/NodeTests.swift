@@ -1,4 +1,4 @@
-// A node as an operator has it: asked for runs, paused, ended, and asked again for what failed.
+// Tests dispatching, pausing, scheduling and cancelling runs, and requeuing their dead letters.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -23,7 +23,7 @@ struct NodeTests {
         """
     }
 
-    /// A start page with so many links.
+    /// A site whose home page has `count` links.
     private static func site(_ count: Int, _ page: @escaping @Sendable (String) -> Script) throws
         -> ScriptedOrigin
     {
@@ -34,7 +34,7 @@ struct NodeTests {
         }
     }
 
-    @Test("runs what it is asked for, once a key, and shows it")
+    @Test("a dispatch runs once per idempotency key, and the API reports its results")
     func run() async throws {
         let origin = try Self.site(20) { .html("<h1>Page \($0)</h1>") }
         let node = try await TestNode(Self.module(origin.url()), in: TemporaryDirectory())
@@ -59,7 +59,7 @@ struct NodeTests {
         try await node.stop()
     }
 
-    @Test("what is paused rests, also after a restart, and then goes on to the same end")
+    @Test("a paused run stays paused across a restart, and completes after a resume")
     func pause() async throws {
         let folder = try TemporaryDirectory()
         let isSlow = Locked(true)
@@ -93,7 +93,7 @@ struct NodeTests {
         try await node.stop()
     }
 
-    @Test("a dead letter is shown, and queued again exactly once, while its run goes on and after it")
+    @Test("a dead letter can be requeued exactly once, during or after its run")
     func letters() async throws {
         let isBroken = Locked(true)
         let holds = Locked(true)
@@ -114,7 +114,7 @@ struct NodeTests {
             }
             var messages: [Letter]
         }
-        // While the other page is still awaited.
+        // The other page is still in flight, which keeps the run open.
         #expect(
             try await eventually { try await !node.ask("/dlq/messages").value(Page.self).messages.isEmpty })
         var letter = try #require(
@@ -125,7 +125,7 @@ struct NodeTests {
         let requeue = "/dlq/messages/\(letter.id)/requeue"
         #expect(try await node.ask(requeue, method: "POST").status == 200)
         #expect(try await node.ask(requeue, method: "POST").status == 409)
-        // It fails again, under another letter.
+        // The page fails again, and becomes a new dead letter.
         #expect(try await eventually { origin.requests.count { $0.target == "/1" } == 2 })
         holds.set(false)
         let ended = try await node.run(id, reaches: .completed)
@@ -143,7 +143,7 @@ struct NodeTests {
         try await node.stop()
     }
 
-    @Test("a module with times runs by itself, and once more when it is asked to")
+    @Test("a module with a cron schedule runs repeatedly without a dispatch")
     func schedule() async throws {
         let origin = try Self.site(1) { .html("<h1>Page \($0)</h1>") }
         let node = try await TestNode(
@@ -159,7 +159,7 @@ struct NodeTests {
         try await node.stop()
     }
 
-    @Test("a run that is cancelled ends, and the node takes the next one")
+    @Test("cancelling ends a running crawl, and a second cancel gets 409")
     func cancel() async throws {
         let origin = try Self.site(500) { _ in
             Script([.pause(ms: 20)] + Script.html("<h1>Page</h1>").steps)
@@ -173,7 +173,7 @@ struct NodeTests {
         try await node.stop()
     }
 
-    @Test("what a cancelled run gave up stays there, and is not queued for nobody")
+    @Test("a cancelled run's dead letters can be listed and deleted, but not requeued")
     func cancelledDeadLetters() async throws {
         let origin = try Self.site(300) { path in
             Script([.pause(ms: 20)] + Script.html(path == "/1" ? "<p>nothing" : "<h1>Page</h1>").steps)

@@ -1,4 +1,4 @@
-// What an operator changes while a node runs: hosts, settings of some runs, checks, the file itself.
+// Tests changes to a running node: host overrides, per-run settings, readiness and reloads.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -30,7 +30,7 @@ struct OperationTests {
         var order: Order?
     }
 
-    @Test("a host is slowed down, dropped with a reason, and taken back, also over a restart")
+    @Test("a host's delay override survives a restart, and the host can be dropped and reset")
     func hosts() async throws {
         let origin = try Self.site(50)
         let folder = try TemporaryDirectory()
@@ -52,7 +52,7 @@ struct OperationTests {
             added.text == "{\"known\":1,\"queued\":1,\"refused\":[{\"reason\":\"url\",\"url\":\"nothing\"},"
                 + "{\"reason\":\"scope\",\"url\":\"http://elsewhere.test/\"}]}")
 
-        // A URL that waits already comes once, however often it is asked for again.
+        // A URL that is already queued is not queued twice, even with `again`.
         let again =
             "{\"run\": \"\(id)\", \"again\": true, \"urls\": [\"\(origin.url())\", \"\(origin.url())\"]}"
         for answer in [
@@ -61,7 +61,7 @@ struct OperationTests {
             #expect(try await first.ask("/frontier/urls", method: "POST", body: again).text == answer)
         }
 
-        // Once it may, it goes on at once.
+        // The shorter delay applies at once, without waiting out the old one.
         let before = origin.requests.count
         let paced = try await first.ask("/frontier/127.0.0.1", method: "PATCH", body: "{\"delay_ms\": 500}")
         #expect(try paced.value(Host.self).order?.delayMs == 500, "\(paced.text)")
@@ -81,7 +81,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("settings of an account count for its runs, with a version that keeps changes apart")
+    @Test("an account's settings apply only to its runs, and updates need the current ETag")
     func settings() async throws {
         let origin = try Self.site(30)
         let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
@@ -143,7 +143,7 @@ struct OperationTests {
         #expect(resolution.entries == ["modules/books@1", "profiles/z-all@2", "profiles/a-books@3"])
     }
 
-    @Test("an operator says that a module is not ready, and for how long")
+    @Test("a readiness override applies until it is cleared or expires")
     func readiness() async throws {
         let origin = try Self.site(1)
         let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
@@ -166,7 +166,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("the file is read again when the API says so, and a wrong one changes nothing")
+    @Test("a reload applies a valid configuration file and refuses an invalid one")
     func reload() async throws {
         let node = try await TestNode(
             TestNode.titles("http://127.0.0.1:1/") + "[limits]\nmax_queue_depth = 7\n",
@@ -182,7 +182,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("an item waits for a person, who decides by the API")
+    @Test("a suspended step continues once it is approved through the API")
     func suspensions() async throws {
         let origin = try ScriptedOrigin { request in
             .html(request.target == "/" ? "<h1 data-id=7>An offer</h1>" : "<p class=stock>3</p>")
@@ -228,7 +228,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("what is disabled or closed lets nothing begin, but what was asked for before is still known")
+    @Test("a queued run waits while its module is disabled or not ready")
     func closed() async throws {
         let origin = try Self.site(1)
         let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
@@ -244,14 +244,14 @@ struct OperationTests {
         _ = try await node.ask(
             "/config/modules/titles", method: "DELETE", headers: [HeaderField("If-Match", "\"1\"")])
         #expect(try await node.run(id).state == .queued)
-        // Nobody asks for it: the end of the gate alone lets it begin.
+        // The override's expiry alone must start the run.
         _ = try await node.run(id, reaches: .completed)
         try await node.stop()
     }
 
-    @Test("runs go through the proxies of the file, whose password is in a file of its own")
+    @Test("runs use the configured proxy, with the password from password_file")
     func proxies() async throws {
-        // A proxy is asked for whole URLs.
+        // A proxy gets absolute URLs as request targets.
         let proxy = try ScriptedOrigin { request in
             .html(request.target.hasPrefix("http://") ? "<h1>By proxy</h1>" : "no proxy", status: 200)
         }
@@ -278,7 +278,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("a module's answers are kept from run to run, and shown; those of another module are not")
+    @Test("only a module with a response cache reuses responses in later runs")
     func answersKept() async throws {
         let origin = try Self.site(3)
         let folder = try TemporaryDirectory()
@@ -306,7 +306,7 @@ struct OperationTests {
         #expect(FileManager.default.fileExists(atPath: folder.file("data/response-cache")))
     }
 
-    @Test("a node that has nothing to do for long enough ends")
+    @Test("a node stops after crawler.idle_stop_secs without work")
     func idle() async throws {
         let node = try await TestNode(
             TestNode.titles("http://127.0.0.1:1/"), in: TemporaryDirectory(),
@@ -315,7 +315,7 @@ struct OperationTests {
         try await node.stop()
     }
 
-    @Test("parts that a node does not have say so")
+    @Test("cluster routes on a standalone node respond with not_configured")
     func absent() async throws {
         let node = try await TestNode(TestNode.titles("http://127.0.0.1:1/"), in: TemporaryDirectory())
         for path in ["/cluster/nodes", "/observability/cluster"] {

@@ -1,4 +1,4 @@
-// A node on a directory from another time, or from another version.
+// Tests a node whose data comes from a backup or from a newer version.
 import Foundation
 import TestSupport
 import Testing
@@ -9,7 +9,7 @@ import Testing
 
 @Suite("A restored node")
 struct RestoredNodeTests {
-    @Test("refuses data of another version, and leaves it as it is")
+    @Test("a node and a restore both refuse a newer store format, and change nothing")
     func refused() async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<a href=/next></a>") }
@@ -45,7 +45,7 @@ struct RestoredNodeTests {
         #expect(try NodeFiles(path: folder.file("data")).records().map(\.state) == [.queued])
     }
 
-    @Test("gives no item the identity of another one that was sent after the backup")
+    @Test("a restored run never reuses an item ID for different content")
     func identities() async throws {
         let folder = try TemporaryDirectory()
         let answers = Locked(0)

@@ -1,10 +1,10 @@
-// Modules whose runs fail, and accounts that have a limit.
+// Tests the circuit breakers of modules, and the run limits of accounts.
 import MocraEngine
 import Testing
 
 @testable import MocraNode
 
-@Suite("Limits of groups of runs")
+@Suite("Module breakers and account limits")
 struct RunBreakerTests {
     private static func at(_ ms: Int64) -> WallClockInstant { WallClockInstant(milliseconds: 1_000_000 + ms) }
 
@@ -14,7 +14,7 @@ struct RunBreakerTests {
         return record
     }
 
-    @Test("runs that fail one after the other let their module rest, until one succeeds")
+    @Test("repeated failed runs open a module's breaker until a probe run succeeds")
     func breaker() {
         var limits = RunTableLimits()
         limits.breaker = .init(failuresMax: 2, windowMs: 1_000, openMs: 5_000, probesMax: 1)
@@ -25,7 +25,7 @@ struct RunBreakerTests {
             table.ended(id, .failed("it is broken"), nil, isStopping: false, at: Self.at(ms))
         }
         fail("1", at: 0)
-        // Too long after the first one.
+        // The first failure has left the breaker's window by now.
         fail("2", at: 1_500)
         fail("3", at: 1_600)
         _ = table.admit(record("4"))
@@ -44,7 +44,7 @@ struct RunBreakerTests {
         #expect(table.failedCount == 4)
     }
 
-    @Test("a run that has lived long enough shows that its module works, before its end")
+    @Test("a probe run that outlasts the breaker's window lets other runs start")
     func longProbe() {
         let settings = RunBreakerMachine.Settings(
             failuresMax: 1, windowMs: 1_000, openMs: 5_000, probesMax: 1)
@@ -56,7 +56,7 @@ struct RunBreakerTests {
         #expect(breaker.mayBegin(at: Self.at(6_000), settings))
     }
 
-    @Test("an account has so many runs at a time, and others go before its next")
+    @Test("an account at its run limit does not hold up other accounts")
     func accounts() {
         var limits = RunTableLimits()
         var limit = AccountLimit(match: "free-*")

@@ -43,7 +43,7 @@ struct RunRecordJSONTests {
 }
 
 extension RunFigures {
-    /// With a different value in every field.
+    /// Figures with a different value in every field.
     static var sample: RunFigures {
         var figures = RunFigures()
         (figures.durationMs, figures.pages, figures.requests, figures.retries) = (1, 2, 3, 4)

@@ -1,4 +1,4 @@
-// Which run begins, waits or goes, without a node.
+// Tests how RunTableMachine starts, queues and ends runs, without a node.
 import MocraEngine
 import Testing
 
@@ -23,7 +23,7 @@ struct RunTableTests {
         RunTableMachine(.init(runningMax: running, waitingMax: waiting, policy: policy))
     }
 
-    @Test("the highest priority goes first, then who came first, so many at a time")
+    @Test("runs start by priority and then by arrival, up to the concurrency limit")
     func order() {
         var table = table(running: 2)
         for record in [record("1"), record("2", priority: 5), record("3")] {
@@ -47,7 +47,7 @@ struct RunTableTests {
         #expect(table.next(at: Self.now)?.id == "2")
     }
 
-    @Test("the same key is the same run, also when it is over")
+    @Test("an idempotency key returns its run even after the run has ended")
     func idempotency() {
         var table = table()
         _ = table.admit(record("1", key: "k"))
@@ -57,7 +57,7 @@ struct RunTableTests {
         #expect(table.admit(record("3", key: "k")) == .known("1"))
     }
 
-    @Test("too many are refused, or the one that matters least is dropped")
+    @Test("a full run queue rejects a new run, or sheds one of lower priority")
     func overflow() {
         var strict = table(waiting: 1, .reject)
         _ = strict.admit(record("1"))
@@ -70,7 +70,7 @@ struct RunTableTests {
         #expect(shedding.shedCount == 1)
     }
 
-    @Test("what is paused rests and goes on; a cancelled run does not")
+    @Test("a paused run starts again on resume, and a cancelled one stays cancelled")
     func pauses() {
         var table = table(running: 3)
         for record in [record("1", "a"), record("2", "b")] { _ = table.admit(record) }
@@ -88,7 +88,7 @@ struct RunTableTests {
         #expect(table.cancel("1", at: Self.now) == .none)
     }
 
-    @Test("what ran when the process ended waits again; a module's own stop is an end")
+    @Test("a restart requeues a running run, but a stop by its module is final")
     func restart() {
         var running = record("1")
         running.state = .running
@@ -100,7 +100,7 @@ struct RunTableTests {
         #expect(table.runs["1"]?.state == .stopped)
     }
 
-    @Test("a run whose store somebody has open does not begin")
+    @Test("a run does not start while its store is held open")
     func holding() {
         var table = table()
         _ = table.admit(record("1"))
@@ -112,7 +112,7 @@ struct RunTableTests {
         #expect(table.hold("1") == false)
     }
 
-    @Test("a pause that ends before its run has come to rest holds up nothing")
+    @Test("a run is requeued if its pause is lifted before it has stopped")
     func shortPause() {
         var table = table()
         _ = table.admit(record("1"))
@@ -124,7 +124,7 @@ struct RunTableTests {
         #expect(table.next(at: Self.now)?.id == "1")
     }
 
-    @Test("where the machine is at fault a run waits a while, and is not given up")
+    @Test("a run that meets a full disk is retried after a delay")
     func faults() {
         var table = table()
         _ = table.admit(record("1"))
@@ -138,7 +138,7 @@ struct RunTableTests {
         #expect(table.next(at: later(RunTableMachine.restMs))?.id == "1")
     }
 
-    @Test("what was cancelled stays so, also when the process ends before its run")
+    @Test("a cancelled run stays cancelled if the process exits before the run ends")
     func cancelledBefore() {
         var table = table()
         _ = table.admit(record("1"))
@@ -148,7 +148,7 @@ struct RunTableTests {
         #expect(next.runs["1"]?.state == .cancelled)
     }
 
-    @Test("a run that could not be written down is not there, and the one dropped for it is back")
+    @Test("undoing a run's admission restores the run that was shed for it")
     func forgetting() {
         var table = table(waiting: 1, .shed)
         _ = table.admit(record("1"))

@@ -44,7 +44,8 @@ struct TaskConsumerTests {
         [.acknowledge(.init(partition: 0, offset: Int64(ticket))), .release(ticket)]
     }
 
-    @Test func prefetchesLittleBeyondItsSlots() {
+    @Test("a consumer with two slots prefetches one more task, and then pauses")
+    func prefetchesLittleBeyondItsSlots() {
         let rig = Rig()
         #expect(rig.limit == 3)
         #expect(rig.receive(1) + rig.receive(2) == [.attempt(1), .attempt(2)])
@@ -67,7 +68,8 @@ struct TaskConsumerTests {
         #expect(rig.receive(6) == [.attempt(6)])
     }
 
-    @Test func retriesWithBackoffThenDeadLetters() {
+    @Test("a failed task is retried with backoff, and then dead-lettered")
+    func retriesWithBackoffThenDeadLetters() {
         let rig = Rig(slots: 1)
         _ = rig.receive(1)
         #expect(rig.send(.ended(1, .failed)) == [])
@@ -83,7 +85,8 @@ struct TaskConsumerTests {
         #expect(rig.receive(3) + rig.send(.ended(3, .invalid)) == [.attempt(3), .deadLetter(3)])
     }
 
-    @Test func overloadKeepsTheSlotAndTheRetries() {
+    @Test("a task refused for overload keeps its slot and uses up no retry")
+    func overloadKeepsTheSlotAndTheRetries() {
         let rig = Rig(slots: 1, retries: 1)
         _ = rig.receive(1) + rig.receive(2)
         for _ in 0..<50 {
@@ -93,7 +96,8 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(1, .failed)) == [.attempt(2), .setPaused(false)])
     }
 
-    @Test func blockedTasksCountOnlyAgainstTheCapacity() {
+    @Test("a blocked task frees its slot but counts against the consumer's capacity")
+    func blockedTasksCountOnlyAgainstTheCapacity() {
         let rig = Rig(slots: 1, capacity: 4)
         for ticket in 1...3 {
             #expect(rig.receive(ticket) + rig.send(.blocked(ticket, true)) == [.attempt(ticket)])
@@ -125,7 +129,9 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(1, .done)) == acknowledged(1))
     }
 
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(
+        "in random histories, each task is acknowledged once, and only after it ends",
+        arguments: 1...20 as ClosedRange<UInt64>)
     func randomHistoriesLoseNothing(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let capacity = Int.random(in: 1...12, using: &random)
@@ -192,7 +198,8 @@ struct TaskConsumerTests {
         return .letter(DeadLetter(carrier: carrier, message: DeadLetterMessage()))
     }
 
-    @Test func theIndexIsBoundedAndCatchesUp() {
+    @Test("a full dead-letter index lists further entries as earlier ones are removed")
+    func theIndexIsBoundedAndCatchesUp() {
         var index = TaskDeadLetterMachine(capacity: 2)
         var topic = [letter(1), letter(1), .unknown, letter(2), letter(3), letter(4), letter(5)]
         func open() -> [UUIDv7] {

@@ -45,7 +45,8 @@ struct TaskDecoderTests {
         ]
     }
 
-    @Test func allFormsMeanTheSame() throws {
+    @Test("a task decodes the same from JSON and MessagePack, with or without an envelope")
+    func allFormsMeanTheSame() throws {
         for bytes in try forms() {
             let task = decoder.decode(message(bytes))
             let order = try #require(task.order, "\(task.error)")

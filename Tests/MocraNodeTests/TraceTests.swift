@@ -1,4 +1,4 @@
-// Traces on their way to a collector, which here is an origin that writes down what it gets.
+// Tests trace export, with a scripted origin as the collector.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -50,7 +50,7 @@ struct TraceTests {
         """
     }
 
-    @Test("a run and its pages are spans below whoever asked for it")
+    @Test("the spans of a run and its pages join the caller's trace")
     func spans() async throws {
         let origin = try ScriptedOrigin { request in
             request.target == "/" ? .html("<h1>Start</h1><a href='/a?secret=1'>a</a>") : .html("<h1>A</h1>")
@@ -70,7 +70,7 @@ struct TraceTests {
             ])
         let id = try #require(try dispatched.value([String: String].self)["run_id"])
         _ = try await node.run(id, reaches: .completed)
-        // The node sends what is left before it ends.
+        // The node flushes its remaining spans when it stops.
         try await node.stop()
         #expect(collector.requests.allSatisfy { $0.target == "/v1/traces" && $0.method == "POST" })
         let spans = try collector.requests.flatMap { request in
@@ -86,11 +86,11 @@ struct TraceTests {
         #expect(pages.contains { $0.attribute("url.full") == origin.url("/a?REDACTED") })
         #expect(spans.allSatisfy { $0.startTimeUnixNano <= $0.endTimeUnixNano })
         #expect(node.log.value.contains { $0.contains("trace=\(trace)") })
-        // Sites learn nothing of it.
+        // The trace context is not sent to crawled sites.
         #expect(origin.requests.allSatisfy { !$0.head.lowercased().contains("traceparent") })
     }
 
-    @Test("a collector that is away costs a line of the log, and no run")
+    @Test("an unreachable trace collector is logged once and does not fail the run")
     func away() async throws {
         let origin = try ScriptedOrigin { _ in .html("<h1>Start</h1>") }
         let node = try await TestNode(
@@ -103,7 +103,7 @@ struct TraceTests {
         #expect(node.log.value.count { $0.contains("traces are lost") } == 1)
     }
 
-    @Test("a run that cannot begin is no reason to wait for its trace")
+    @Test("a node with tracing stops cleanly after a run has failed to start")
     func unbegun() async throws {
         let node = try await TestNode(
             Self.module("http://127.0.0.1:1/"), in: TemporaryDirectory(),

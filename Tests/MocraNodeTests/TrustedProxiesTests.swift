@@ -3,16 +3,20 @@ import Testing
 @testable import MocraNode
 
 @Suite struct TrustedProxiesTests {
-    @Test(arguments: [
-        ("127.0.0.9", true), ("::1", true), ("::ffff:127.0.0.1", true), ("192.0.2.127", true),
-        ("192.0.2.128", false), ("2001:db8::7", true), ("2001:db8::8", false), ("198.51.100.1", false),
-    ])
+    @Test(
+        "a forwarded scheme is accepted only from loopback and trusted proxies",
+        arguments: [
+            ("127.0.0.9", true), ("::1", true), ("::ffff:127.0.0.1", true), ("192.0.2.127", true),
+            ("192.0.2.128", false), ("2001:db8::7", true), ("2001:db8::8", false), ("198.51.100.1", false),
+        ])
     func onlyTrustedPeersNameTheScheme(peer: String, isTrusted: Bool) {
         let proxies = TrustedProxies(["192.0.2.0/25", "2001:db8::7"])
         #expect(proxies.scheme(forwarded: "https", by: peer) == (isTrusted ? "https" : nil))
     }
 
-    @Test(arguments: ["proxy", "192.0.2.0/33", "192.0.2.0/", ""])
+    @Test(
+        "a trusted proxy entry that is not an address or a CIDR range is reported",
+        arguments: ["proxy", "192.0.2.0/33", "192.0.2.0/", ""])
     func invalidEntriesAreFound(entry: String) {
         #expect(TrustedProxies.firstInvalid(in: ["::/0", entry]) == entry)
     }

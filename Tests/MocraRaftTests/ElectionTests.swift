@@ -41,7 +41,8 @@ struct ElectionTests {
         #expect(group.leader == 2 || group.leader == 3)
     }
 
-    @Test func aVoteLeavesOnlyOnceItIsDurableAndSurvivesARestart() throws {
+    @Test("a vote is sent only after it is synced, and survives a restart")
+    func aVoteLeavesOnlyOnceItIsDurableAndSurvivesARestart() throws {
         let group = try Group()
         let term = group[1].term + 1
         let request = Message.Body.vote(lastIndex: 99, lastTerm: term - 1, isTransfer: true)

@@ -50,7 +50,8 @@ struct MembershipTests {
         #expect(group[3].role == .follower && group.leader == 1)
     }
 
-    @Test func aRemovedLeaderCampaignsWhileItAloneHasTheChange() throws {
+    @Test("a removed leader still campaigns if no other member has its removal")
+    func aRemovedLeaderCampaignsWhileItAloneHasTheChange() throws {
         let group = try Group(voters: 2)
         group.isolate(1)
         try group[1].proposeChange(.remove(1))

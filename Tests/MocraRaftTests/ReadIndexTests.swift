@@ -27,7 +27,8 @@ struct ReadIndexTests {
         #expect(group.readable[1] == ticket && group.commands[1] == [[1]])
     }
 
-    @Test func aResponseFromBeforeARestartConfirmsNothing() throws {
+    @Test("a response from before a restart does not confirm a new read")
+    func aResponseFromBeforeARestartConfirmsNothing() throws {
         let group = try Group()
         _ = group[2].requestRead()
         group.settle()

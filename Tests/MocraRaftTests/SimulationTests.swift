@@ -9,7 +9,8 @@ struct SimulationTests {
         ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) }
     }
 
-    @Test func staysSafeUnderFaultsAndRecovers() {
+    @Test("a simulated Raft group stays safe under random faults, and then recovers")
+    func staysSafeUnderFaultsAndRecovers() {
         let first = Self.setting("MOCRA_RAFT_FIRST_SEED") ?? 0
         let count = Self.seedCount
         var totals: [Simulation.Counter: Int] = [:]

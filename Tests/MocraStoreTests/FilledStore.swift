@@ -2,7 +2,7 @@ import LayerTestSupport
 import MocraStore
 import TestSupport
 
-/// A batch that has to be there whole or not at all: a row in each of three tables.
+/// A batch with one row in each of three tables, so that a partial write can be detected.
 func numberedBatch(_ number: Int, valueBytes: Int) -> StoreBatch {
     var batch = StoreBatch()
     batch.put(
@@ -14,12 +14,12 @@ func numberedBatch(_ number: Int, valueBytes: Int) -> StoreBatch {
 }
 
 extension StorePlace {
-    /// A closed store whose rows lie in table files and in the log, and its rows.
+    /// Returns a closed store with rows both in table files and in the write-ahead log, and those rows.
     static func filled() throws -> (place: StorePlace, rows: [StoreTable: [StoreRow]]) {
         let place = try StorePlace()
         let store = try place.open()
         for number in 0..<40 { try store.write(numberedBatch(number, valueBytes: 300), durably: true) }
-        // A checkpoint writes out what is in memory.
+        // A checkpoint flushes the memtables.
         try store.checkpoint(to: place.directory.file("checkpoint"))
         for number in 40..<60 { try store.write(numberedBatch(number, valueBytes: 300), durably: true) }
         var rows: [StoreTable: [StoreRow]] = [:]

@@ -1,13 +1,13 @@
 import Foundation
 import Glibc
-// The store's files cut short, with flipped bits, and missing: an error or the right rows, nothing else.
+// Truncates, corrupts and deletes a store's files. The store must return the right rows or an error.
 import LayerTestSupport
 import MocraStore
 import TestSupport
 import Testing
 
 @Suite struct StoreDamageTests {
-    /// The numbers whose rows are there; a batch of which a part is missing is an issue.
+    /// Returns the numbers of the stored batches, and fails the test if one is incomplete.
     private func numbers(_ store: any Store) throws -> [Int] {
         let numbers = try store.rows(.frontier).map(\.key.number)
         #expect(try store.rows(.seen).map(\.key.number) == numbers, "a batch is half there")
@@ -15,8 +15,8 @@ import Testing
         return numbers
     }
 
-    /// Value sizes with records of one block, of several, and many in one block.
-    @Test(arguments: [10, 900, 40_000])
+    /// The sizes give log records that share a block, and ones that span several.
+    @Test("a truncated write-ahead log keeps every batch before the cut", arguments: [10, 900, 40_000])
     func aLogThatWasCutKeepsWhatLiesBefore(valueBytes: Int) async throws {
         try await onThread {
             let place = try StorePlace()
@@ -40,7 +40,7 @@ import Testing
                 try copy.overwrite(log, Array(whole[..<cut]))
                 let expected = Array(ends.prefix { $0 <= cut }.indices)
                 if cut < formatEnd {
-                    // Nothing was accepted before the format's row was on the disk.
+                    // The store accepts no write before its format row is on disk.
                     #expect(throws: StoreError.foreign(path: copy.path, reason: "it is empty")) {
                         try RocksDBStore.openReadOnly(path: copy.path)
                     }
@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    /// Opens and reads all; nil when there was an error, which is as good.
+    /// Opens the store and reads every row. Returns nil if it reports an error.
     private func readAll(_ path: String, readOnly: Bool) -> [StoreTable: [StoreRow]]? {
         do {
             let store = try readOnly ? RocksDBStore.openReadOnly(path: path) : RocksDBStore(path: path)
@@ -108,7 +108,8 @@ import Testing
         }
     }
 
-    @Test func aDamagedLogIsNamed() async throws {
+    @Test("the error for a corrupt write-ahead log names the file")
+    func aDamagedLogIsNamed() async throws {
         try await onThread {
             let (place, _) = try StorePlace.filled()
             let log = try #require(try place.files(suffix: ".log").last)
@@ -122,8 +123,8 @@ import Testing
         }
     }
 
-    /// The two flips that RocksDB itself takes for a log's end, in every record of the log.
-    @Test(arguments: [4, 5, 6])
+    /// RocksDB itself can mistake a damaged length or type for the end of the log.
+    @Test("a flipped bit in a log record's header is an error, not the end of the log", arguments: [4, 5, 6])
     func aFlippedHeaderIsNoEnd(byte: Int) async throws {
         try await onThread {
             let (place, _) = try StorePlace.filled()
@@ -155,17 +156,17 @@ import Testing
         }
     }
 
-    /// A log that was closed when the next one began, and that is still needed.
+    /// An older log is still needed while it holds rows that have not been flushed.
     @Test func aMissingOrShortenedLogInTheMiddleIsAnError() async throws {
         try await onThread {
             let place = try StorePlace()
             var options = StoreOptions()
-            // Of one table: a bound on all of them would have the oldest written out, which is `dead`.
+            // The limit is per table. A shared limit would flush the oldest table, which is `dead`.
             options.tableBufferBytesMax = 1 << 20
-            // However many rows it takes until there are three logs.
+            // Prevents the flush on close, so that the logs remain.
             options.logBytesLeftMax = .max
             let store = try place.open(options)
-            // A row in `dead` keeps the first log; `frontier` is written out again and again.
+            // The row in `dead` keeps the first log alive while `frontier` is flushed repeatedly.
             try store.put(.dead, [1], [1])
             var number = 0
             while try place.files(suffix: ".log").count < 3 {

@@ -5,7 +5,8 @@ import TestSupport
 import Testing
 
 @Suite struct StoreDiskGuardTests {
-    @Test func pausesBelowTheReserveAndResumesWellAbove() {
+    @Test("intake pauses below the disk reserve, and resumes only with a margin above it")
+    func pausesBelowTheReserveAndResumesWellAbove() {
         var machine = DiskGuardMachine(reserveBytes: 800)
         let steps: [(UInt64, DiskGuardMachine.Action?)] = [
             (.max, nil), (801, nil), (800, nil), (799, .pause(freeBytes: 799)), (0, nil), (800, nil),
@@ -18,7 +19,7 @@ import Testing
         #expect(!machine.isPaused)
     }
 
-    @Test(arguments: [0, 1, UInt64.max])
+    @Test("the disk guard works with a zero, tiny or maximal reserve", arguments: [0, 1, UInt64.max])
     func takesAnyReserve(reserve: UInt64) {
         var machine = DiskGuardMachine(reserveBytes: reserve)
         #expect(machine.resumeBytes >= reserve)
@@ -27,8 +28,10 @@ import Testing
         #expect(!machine.isPaused)
     }
 
-    /// Whatever the disk does, actions alternate, and a pause stands for less than the reserve.
-    @Test(arguments: [1, 2, 3] as [UInt64])
+    /// Each action must also match its threshold.
+    @Test(
+        "with random free space, the disk guard alternates pause and resume",
+        arguments: [1, 2, 3] as [UInt64])
     func actionsAlternate(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var machine = DiskGuardMachine(reserveBytes: 1_000)
@@ -44,7 +47,8 @@ import Testing
         }
     }
 
-    @Test func looksOnceAnIntervalAndTellsOfChanges() {
+    @Test("the disk guard measures once per interval, and reports only changes")
+    func looksOnceAnIntervalAndTellsOfChanges() {
         let free = Locked<UInt64?>(5_000)
         let looks = Locked(0)
         let actions = Locked<[DiskGuardMachine.Action]>([])
@@ -61,7 +65,7 @@ import Testing
         #expect(looks.value == 1 && !guarded.isPaused)
         guarded.look(at: 1_000_010)
         #expect(guarded.isPaused && actions.value == [.pause(freeBytes: 1)])
-        // A disk that cannot be asked changes nothing.
+        // A failed measurement leaves the state unchanged.
         free.set(nil)
         guarded.look(at: 3_000_000)
         #expect(guarded.isPaused)
@@ -71,13 +75,15 @@ import Testing
         #expect(looks.value == 4)
     }
 
-    @Test func asksTheSystem() throws {
+    @Test("free space is positive for a real directory, and nil for a missing one")
+    func asksTheSystem() throws {
         let directory = try TemporaryDirectory()
         #expect(try #require(DiskGuard.freeBytes(of: directory.path)) > 0)
         #expect(DiskGuard.freeBytes(of: directory.file("missing")) == nil)
     }
 
-    @Test func theWriterLooksAfterItsWrites() async throws {
+    @Test("the store writer checks free disk space after a write")
+    func theWriterLooksAfterItsWrites() async throws {
         let looks = Locked(0)
         let guarded = DiskGuard(path: "/", reserveBytes: 1_000, intervalMs: 0) { _ in
             looks.update { $0 += 1 }

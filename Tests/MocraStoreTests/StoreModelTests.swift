@@ -1,11 +1,11 @@
-// The store on disk against its twin in memory: the same batches, the same answers, through reopenings.
+// Applies the same batches to RocksDBStore and MemoryStore, and compares their results.
 import LayerTestSupport
 import MocraStore
 import TestSupport
 import Testing
 
 extension Store {
-    /// Several values, as copies.
+    /// Reads several keys in one call, and copies their values.
     fileprivate func values(_ table: StoreTable, _ keys: [[UInt8]]) throws -> [[UInt8]?] {
         var values: [[UInt8]?] = []
         let joined = Array(keys.joined())
@@ -18,7 +18,7 @@ extension Store {
 }
 
 @Suite struct StoreModelTests {
-    /// Few keys, so that puts, deletes and ranges meet; some empty, some long, with bytes of all kinds.
+    /// Draws from few keys, so that puts, deletes and ranges overlap. Some keys are empty or long.
     private func key(_ random: inout SeededRandom) -> [UInt8] {
         switch Int.random(in: 0..<20, using: &random) {
         case 0: return []
@@ -73,7 +73,9 @@ extension Store {
         }
     }
 
-    @Test(arguments: TestSize.first(1, of: [1, 2, 3] as [UInt64]))
+    @Test(
+        "RocksDB agrees with the in-memory store, also after a reopen or a checkpoint",
+        arguments: TestSize.first(1, of: [1, 2, 3] as [UInt64]))
     func agreesWithTheTwin(seed: UInt64) async throws {
         try await onThread {
             var random = SeededRandom(seed: seed)
@@ -99,7 +101,8 @@ extension Store {
         }
     }
 
-    @Test func aScanSeesTheTableAsItWas() throws {
+    @Test("a scan does not see writes made while it runs")
+    func aScanSeesTheTableAsItWas() throws {
         let place = try StorePlace()
         for store in [try place.open(), MemoryStore()] as [any Store] {
             for number in 0..<10 { try store.put(.queue, [UInt8](number: number), [1]) }
@@ -116,7 +119,8 @@ extension Store {
         }
     }
 
-    @Test func anErrorOfAVisitorEndsTheScan() throws {
+    @Test("an error from a scan's callback stops the scan and is rethrown")
+    func anErrorOfAVisitorEndsTheScan() throws {
         let store = try StorePlace().open()
         for number in 0..<10 { try store.put(.queue, [UInt8](number: number), [1]) }
         var count = 0
@@ -130,7 +134,8 @@ extension Store {
         #expect(count == 3)
     }
 
-    @Test func tellsAClosedStore() throws {
+    @Test("reads, writes and checkpoints on a closed store throw .closed")
+    func tellsAClosedStore() throws {
         let store = try StorePlace().open()
         store.close()
         store.close()

@@ -1,6 +1,6 @@
 import Foundation
 import Glibc
-// Which directories a store opens, and what it says of the others.
+// Tests which directories open as a store, and the errors for the others.
 import LayerTestSupport
 import MocraStore
 import TestSupport
@@ -16,7 +16,8 @@ import Testing
         }
     }
 
-    @Test func makesDirectoriesThatAreMissing() throws {
+    @Test("opening a store creates its missing directories")
+    func makesDirectoriesThatAreMissing() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("a/b/c/")
         let store = try RocksDBStore(path: path)
@@ -25,8 +26,9 @@ import Testing
         #expect(!store.isReadOnly)
     }
 
-    /// So that the next start has nothing to read back.
-    @Test(arguments: [true, false]) func writesALongLogOutWhenItCloses(isLong: Bool) throws {
+    /// The flush saves the next start from replaying the log.
+    @Test("closing a store flushes its write-ahead log only if it is large", arguments: [true, false])
+    func writesALongLogOutWhenItCloses(isLong: Bool) throws {
         let place = try StorePlace()
         var options = StoreOptions()
         options.logBytesLeftMax = isLong ? 100 : 1 << 20
@@ -38,20 +40,22 @@ import Testing
         #expect(try place.open().value(.frontier, [1])?.count == 1_000)
     }
 
-    @Test func refusesASecondOpeningOfThisProcess() throws {
+    @Test("a store that this process has open cannot be opened for writing again")
+    func refusesASecondOpeningOfThisProcess() throws {
         let place = try StorePlace()
         var store: RocksDBStore? = try place.open()
         try store?.put(.meta, [1], [2])
         let refused = refusal(place.path)
         #expect(refused == .locked(path: place.path))
         #expect("\(try #require(refused))".contains("in use by another mocra"))
-        // A refused opening takes nothing from the one that is there.
+        // The failed open does not affect the open store.
         try store?.put(.meta, [2], [3])
         store = nil
         #expect(try place.open().rows(.meta).count == 3)
     }
 
-    @Test func readsBesideTheWriter() throws {
+    @Test("a live store can be opened read-only, and shows its rows at that moment")
+    func readsBesideTheWriter() throws {
         let place = try StorePlace()
         let store = try place.open()
         try store.put(.dead, [1], [2])
@@ -66,7 +70,8 @@ import Testing
         #expect(try store.rows(.dead).count == 2)
     }
 
-    @Test func readingMakesNothing() throws {
+    @Test("opening a missing or empty store read-only fails and creates nothing")
+    func readingMakesNothing() throws {
         let place = try StorePlace()
         #expect(throws: StoreError.self) { try RocksDBStore.openReadOnly(path: place.path) }
         #expect(unsafe access(place.path, F_OK) != 0)
@@ -77,7 +82,8 @@ import Testing
         #expect(try place.files() == [])
     }
 
-    @Test func readingChangesNothing() throws {
+    @Test("opening a store read-only adds and removes no files")
+    func readingChangesNothing() throws {
         let place = try StorePlace()
         try place.open().put(.dead, [1], [2])
         let before = try place.files()
@@ -85,7 +91,8 @@ import Testing
         #expect(try place.files() == before)
     }
 
-    @Test func refusesADirectoryOfOthers() throws {
+    @Test("a directory with unrelated files is refused as a store and left unchanged")
+    func refusesADirectoryOfOthers() throws {
         let directory = try TemporaryDirectory()
         try directory.write("notes.txt", "hello")
         try directory.write("access.log", "hello")
@@ -98,7 +105,7 @@ import Testing
         #expect(left == ["access.log", "notes.txt"])
     }
 
-    @Test(arguments: ["", "a\0b"])
+    @Test("a store path that is empty or contains NUL is refused", arguments: ["", "a\0b"])
     func refusesWhatIsNoPath(path: String) {
         #expect(refusal(path) == .io(path: path, reason: "invalid directory path"))
     }
@@ -115,7 +122,9 @@ import Testing
         #expect(try readText(file) == "hello")
     }
 
-    @Test(arguments: [(1, "older"), (5, "newer"), (Int(UInt32.max), "newer")])
+    @Test(
+        "a store with an unsupported format version is refused and left unchanged",
+        arguments: [(1, "older"), (5, "newer"), (Int(UInt32.max), "newer")])
     func refusesOtherFormats(version: Int, word: String) throws {
         let place = try StorePlace()
         let store = try place.open()
@@ -130,7 +139,8 @@ import Testing
         #expect(try place.files().map { try place.bytes($0) } == before, "a refused directory was changed")
     }
 
-    @Test func refusesAFormatThatIsNone() throws {
+    @Test("a store whose format row has the wrong size is corrupt")
+    func refusesAFormatThatIsNone() throws {
         let place = try StorePlace()
         let store = try place.open()
         try store.put(.meta, StoreFormat.key, [1, 0])
@@ -140,7 +150,8 @@ import Testing
                 == .corrupt(path: place.path, reason: "the format version row has an invalid size, 2 bytes"))
     }
 
-    @Test func refusesRowsWithoutAFormat() throws {
+    @Test("a store with rows but no format row is corrupt")
+    func refusesRowsWithoutAFormat() throws {
         let place = try StorePlace()
         let store = try place.open()
         var batch = StoreBatch()
@@ -154,8 +165,9 @@ import Testing
         #expect(throws: error) { try RocksDBStore.openReadOnly(path: place.path) }
     }
 
-    /// A process that died between RocksDB's first file and the format's row accepted nothing.
-    @Test func takesUpACreationThatWasInterrupted() throws {
+    /// A process that died before it wrote the format row had accepted no data.
+    @Test("a store whose creation was interrupted opens as a new one")
+    func takesUpACreationThatWasInterrupted() throws {
         let place = try StorePlace()
         let store = try place.open()
         var batch = StoreBatch()
@@ -172,7 +184,8 @@ import Testing
         #expect(try early.open().rows(.dead).count == 1)
     }
 
-    @Test func refusesAStoreWithoutItsBeginning() throws {
+    @Test("a store without its CURRENT file is corrupt")
+    func refusesAStoreWithoutItsBeginning() throws {
         let place = try StorePlace()
         try place.open().put(.dead, [1], [1])
         try FileManager.default.removeItem(atPath: place.path + "/CURRENT")
@@ -184,7 +197,7 @@ import Testing
         let store = try place.open()
         try store.checkpoint(to: place.path + "-copy")
         #expect(throws: StoreError.self) { try store.checkpoint(to: place.path + "-copy") }
-        // A refusal elsewhere is no failure of the store.
+        // The failed checkpoint leaves the store usable.
         try store.put(.dead, [1], [1])
     }
 }

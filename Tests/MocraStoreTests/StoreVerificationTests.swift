@@ -1,5 +1,5 @@
 import Foundation
-// What a verification says of whole and of damaged stores.
+// Tests the verification reports for intact and damaged stores.
 import LayerTestSupport
 import MocraStore
 import TestSupport
@@ -15,7 +15,8 @@ import Testing
         .queue: 0, .cookies: 0, .responses: 0,
     ]
 
-    @Test func countsAWholeStoreAndChangesNothing() throws {
+    @Test("verifying an intact store counts its rows and changes no file")
+    func countsAWholeStoreAndChangesNothing() throws {
         let (place, _) = try StorePlace.filled()
         let before = try place.files().map { try place.bytes($0) }
         let report = try StoreVerification().verify(place.path)
@@ -25,7 +26,8 @@ import Testing
         #expect(try place.files().map { try place.bytes($0) } == before)
     }
 
-    @Test func worksBesideALiveNode() throws {
+    @Test("a store can be verified while it is open for writing")
+    func worksBesideALiveNode() throws {
         let place = try StorePlace()
         let store = try place.open()
         try store.put(.dead, [1], [2])
@@ -34,7 +36,8 @@ import Testing
         try store.put(.dead, [2], [2])
     }
 
-    @Test func namesRowsThatDoNotDecode() throws {
+    @Test("verification reports the table and key of an invalid row")
+    func namesRowsThatDoNotDecode() throws {
         let place = try StorePlace()
         let store = try place.open()
         for number in 0..<5 { try store.put(.dead, [UInt8(number)], [UInt8](repeating: 0, count: number)) }
@@ -50,7 +53,8 @@ import Testing
         #expect(report.tables[.dead]?.rows == 5)
     }
 
-    @Test func listsABoundedNumberOfFaults() throws {
+    @Test("verification counts all errors but lists only a limited number")
+    func listsABoundedNumberOfFaults() throws {
         let place = try StorePlace()
         let store = try place.open()
         var batch = StoreBatch()
@@ -61,8 +65,7 @@ import Testing
         #expect(report.faultCount == 3_000 && report.faults.count == StoreVerification.faultsMax)
     }
 
-    /// A flip anywhere in a table file either is found or touched nothing that holds rows.
-    /// As the outbox leaves its files: rows, and ranges that were deleted.
+    /// The table files hold both rows and range deletions, as the outbox's do.
     @Test func findsADamagedFileAmongDeletedRanges() async throws {
         try await onThread {
             let place = try StorePlace()
@@ -102,14 +105,14 @@ import Testing
                     let report = try StoreVerification().verify(copy.path)
                     if !report.isWhole {
                         found += 1
-                        // What can be read beside the damage is read.
+                        // Every error has a reason.
                         #expect(report.faults.allSatisfy { !$0.reason.isEmpty })
                     } else {
                         #expect(counts(report) == Self.whole, "\(name), byte \(offset)")
                         let store = try RocksDBStore.openReadOnly(path: copy.path)
                         for table in StoreTable.allCases { #expect(try store.rows(table) == rows[table]) }
                     }
-                    // The first bytes are rows.
+                    // A table file starts with row data, so damage there must be found.
                     if offset <= 10 { #expect(!report.isWhole, "\(name), byte \(offset)") }
                 }
             }
@@ -131,7 +134,7 @@ import Testing
                 try copy.overwrite(log, bytes)
                 let report = try StoreVerification().verify(copy.path)
                 #expect(report.faults.first?.reason.hasPrefix(log) == true, "byte \(offset)")
-                // The rows in the table files are there still.
+                // The rows in the table files are still readable.
                 #expect(report.tables[.frontier]?.rows ?? 0 >= 40, "byte \(offset): \(report.faults)")
             }
         }
@@ -152,7 +155,7 @@ import Testing
         }
     }
 
-    @Test(arguments: ["CURRENT", "MANIFEST-"])
+    @Test("verification reports a missing CURRENT or MANIFEST file", arguments: ["CURRENT", "MANIFEST-"])
     func findsAMissingBeginning(kind: String) throws {
         let (place, _) = try StorePlace.filled()
         for name in try place.files() where name.hasPrefix(kind) {
@@ -162,7 +165,8 @@ import Testing
         #expect(!report.isWhole && report.tables.isEmpty)
     }
 
-    @Test func refusesWhatIsNoStore() throws {
+    @Test("verification throws for a missing store or an unknown format")
+    func refusesWhatIsNoStore() throws {
         let place = try StorePlace()
         #expect(throws: StoreError.self) { try StoreVerification().verify(place.path) }
         let store = try place.open()

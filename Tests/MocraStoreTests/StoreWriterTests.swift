@@ -1,11 +1,11 @@
-// The writer: order, group commit, errors, its end.
+// Tests the store writer's ordering, group commit, errors and shutdown.
 import LayerTestSupport
 import MocraStore
 import Synchronization
 import TestSupport
 import Testing
 
-/// A store in memory that can wait and fail, and that counts.
+/// An in-memory store that records its batches, and can block or fail a write.
 private final class GatedStore: StoreWrapper {
     struct State {
         var batches: [(changes: Int, durably: Bool)] = []
@@ -39,7 +39,8 @@ private final class GatedStore: StoreWrapper {
         { (batch: inout StoreBatch) throws(StoreError) in batch.put(.queue, [UInt8](number: number), [1]) }
     }
 
-    @Test func gathersWhileABatchIsWritten() async throws {
+    @Test("submissions that arrive during a write are committed together, in order")
+    func gathersWhileABatchIsWritten() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
         let order = Locked<[Int]>([])
@@ -62,19 +63,22 @@ private final class GatedStore: StoreWrapper {
         #expect(statistics.bytes == 201 * (12 + 8 + 1))
     }
 
-    @Test(arguments: StoreSyncMode.allCases)
+    @Test(
+        "the writer syncs each write in fsync mode, and otherwise when it stops",
+        arguments: StoreSyncMode.allCases)
     func syncsAsItIsTold(mode: StoreSyncMode) async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: mode)
         try await writer.commit(put(1))
         await writer.stop()
-        // The end makes durable what was not.
+        // Stopping syncs any unsynced writes.
         #expect(
             store.state.withLock { $0.batches.map(\.durably) } == (mode == .fsync ? [true] : [false, true]))
         #expect(writer.statistics.syncs == 1)
     }
 
-    @Test func aBatchIsBounded() async throws {
+    @Test("a group commit ends once it reaches the batch size limit")
+    func aBatchIsBounded() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .async, batchBytesMax: 100)
         store.isHeld.store(true, ordering: .releasing)
@@ -83,12 +87,13 @@ private final class GatedStore: StoreWrapper {
         for number in 1...20 { writer.submit(put(number)) { _ in } }
         store.isHeld.store(false, ordering: .releasing)
         try await writer.commit(put(21))
-        // 21 bytes a change: the fifth makes 100.
+        // Each change has 21 bytes, so the fifth reaches the limit of 100.
         #expect(store.batches == [1, 5, 5, 5, 5, 1])
         await writer.stop()
     }
 
-    @Test func aFailingPartIsTakenBackAlone() async throws {
+    @Test("a submission that throws is rolled back without affecting its batch")
+    func aFailingPartIsTakenBackAlone() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
         store.isHeld.store(true, ordering: .releasing)
@@ -137,7 +142,8 @@ private final class GatedStore: StoreWrapper {
         #expect(writer.statistics.failures == 4 && writer.statistics.writes == 1)
     }
 
-    @Test func performsAfterWhatWasSubmittedBefore() async throws {
+    @Test("a job on the writer's thread sees all earlier submissions")
+    func performsAfterWhatWasSubmittedBefore() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
         let seen = Locked<[Int]>([])
@@ -166,7 +172,7 @@ private final class GatedStore: StoreWrapper {
         let outcomes = Locked<[StoreError?]>([])
         store.isHeld.store(true, ordering: .releasing)
         writer.submit(put(0)) { _ in
-            // A chain that would go on for ever ends with the writer.
+            // A submission from a callback completes too, even while the writer stops.
             writer.submit(put(100)) { error in outcomes.update { $0.append(error) } }
         }
         #expect(try await eventually { store.batches.count == 1 })
@@ -183,8 +189,8 @@ private final class GatedStore: StoreWrapper {
         #expect(outcomes.value.count == 1)
     }
 
-    /// Many threads, random shapes, a real store: each commit that was told of is there, none is half there.
-    @Test(arguments: [1, 2] as [UInt64])
+    /// Sixteen tasks write to a real store, and a fifth of their commits throw halfway.
+    @Test("concurrent commits are atomic, and readable once acknowledged", arguments: [1, 2] as [UInt64])
     func manySubmitters(seed: UInt64) async throws {
         let place = try StorePlace()
         let store = try place.open()

@@ -4,7 +4,8 @@ import Testing
 @testable import MocraSupport
 
 struct CallbackSlotTests {
-    @Test func aCallNeedsNoMoreStackThanTheFirst() {
+    @Test("repeated calls through a callback slot do not deepen the stack")
+    func aCallNeedsNoMoreStackThanTheFirst() {
         let slot = CallbackSlot<@Sendable () -> Int>()
         #expect(slot.callback == nil)
         slot.callback = { Thread.callStackReturnAddresses.count }

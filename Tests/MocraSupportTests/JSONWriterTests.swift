@@ -15,7 +15,8 @@ import Testing
         try JSONSerialization.jsonObject(with: Data(bytes), options: .fragmentsAllowed)
     }
 
-    @Test func writesStructure() {
+    @Test("nested objects, arrays and scalars are written as compact JSON")
+    func writesStructure() {
         let object = text { writer in
             writer.beginObject()
             writer.field("url", "https://a.example/")
@@ -45,7 +46,8 @@ import Testing
         #expect(object == expected)
     }
 
-    @Test func writesLines() {
+    @Test("consecutive JSON values are written one per line")
+    func writesLines() {
         let lines = text { writer in
             for number in 1...3 {
                 writer.beginArray()
@@ -57,7 +59,8 @@ import Testing
         #expect(lines == "[1]\n[2]\n[3]\n")
     }
 
-    @Test func startsAgain() {
+    @Test("clearing a JSON writer discards an unfinished object")
+    func startsAgain() {
         var writer = JSONWriter(capacity: 64)
         writer.beginObject()
         writer.field("a", 1)
@@ -67,20 +70,23 @@ import Testing
         #expect(writer.bytes == Array("5\n".utf8))
     }
 
-    @Test(arguments: [
-        ("", #""""#), ("plain", #""plain""#), ("a\"b\\c/d", #""a\"b\\c/d""#),
-        ("\u{8}\u{9}\u{A}\u{C}\u{D}", #""\b\t\n\f\r""#), ("\0\u{1}\u{1F}", #""\u0000\u0001\u001f""#),
-        ("\u{7F}", "\"\u{7F}\""), ("é日𝄞", "\"é日𝄞\""), ("a\u{2028}b\u{2029}c", #""a\u2028b\u2029c""#),
-        ("\u{2027}\u{202A}\u{20A8}", "\"\u{2027}\u{202A}\u{20A8}\""), ("</script>", #""</script>""#),
-    ])
+    @Test(
+        "JSON strings escape quotes, backslashes, controls and line separators",
+        arguments: [
+            ("", #""""#), ("plain", #""plain""#), ("a\"b\\c/d", #""a\"b\\c/d""#),
+            ("\u{8}\u{9}\u{A}\u{C}\u{D}", #""\b\t\n\f\r""#), ("\0\u{1}\u{1F}", #""\u0000\u0001\u001f""#),
+            ("\u{7F}", "\"\u{7F}\""), ("é日𝄞", "\"é日𝄞\""), ("a\u{2028}b\u{2029}c", #""a\u2028b\u2029c""#),
+            ("\u{2027}\u{202A}\u{20A8}", "\"\u{2027}\u{202A}\u{20A8}\""), ("</script>", #""</script>""#),
+        ])
     func escapes(_ string: String, _ json: String) {
         #expect(text { $0.string(string) } == json)
         let bytes = Array(string.utf8)
         #expect(text { $0.string(utf8: bytes.span) } == json)
     }
 
-    @Test func escapesAtEveryPlaceOfAWord() throws {
-        // The scan takes eight bytes at a time; every byte value at every place among them.
+    @Test("every byte value is escaped correctly at every offset of a string")
+    func escapesAtEveryPlaceOfAWord() throws {
+        // The scanner reads eight bytes at a time, so 17 offsets cover two words and the tail.
         for byte in UInt8.min...UInt8.max {
             for place in 0..<17 {
                 var bytes = [UInt8](repeating: UInt8(ascii: "x"), count: 17)
@@ -94,6 +100,7 @@ import Testing
     }
 
     @Test(
+        "the JSON writer replaces invalid UTF-8 as the standard library does",
         arguments: [
             [0x80], [0xC0, 0x80], [0xC1], [0xC3], [0xE0, 0x80, 0x80], [0xE0, 0xA0], [0xE0, 0xA0, 0x41],
             [0xED, 0xA0, 0x80],
@@ -112,15 +119,18 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        (0, "0"), (-1, "-1"), (9, "9"), (10, "10"), (-1_000_000, "-1000000"),
-        (Int.max, "9223372036854775807"), (Int.min, "-9223372036854775808"),
-    ])
+    @Test(
+        "integers from Int.min to Int.max are written exactly",
+        arguments: [
+            (0, "0"), (-1, "-1"), (9, "9"), (10, "10"), (-1_000_000, "-1000000"),
+            (Int.max, "9223372036854775807"), (Int.min, "-9223372036854775808"),
+        ])
     func writesIntegers(_ value: Int, _ json: String) {
         #expect(text { $0.int(value) } == json)
     }
 
     @Test(
+        "finite doubles survive a round trip through JSON",
         arguments: [
             0.0, -0.0, 1, -1.5, 0.1, 1e21, 1e-7, 123_456_789.125, .pi, .greatestFiniteMagnitude,
             .leastNonzeroMagnitude,
@@ -134,12 +144,12 @@ import Testing
         #expect(back == value && back?.sign == value.sign)
     }
 
-    @Test(arguments: [Double.nan, .infinity, -.infinity])
+    @Test("NaN and infinities are written as null", arguments: [Double.nan, .infinity, -.infinity])
     func writesNullForWhatJSONLacks(_ value: Double) {
         #expect(text { $0.double(value) } == "null")
     }
 
-    @Test(arguments: 0..<4)
+    @Test("Foundation reads random JSON values back unchanged", arguments: 0..<4)
     func randomTreesComeBack(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         for _ in 0..<200 {
@@ -152,12 +162,14 @@ import Testing
         }
     }
 
-    @Test(arguments: TestSize.first(1, of: 0..<4 as Range<UInt64>))
+    @Test(
+        "a string of random bytes is always written as valid JSON",
+        arguments: TestSize.first(1, of: 0..<4 as Range<UInt64>))
     func randomBytesAreAlwaysJSON(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         for _ in 0..<2_000 {
             let bytes = (0..<Int.random(in: 0..<40, using: &random)).map { _ in
-                // Bytes that begin or continue sequences come more often than chance would have it.
+                // Favours the lead and continuation bytes of UTF-8, and bytes that need escapes.
                 Bool.random(using: &random)
                     ? [0xE2, 0x80, 0xA8, 0xF0, 0x9F, 0xED, 0xA0, 0xC3, 0x22, 0x5C].randomElement(
                         using: &random) ?? 0
@@ -190,7 +202,8 @@ import Testing
         #expect(try EncodedJSON("fragment").bytes == Array("\"fragment\"".utf8))
     }
 
-    @Test func saysWhatCannotBeEncoded() throws {
+    @Test("a JSON encoding error names the type and the field's path")
+    func saysWhatCannotBeEncoded() throws {
         struct Item: Encodable { var price = ["net": Double.nan] }
         let error = try #require(throws: JSONEncodingError.self) { try EncodedJSON(Item()) }
         #expect(error.path == ["price", "net"])
@@ -199,7 +212,7 @@ import Testing
     }
 }
 
-/// Any JSON value, for round trips. Without truth values, which Foundation reads as numbers.
+/// A JSON value for round trips. It has no Booleans, because Foundation reads them as numbers.
 private indirect enum Tree: JSONRepresentable, Equatable {
     case null, number(Double), string(String), array([Tree]), object([String: Tree])
 

@@ -19,7 +19,7 @@ import Testing
         ("3:cpu:/", ["cpu/cpu.cfs_quota_us": "-1\n", "cpu/cpu.cfs_period_us": "1000\n"], 64),
     ]
 
-    @Test(arguments: quotas)
+    @Test("the processor count follows the tightest cgroup CPU quota", arguments: quotas)
     func followsTheQuota(membership: String, files: [String: String], expected: Int) {
         let count = ProcessorCount.available(online: 64) { path in
             path == "/proc/self/cgroup" ? membership : files[String(path.trimmingPrefix("/sys/fs/cgroup/"))]
@@ -27,7 +27,9 @@ import Testing
         #expect(count == expected)
     }
 
-    @Test(arguments: [("1", 1), ("00000003,000000f0", 6), ("ffffffff,ffffffff,ffffffff", 64)])
+    @Test(
+        "the processor count follows the CPU affinity mask",
+        arguments: [("1", 1), ("00000003,000000f0", 6), ("ffffffff,ffffffff,ffffffff", 64)])
     func followsTheAffinityMask(mask: String, expected: Int) {
         let files = ["/proc/self/status": "Name:\tmocra\nCpus_allowed:\t\(mask)\nCpus_allowed_list:\t0\n"]
         #expect(ProcessorCount.available(online: 64) { files[$0] } == expected)
