@@ -17,6 +17,11 @@ private struct RandomManual {
         meta author tags card modal hidden pagination breadcrumb button header slider section box t4
         """.split(separator: " ")
 
+    private static let controls = [
+        "", "<button>Save</button>", "<input type=checkbox>", "<form><input><button>Go</button></form>",
+    ]
+
+    private let hasControls: Bool
     private var state: UInt64
     private var paragraphTag = "p"
     private var wordsMax = Int.max
@@ -25,7 +30,8 @@ private struct RandomManual {
     private(set) var numbers: [Int] = []
     private(set) var html = ""
 
-    init(seed: UInt64) {
+    init(seed: UInt64, hasControls: Bool) {
+        self.hasControls = hasControls
         state = seed
         paragraphTag = pick(["p", "div"])
         wordsMax = pick([2, 4, 8, .max])
@@ -58,8 +64,22 @@ private struct RandomManual {
 
     private mutating func wrapped(_ content: String) -> String {
         var html = content
-        for _ in 0..<pick([0, 1, 2]) { html = element(pick(["div", "section"]), html) }
+        for _ in 0..<pick([0, 1, 2]) {
+            let control = hasControls ? pick(Self.controls) : ""
+            html = pick([control + html, html + control])
+            // Forms do not nest.
+            let mayBeForm = hasControls && html.firstRange(of: "<form") == nil
+            html = element(pick(["div", "section", mayBeForm ? "form" : "div"]), html)
+        }
         return html
+    }
+
+    private mutating func list() -> String {
+        let (start, end) = pick([
+            ("", ""), ("<input type=checkbox> ", ""), ("<label><input type=checkbox> ", "</label>"),
+            ("", " <button>Add</button>"),
+        ])
+        return element("ul", (0..<3).map { _ in "<li>\(start)\(number()) g salt\(end)" }.joined())
     }
 
     private mutating func paragraph() -> String {
@@ -73,7 +93,9 @@ private struct RandomManual {
         var html = element("h\(level)", "\(title) \(number())")
         html += paragraph()
         for _ in 0..<pick([0, 1, 2, 3]) {
-            switch pick(["pre", "table", "text", "text"]) {
+            switch pick(["pre", "table", "list", "box", "text", "text"]) {
+            case "list": html += wrapped(list())
+            case "box": html += wrapped(paragraph())
             case "pre": html += wrapped(element("pre", "fare(\(number()))\nsail()"))
             case "table":
                 let rows = "<tr><th>Deck<th>Seats<tr><td>Fore<td>\(number())<tr><td>Aft<td>\(number())"
@@ -87,9 +109,10 @@ private struct RandomManual {
 }
 
 struct RegionTests {
-    @Test func noSpellingOfABodyLosesCodeTablesOrSections() {
+    @Test(arguments: [false, true])
+    func noSpellingOfABodyLosesText(hasControls: Bool) {
         for seed in UInt64(0)..<TestSize.pick(200, full: 1_000) {
-            let manual = RandomManual(seed: seed)
+            let manual = RandomManual(seed: seed, hasControls: hasControls)
             let page = SelectedPage(manual.html)
             let found = page.markdown.split { !$0.isNumber }.compactMap { Int($0) }
             #expect(found == manual.numbers, "seed \(seed): \(manual.html)")
@@ -232,9 +255,11 @@ struct RegionTests {
             SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
         }
         #expect(page("<footer><pre>sail()</pre></footer>").isDoubtful)
-        #expect(
-            page("<aside><a href=/>More</a>\(prose.uppercased())\(prose.lowercased())</aside>").isDoubtful)
-        #expect(!page("<footer>\(prose.uppercased())\(prose.lowercased())</footer>").isDoubtful)
+        let other = prose.replacing("the", with: "our") + prose.replacing("the", with: "one")
+        let sidebar = page("<aside><a href=/>More</a>\(other)</aside>")
+        #expect(sidebar.has("our north quay") != sidebar.isDoubtful)
+        #expect(!page("<aside><a href=/>More</a>\(prose)\(prose)</aside>").isDoubtful)
+        #expect(!page("<footer>\(other)</footer>").isDoubtful)
         #expect(!page("<aside><p>Tickets are sold on board.</aside>").isDoubtful)
         #expect(page("<footer><textarea>sail()</textarea></footer>").isDoubtful)
     }

@@ -1,9 +1,8 @@
 // Reads schema.org metadata from JSON-LD.
 #include <errno.h>
-#include <stdlib.h>
 
+#include "../support/linked_data.h"
 #include "metadata_facts.h"
-#include "mocra_json.h"
 
 // Following a reference searches the whole script, so the limits keep the cost linear.
 enum { ENTITIES_MAX = 64, REFERENCES_MAX = 32, AUTHORS_MAX = 16, STRING_BYTES_MAX = 4096, NESTING_MAX = 4 };
@@ -151,23 +150,10 @@ static void read_entities(reader *reader, uint32_t node, unsigned depth) {
 }
 
 int mocra_metadata_read_linked(byte_span script, metadata_facts *facts) {
-    // Scripts come wrapped in comments or CDATA sections, or end in a semicolon.
-    while (script.length > 0 && script.data[0] != '{' && script.data[0] != '[')
-        script = span_from(script, span_starts(script, "<![cdata[") ? 9 : 1);
-    uint8_t closer = span_starts(script, "{") ? '}' : ']';
-    while (script.length > 0 && script.data[script.length - 1] != closer) script.length--;
-    if (script.length == 0) return 0;
-    uint8_t *text = malloc(script.length);
-    if (text == NULL) return -ENOMEM;
-    // Line breaks inside strings are a common error.
-    for (size_t at = 0; at < script.length; at++) text[at] = script.data[at] < ' ' ? ' ' : script.data[at];
-    reader reader = {.facts = facts};
-    mocra_json_fault fault;
-    int result = mocra_json_tree_init(&reader.json, text, script.length, &fault);
-    if (result == 0) {
-        read_entities(&reader, 0, 0);
-        mocra_json_tree_free(&reader.json);
-    }
-    free(text);
-    return result == -ENOMEM ? result : 0;
+    linked_data data;
+    int result = mocra_linked_data_init(&data, script);
+    if (result != 0) return result == -ENOMEM ? result : 0;
+    read_entities(&(reader){.json = data.json, .facts = facts}, 0, 0);
+    mocra_linked_data_free(&data);
+    return 0;
 }

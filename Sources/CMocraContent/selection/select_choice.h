@@ -13,6 +13,8 @@
      MOCRA_HINT(CONSENT) | MOCRA_HINT(POPUP) | MOCRA_HINT(PAGER) | MOCRA_HINT(ADVERT) | MOCRA_HINT(SHARE))
 
 typedef struct select_box_state {
+    // The hints of the box and of its ancestors, up to those that enclose the content.
+    uint64_t names;
     // In the site's frame: navigation, banner, sidebar or footer.
     bool is_frame;
     // In such a part that stands directly in the page, and not in any part of its content.
@@ -25,8 +27,14 @@ typedef struct select_box_state {
     // An aside or footer with an article's or section's own notes; and whether the box is inside one.
     bool is_remark;
     bool is_in_remark;
-    // In a part that interrupts the content, such as a row of links, a form or a landmark.
+    // In a part that interrupts the content, such as a row of links, a button or a landmark.
     bool is_insert;
+    // In a part that has both boilerplate and unlinked text. That text stays if the region reaches it.
+    bool is_mixed;
+    // In an insert that is only a piece of an element that microdata names as content.
+    bool interrupts_declared;
+    // In the readers' comments or reviews.
+    bool is_in_comments;
     // The post of a forum or the comment that it is in, or 0.
     uint32_t post;
     // A code block or a table of data, or a part of one.
@@ -34,18 +42,26 @@ typedef struct select_box_state {
     // A question or tab name, or the collapsed part that it opens.
     bool is_disclosure;
     bool is_in_disclosure_control;
+    // The text of a checklist's line, which is marked up as the label of its checkbox.
+    bool is_checklist_label;
+    // In a list of several unlinked lines, such as ingredients or features.
+    bool is_in_plain_list;
     // A row of tab names.
     bool has_tabs;
     // In a hidden box that no such control opens.
     bool is_concealed;
-    // These describe the descendants. The sizes are of unlinked running text, and of code and tables of data.
+    // These describe the descendants. The sizes are of unlinked running text, code and tables, and plain
+    // lists.
     uint32_t text_size;
     uint32_t data_size;
+    uint32_t plain_list_size;
     uint32_t sentences;
-    // The size of the statements outside forms, buttons and labels.
+    // The size of the statements outside buttons and labels.
     uint32_t statement_size;
-    // Blocks with unlinked words that are no heading and stand outside forms, buttons and labels.
+    // Blocks with unlinked words that are no heading and stand outside buttons and labels.
     uint32_t free_blocks;
+    // Those of them that are paragraphs, list items or statements, and not mostly links.
+    uint32_t paragraphs;
     // Blocks whose text is all in links.
     uint32_t link_blocks;
     bool has_code;
@@ -54,6 +70,9 @@ typedef struct select_box_state {
     uint32_t rows;
     uint32_t cells;
     uint32_t items;
+    // Fields for an email address, a password or a message.
+    uint32_t fields;
+    uint32_t checkboxes;
 } select_box_state;
 
 typedef struct select_choice {
@@ -64,6 +83,9 @@ typedef struct select_choice {
     select_box_state *states;
     // By block: the size of the chosen blocks before it, as of the last `select_sum_chosen`.
     uint32_t *chosen_before;
+    // The blocks of the region, which is empty until it has been found.
+    uint32_t region_start;
+    uint32_t region_end;
 } select_choice;
 
 static inline void select_sum_chosen(select_choice *choice) {
@@ -84,8 +106,18 @@ static inline bool select_is_chosen(const select_choice *choice, uint32_t block)
     return block < choice->outline->block_count && choice->chosen[block];
 }
 
-static inline bool select_is_insert(const select_choice *choice, uint32_t block) {
-    return choice->states[choice->outline->blocks[block].box].is_insert;
+static inline bool select_is_in_region(const select_choice *choice, uint32_t block) {
+    return block >= choice->region_start && block < choice->region_end;
+}
+
+// Links and next to nothing else.
+static inline bool select_is_linked(const select_block *block) {
+    return block->link_size >= block->text.size - block->text.size / 4;
+}
+
+static inline bool select_is_insert(const select_choice *choice, uint32_t index) {
+    const select_box_state *state = &choice->states[choice->outline->blocks[index].box];
+    return state->is_insert || (state->is_mixed && !select_is_in_region(choice, index));
 }
 
 // Whether a block is a heading.
@@ -129,7 +161,7 @@ bool mocra_select_is_authored(const select_choice *choice, uint32_t box);
 // Adds the price and the specifications to a product's description.
 void mocra_select_complete_product(select_choice *choice);
 
-// Sets `is_insert` in the states. `bulk` is the box that has the bulk of the chosen text.
+// Sets `is_insert` and `is_mixed` in the states. `bulk` is the box that has the bulk of the chosen text.
 void mocra_select_find_inserts(select_choice *choice, uint32_t bulk);
 
 // Finds the region that spans the chosen blocks, and chooses all of it but its inserts.
@@ -141,11 +173,15 @@ void mocra_select_keep_sections(select_choice *choice);
 // Adds the notes that the chosen text refers to, and reveals them in `keep`. Returns 0 or -ENOMEM.
 int mocra_select_add_footnotes(select_choice *choice, uint8_t *keep);
 
-// Whether so much unlinked text is left out that it deserves a warning.
-bool mocra_select_is_much(uint64_t left_out, uint64_t kept);
+// Adds the visible text that the page's JSON-LD or microdata names as content. Returns 0 or -ENOMEM.
+int mocra_select_keep_declared(select_choice *choice);
 
-// Whether code, a table of data or much unlinked text was left out.
-bool mocra_select_is_doubtful(const select_choice *choice);
+// Returns `size` if leaving out that much deserves a warning, and otherwise 0. `has_data` says whether code
+// or a table is among it.
+int mocra_select_reported_size(uint64_t size, uint64_t kept, bool has_data);
+
+// The reported size of the text that was left out although it may be content, or -ENOMEM.
+int mocra_select_count_left_out(const select_choice *choice);
 
 // Chooses blocks by their probabilities, which it smooths in place, and marks their nodes in a zeroed `keep`.
 // Returns as `mocra_content_select` does.

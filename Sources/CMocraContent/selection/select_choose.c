@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mocra_content_select.h"
 #include "select_choice.h"
 
 // Sizes, in letters.
@@ -62,7 +61,8 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     // Documentation marks notes and footnotes as asides.
     if (is_in_main && (box->hints & MOCRA_HINT(TECHNICAL)) != 0) tags &= ~MOCRA_HINT(ASIDE);
     const uint8_t *strengths = select_strengths(choice->layout, index);
-    if (choice->states[index].is_disclosure) tags &= ~MOCRA_HINT(CONTROL);
+    if (choice->states[index].is_disclosure || choice->states[index].is_checklist_label)
+        tags &= ~MOCRA_HINT(CONTROL);
     if (strengths[HINT_QUOTE] != 0) tags &= ~MOCRA_HINT(FOOTER);
     // Inside the main landmark or an article, a class name alone does not make authored text boilerplate.
     bool is_inside = is_in_main || strengths[HINT_ARTICLE] != 0;
@@ -99,7 +99,7 @@ static bool is_remark(const select_choice *choice, uint32_t index) {
                box->totals.links < SITE_FOOTER_LINKS_MIN || box->totals.link_size < state->statement_size;
     return box->hints & MOCRA_HINT(ASIDE) && !(box->hints & MOCRA_HINT(SIGNATURE)) &&
            state->statement_size > box->totals.size / 2 &&
-           box->totals.images + box->totals.controls + box->totals.teasers == 0;
+           box->totals.images + state->fields + box->totals.teasers == 0;
 }
 
 static void find_frame(select_choice *choice) {
@@ -205,11 +205,14 @@ int mocra_select_choose(const select_layout *layout, float *probabilities, uint8
         choose_on_plain_page(&choice);
         mocra_select_keep_region(&choice);
         mocra_select_complete_product(&choice);
+        result = mocra_select_keep_declared(&choice);
+    }
+    if (result == 0) {
         mocra_select_complete(&choice);
         result = mocra_select_add_footnotes(&choice, keep);
     }
     if (result == 0) result = mocra_select_mark(&choice, keep);
-    if (result == 0 && mocra_select_is_doubtful(&choice)) result = MOCRA_CONTENT_DOUBTFUL;
+    if (result == 0) result = mocra_select_count_left_out(&choice);
     free(choice.chosen);
     free(choice.states);
     free(choice.chosen_before);

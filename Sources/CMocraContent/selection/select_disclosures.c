@@ -29,8 +29,11 @@ static bool is_disclosure(const select_choice *choice, uint32_t index) {
         bool expands = span_of_attribute(tree, box->node, "aria-expanded").length > 0 &&
                        span_of_attribute(tree, box->node, "aria-haspopup").length == 0 &&
                        box->totals.words > 2;
-        return expands || is_tab(choice, index) || strengths[HINT_HEADING] != 0 ||
-               choice->states[index].text_size > 0 || box->totals.size > CONTROL_SIZE_MAX;
+        if (expands || is_tab(choice, index) || strengths[HINT_HEADING] != 0) return true;
+        // An icon's label for screen readers can be as long as a question.
+        const select_box *label = &outline->boxes[outline->blocks[box->first_block].box];
+        if (box->totals.blocks == 1 && label != box && label->hints & MOCRA_HINT(INVISIBLE)) return false;
+        return choice->states[index].text_size > 0 || box->totals.size > CONTROL_SIZE_MAX;
     }
     if (span_is(role, "region") || span_is(span_of_attribute(tree, box->node, "hidden"), "until-found"))
         return true;

@@ -1,11 +1,21 @@
-// Decides whether a selection deserves a warning.
+// Measures the text that a selection left out although it may be content.
+#include <errno.h>
+#include <stdlib.h>
+
 #include "select_choice.h"
 
-// Less text than this, in letters, is about two sentences.
-enum { DOUBT_SIZE_MIN = 300 };
+// A loss is reported if it has about two sentences, or at least a few lines and a tenth of the kept size.
+enum { LARGE_LOSS_MIN = 300, SMALL_LOSS_MIN = 60, CONTENT_RATIO_MAX = 10 };
 
-// Omitted text is significant if the kept content is at most this many times as long.
-enum { CONTENT_RATIO_MAX = 4 };
+// The more that speaks against a block, the higher the model must rate it for it to count.
+static const float MARGIN_PROBABILITY_MIN = 0.1f, BOILERPLATE_PROBABILITY_MIN = 0.3f;
+
+typedef struct tally {
+    // In the first block with some markup: the size of the chosen blocks that have it.
+    uint32_t kept_size;
+    // In the first block with some text: whether any copy is chosen, or has been counted.
+    bool is_known;
+} tally;
 
 // Whether the markup declares the block to be outside the page's own content.
 static bool is_declared_apart(const select_choice *choice, const select_block *block) {
@@ -20,28 +30,74 @@ static bool is_declared_apart(const select_choice *choice, const select_block *b
            strengths[HINT_DIALOG] + strengths[HINT_CONSENT] + strengths[HINT_CONTROL] != 0;
 }
 
-bool mocra_select_is_much(uint64_t left_out, uint64_t kept) {
-    return left_out >= DOUBT_SIZE_MIN && kept <= CONTENT_RATIO_MAX * left_out;
+static bool is_comment(const select_choice *choice, uint32_t box) {
+    const select_box_state *state = &choice->states[box];
+    return state->is_in_comments ||
+           (state->names & MOCRA_HINT(COMMENT) && choice->layout->boxes[box].item != 0);
 }
 
-bool mocra_select_is_doubtful(const select_choice *choice) {
+// A teaser, the surroundings of a post, a legal notice, or a part that is named as a biography or the like.
+static bool resembles_boilerplate(const select_choice *choice, const select_block *block) {
+    static const uint64_t names = MOCRA_HINT(RELATED) | MOCRA_HINT(AUTHOR) | MOCRA_HINT(SUBSCRIBE) |
+                                  MOCRA_HINT(REVIEW) | MOCRA_HINT(COMMENT) | MOCRA_HINT(POPUP);
+    const select_box_state *state = &choice->states[block->box];
+    const select_box_layout *places = choice->layout->boxes;
+    bool is_in_series = state->post != 0 || places[places[block->box].item].twins > 2;
+    return (state->is_insert && is_in_series) || state->names & names || block->text.topics[TOPIC_LEGAL] > 0;
+}
+
+static bool is_lost_data(const select_choice *choice, const select_block *block) {
+    const select_box_state *state = &choice->states[block->box];
+    if (is_comment(choice, block->box) || state->is_concealed) return false;
+    if (choice->outline->boxes[block->container].element == MOCRA_HTML_PRE) return true;
+    return state->is_data && !state->is_frame && !select_is_linked(block) &&
+           !is_declared_apart(choice, block);
+}
+
+static bool may_be_content(const select_choice *choice, const tally *tallies, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box_state *state = &choice->states[block->box];
+    if (is_comment(choice, block->box) || is_declared_apart(choice, block)) return false;
+    float probability = choice->probabilities[index];
+    // An entry or a post is missing if much text with the same markup is kept.
+    uint32_t kind = choice->layout->blocks[index].first_alike;
+    uint32_t kept_size = choice->chosen_before[choice->outline->block_count];
+    if (tallies[kind].kept_size > kept_size / CONTENT_RATIO_MAX && !state->is_page_frame) return true;
+    if (select_is_linked(block)) return false;
+    if (resembles_boilerplate(choice, block)) return probability >= BOILERPLATE_PROBABILITY_MIN;
+    bool is_apart = state->is_frame || select_is_insert(choice, index);
+    bool is_margin = index < choice->region_start || (index >= choice->region_end && is_apart);
+    // The model may have mistaken the body if other prose of one kind is longer than all that it kept.
+    bool is_rival = choice->layout->blocks[kind].alike_prose_size > kept_size;
+    return !is_margin || is_rival || probability >= MARGIN_PROBABILITY_MIN;
+}
+
+int mocra_select_reported_size(uint64_t size, uint64_t kept, bool has_data) {
+    bool is_much = size >= LARGE_LOSS_MIN || (size >= SMALL_LOSS_MIN && kept <= CONTENT_RATIO_MAX * size);
+    if (!is_much && !has_data) return 0;
+    return size < INT32_MAX ? (int)size : INT32_MAX;
+}
+
+int mocra_select_count_left_out(const select_choice *choice) {
     const select_outline *outline = choice->outline;
-    // `trimmed` is the part of `left_out` that is in no insert, so that only the model speaks against it.
-    uint64_t kept = 0, left_out = 0, trimmed = 0;
+    const select_block_layout *places = choice->layout->blocks;
+    tally *tallies = calloc(outline->block_count, sizeof *tallies);
+    if (tallies == NULL) return -ENOMEM;
     for (uint32_t index = 0; index < outline->block_count; index++) {
-        const select_block *block = &outline->blocks[index];
-        const select_box_state *state = &choice->states[block->box];
-        uint32_t size = block->text.size - block->link_size;
-        if (choice->chosen[index]) {
-            kept += block->text.size;
-            continue;
-        }
-        if (outline->boxes[block->container].element == MOCRA_HTML_PRE && !state->is_concealed) return true;
-        if (is_declared_apart(choice, block) || (state->is_frame && !select_is_statement(block))) continue;
-        if (state->is_data && size > 0 && !state->is_frame) return true;
-        left_out += size;
-        if (!state->is_frame && !state->is_insert && choice->layout->blocks[index].first_copy == index)
-            trimmed += size;
+        if (!choice->chosen[index]) continue;
+        tallies[places[index].first_copy].is_known = true;
+        tallies[places[index].first_alike].kept_size += outline->blocks[index].text.size;
     }
-    return trimmed >= DOUBT_SIZE_MIN || mocra_select_is_much(left_out, kept);
+    uint64_t left_out = 0;
+    bool has_data = false;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        if (tallies[places[index].first_copy].is_known) continue;
+        bool is_data = is_lost_data(choice, &outline->blocks[index]);
+        if (!is_data && !may_be_content(choice, tallies, index)) continue;
+        tallies[places[index].first_copy].is_known = true;
+        has_data |= is_data;
+        left_out += outline->blocks[index].text.size;
+    }
+    free(tallies);
+    return mocra_select_reported_size(left_out, choice->chosen_before[outline->block_count], has_data);
 }

@@ -2,6 +2,7 @@
 #include "select_element.h"
 
 #include "../support/inline_style.h"
+#include "select_schema.h"
 
 static const uint64_t tag_hints[MOCRA_HTML_ELEMENTS_END] = {
     [MOCRA_HTML_NAV] = MOCRA_HINT(NAV),           [MOCRA_HTML_ASIDE] = MOCRA_HINT(ASIDE),
@@ -180,6 +181,7 @@ static void classify(select_classifier *classifier, const mocra_html_tree *tree,
         byte_span name = span_of(tree, attribute.name), value = span_of(tree, attribute.value);
         if (classes.data == NULL && span_is(name, "class")) classes = value;
         if (role.data == NULL && span_is(name, "role")) role = value;
+        if (name.length == strlen("itemprop")) box->microdata |= mocra_select_read_microdata(name, value);
         if (!is_page) read_attribute(classifier, name, value, box);
     }
     box->names_notice = !box->is_inline && names_notice(classes, role);
@@ -195,9 +197,9 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     struct select_cached_tag *tag = &classifier->tag_results[slot];
     if (!is_known) {
         classify(classifier, tree, box);
-        *tag = (struct select_cached_tag){box->hints,        box->signature,    box->is_inline,
-                                          box->is_opaque,    box->names_notice, box->links_to_fragment,
-                                          box->links_to_host};
+        *tag = (struct select_cached_tag){box->hints,         box->signature,    box->is_inline,
+                                          box->is_opaque,     box->names_notice, box->links_to_fragment,
+                                          box->links_to_host, box->microdata};
         return;
     }
     box->element = tree->nodes[box->node].element;
@@ -208,4 +210,5 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     box->names_notice = tag->names_notice;
     box->links_to_fragment = tag->links_to_fragment;
     box->links_to_host = tag->links_to_host;
+    box->microdata = tag->microdata;
 }

@@ -41,6 +41,7 @@ static byte_span take_string(byte_span *json) {
 
 // These are only hints, so scanning for two keys is enough, and it works on invalid JSON too.
 static void scan_linked_data(head *head, byte_span json) {
+    head->outline->has_linked_data = true;
     bool is_product = false;
     while (json.length > 0) {
         byte_span key = take_string(&json);

@@ -1,18 +1,27 @@
 // Finds the inserts: boilerplate in the middle of the content. Each requires structural evidence. A class
-// name or the model's score can add to that evidence, but never replaces it.
+// name or the model's score can add to that evidence, but never replaces it. Evidence removes only the
+// blocks that it is about: a button removes itself, and links remove no unlinked text around them.
+#include "select_bytes.h"
 #include "select_choice.h"
 
 // The titles of other stories are longer than the names in a "See also" list.
-enum { STORY_TITLE_WORDS_MIN = 4 };
+enum { STORY_TITLE_WORDS_MIN = 4, STORY_TITLE_SIZE_MIN = 20 };
 
-enum { LABEL_SIZE_MAX = 60, TITLE_BLOCKS_MAX = 4, MENU_LINKS_MIN = 8 };
+enum {
+    LABELS_MAX = 2,
+    CARD_LINES_MAX = 3,
+    LABEL_SIZE_MAX = 60,
+    INVITATION_SENTENCES_MAX = 3,
+    TITLE_BLOCKS_MAX = 4,
+    MENU_LINKS_MIN = 8
+};
 
 // A label that occurs this often is part of a template.
 enum { LABEL_COPIES_MIN = 3 };
 
 // Elements that interrupt running text without being part of it.
-static const uint64_t INSERT_TAGS = MOCRA_FRAME_TAGS | MOCRA_HINT(FORM) | MOCRA_HINT(HIDDEN) |
-                                    MOCRA_HINT(ARIA_HIDDEN) | MOCRA_HINT(NOSCRIPT) | MOCRA_HINT(HEADER);
+static const uint64_t INSERT_TAGS = MOCRA_FRAME_TAGS | MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN) |
+                                    MOCRA_HINT(NOSCRIPT) | MOCRA_HINT(HEADER);
 
 // Class names that inserts often have.
 static const uint64_t INSERT_NAMES = MOCRA_FRAME_NAMES | MOCRA_HINT(RELATED) | MOCRA_HINT(SUBSCRIBE) |
@@ -21,16 +30,17 @@ static const uint64_t INSERT_NAMES = MOCRA_FRAME_NAMES | MOCRA_HINT(RELATED) | M
                                      MOCRA_HINT(CARD) | MOCRA_HINT(CAROUSEL) | MOCRA_HINT(PRODUCT) |
                                      MOCRA_HINT(REVIEW) | MOCRA_HINT(INVISIBLE) | MOCRA_HINT(LEGAL);
 
-// A landmark, a form, a control or a hidden element.
-static bool is_marked_up(const select_choice *choice, uint32_t index) {
+// The tags that set a box apart: as a landmark, a control or a hidden element.
+static uint64_t insert_tags(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     const select_totals *totals = &box->totals;
     const select_box_state *state = &choice->states[index];
     uint64_t tags = box->hints & INSERT_TAGS;
     if (state->is_remark) tags &= ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(FOOTER));
-    if (tags == 0 || state->is_disclosure) return false;
-    if (box->is_inline && !(tags & (MOCRA_HINT(HIDDEN) | MOCRA_HINT(CONTROL)))) return false;
-    if (state->has_tabs && totals->prose_size == 0) return (tags & MOCRA_HINT(HIDDEN)) != 0;
+    if (state->is_checklist_label) tags &= ~MOCRA_HINT(CONTROL);
+    if (tags == 0 || state->is_disclosure) return 0;
+    if (box->is_inline && !(tags & (MOCRA_HINT(HIDDEN) | MOCRA_HINT(CONTROL)))) return 0;
+    if (state->has_tabs && totals->prose_size == 0) return tags & MOCRA_HINT(HIDDEN);
     // A footer names the source of a quotation.
     uint8_t parent = choice->outline->boxes[box->parent].element;
     if (parent == MOCRA_HTML_BLOCKQUOTE || parent == MOCRA_HTML_FIGURE) tags &= ~MOCRA_HINT(FOOTER);
@@ -42,8 +52,8 @@ static bool is_marked_up(const select_choice *choice, uint32_t index) {
     bool is_text = mocra_select_is_authored(choice, index) && totals->images == 0 && !state->is_page_frame;
     if (is_text || state->is_in_notice) tags &= ~MOCRA_HINT(ASIDE);
     if (state->has_code || (state->data_size > totals->size / 2 && totals->link_size <= totals->size / 2))
-        tags &= ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(FORM) | MOCRA_HINT(HEADER));
-    return tags != 0;
+        tags &= ~(MOCRA_HINT(ASIDE) | MOCRA_HINT(HEADER));
+    return tags;
 }
 
 // The parts of a list, a glossary or a plain table mean something only together.
@@ -61,19 +71,20 @@ static uint32_t title_of(const select_choice *choice, const select_box *box) {
                                                                                   : MOCRA_SELECT_NONE;
 }
 
-// A form with one phrase beside it, such as "Sign up", under no heading of its own.
-static bool is_invitation(const select_choice *choice, const select_box *box, const select_box_state *state) {
-    return box->inner_hints & MOCRA_HINT(FORM) && state->free_blocks == 1 && state->sentences == 0 &&
-           box->totals.headings == 0 && title_of(choice, box) == MOCRA_SELECT_NONE;
+// Buttons or fields with their labels, and at most the title of a form to fill in.
+static bool is_control_group(const select_box *box, const select_box_state *state) {
+    const select_totals *totals = &box->totals;
+    if (totals->controls == 0 || state->free_blocks + state->paragraphs > 0) return false;
+    if (totals->headings > 0) return totals->headings == 1 && state->fields > 0 && totals->link_size == 0;
+    if (box->hints & MOCRA_HINT(FORM)) return true;
+    return state->text_size + totals->link_size == 0 &&
+           totals->size <= (uint64_t)LABEL_SIZE_MAX * totals->controls;
 }
 
-// Buttons or fields, with at most a title. Text beside them may be a command or a whole section.
-static bool is_widget(const select_box *box, const select_box_state *state) {
-    if (box->totals.controls == 0 || state->items > 0 || state->free_blocks > 0) return false;
-    if (box->inner_hints & MOCRA_HINT(FORM)) return box->totals.headings <= 1 && state->sentences <= 2;
-    // A listing that is no `pre` element may have a button to copy it.
-    return state->text_size == 0 && !((box->hints | box->inner_hints) & MOCRA_HINT(TECHNICAL)) &&
-           box->totals.size - box->totals.link_size <= (uint64_t)LABEL_SIZE_MAX * box->totals.controls;
+// The tooltip beside a control is a part of that control.
+static bool is_tooltip(const select_outline *outline, const select_box *box) {
+    return box->totals.blocks == 1 && outline->boxes[box->parent].totals.controls > 0 &&
+           span_is(span_of_attribute(outline->tree, box->node, "role"), "tooltip");
 }
 
 // A table, one of its rows, or a line in one of its cells.
@@ -83,15 +94,38 @@ static bool is_tabular(const select_choice *choice, uint32_t index) {
            (box->totals.blocks <= 2 && select_strengths(choice->layout, index)[HINT_TABLE] != 0);
 }
 
+// Pictured things with short names under a heading of their own, such as ingredients.
+static bool lists_names(const select_choice *choice, const select_box *box) {
+    const select_totals *totals = &box->totals;
+    const select_block_layout *place = &choice->layout->blocks[box->first_block];
+    if (totals->images < 3 || totals->prices + totals->teasers + totals->dates > 0) return false;
+    return totals->words < STORY_TITLE_WORDS_MIN * totals->blocks &&
+           place->heading != choice->layout->headline &&
+           box->first_block - place->heading <= TITLE_BLOCKS_MAX && place->appendix == MOCRA_SELECT_NONE;
+}
+
 // Links to other pages, each with a picture.
 static bool is_teaser(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &choice->outline->boxes[index].totals;
     if (totals->teasers > 1 && totals->images > 1 && totals->link_size > totals->size / 5) return true;
     // A teaser's link stands alone. A link among other words is part of an instruction.
     if (choice->states[index].link_blocks == 0) return false;
+    const select_box *list = &choice->outline->boxes[choice->outline->boxes[index].outer];
+    if (lists_names(choice, list) || lists_names(choice, &choice->outline->boxes[index])) return false;
     return totals->images > 0 && totals->link_size > totals->size / 5 &&
            choice->states[index].sentences == 0 && choice->layout->boxes[index].twins > 1 &&
            !is_tabular(choice, index);
+}
+
+// One teaser of several: a link with a picture or as a heading, and a few lines about the page it leads to.
+static bool is_card(const select_choice *choice, uint32_t index) {
+    const select_totals *totals = &choice->outline->boxes[index].totals;
+    const select_box_state *state = &choice->states[index];
+    if (choice->layout->boxes[index].twins < 2 || state->link_blocks == 0 || state->sentences > 1)
+        return false;
+    if (select_chosen_size(choice, &choice->outline->boxes[index]) > 0) return false;
+    bool has_title = totals->teasers > 0 || (totals->images > 0 && totals->link_size >= STORY_TITLE_SIZE_MIN);
+    return has_title && (state->items + state->paragraphs <= CARD_LINES_MAX || totals->prices > 0);
 }
 
 static bool lists_stories(const select_totals *totals) {
@@ -181,18 +215,16 @@ static bool fits_name(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &box->totals;
     const select_box_state *state = &choice->states[index];
     bool is_text = state->text_size > totals->size / 2;
-    if (is_text && totals->controls == 0 &&
-        ((state->items > 1 && totals->link_size <= totals->size / 4) ||
-         is_amid_text(choice, box, box->outer)))
+    if (is_text && ((state->items > 1 && totals->link_size <= totals->size / 4) ||
+                    is_amid_text(choice, box, box->outer)))
         return false;
-    // Comments, offers and biographies have links or buttons, and with them dates, prices or portraits.
-    if (totals->controls > 0 || (totals->links > 0 && totals->prices + totals->images > 0)) return true;
     // Names such as "item" and "module" are common, so only teasers and posts bear them out.
     uint64_t names = box->hints & INSERT_NAMES;
     if (names != 0 && (names & ~(MOCRA_HINT(CARD) | MOCRA_HINT(WIDGET))) == 0)
         return (totals->dates > 0 && (totals->teasers > 0 || state->post != 0)) ||
                (lists_stories(totals) && totals->link_size > totals->size - totals->size / 4);
-    if (totals->links > 0 && totals->dates > 0) return true;
+    // Bylines, offers and biographies have links, and with them dates, prices or portraits.
+    if (totals->links > 0 && totals->dates + totals->prices + totals->images > 0) return true;
     // A reference tags a function with its parameters, its version and the like, each under a label.
     if (names == MOCRA_HINT(TAGS) && state->free_blocks > 2) return false;
     // A reference lists related names under a heading.
@@ -210,14 +242,38 @@ static bool is_menu(const select_choice *choice, uint32_t index) {
            box->totals.link_size > box->totals.size - box->totals.size / 4;
 }
 
-static bool is_furniture(const select_choice *choice, uint32_t index) {
+// Readers' comments or reviews, whose parts are named too, and have dates, portraits or a form to add one.
+static bool holds_comments(const select_choice *choice, uint32_t index) {
+    static const uint64_t names = MOCRA_HINT(COMMENT) | MOCRA_HINT(REVIEW);
     const select_box *box = &choice->outline->boxes[index];
-    const select_box_state *state = &choice->states[index];
+    if (!(box->hints & names) || !(box->inner_hints & (names | MOCRA_HINT(AUTHOR)))) return false;
+    // An author's verdict, or one post of a discussion, stands amid the content.
+    if (is_amid_text(choice, box, box->outer) && choice->states[index].sentences > 0 && box->totals.dates < 2)
+        return false;
+    const select_totals *totals = &box->totals;
+    return choice->states[index].fields > 0 || (totals->dates > 0 && totals->links + totals->controls > 0) ||
+           (totals->images > 0 && box->inner_hints & MOCRA_HINT(AUTHOR));
+}
+
+// A form to sign up, sign in or comment, with its invitation.
+static bool is_entry_form(const select_box *box, const select_box_state *state) {
+    static const uint64_t names = MOCRA_HINT(FORM) | MOCRA_HINT(SUBSCRIBE) | MOCRA_HINT(COMMENT) |
+                                  MOCRA_HINT(POPUP) | MOCRA_HINT(ACCOUNT);
+    return box->hints & names && state->fields > 0 && state->plain_list_size == 0 &&
+           state->sentences <= INVITATION_SENTENCES_MAX && box->totals.headings <= 1;
+}
+
+static bool holds_data(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
     bool has_code = (box->hints | box->inner_hints) & MOCRA_HINT(CODE) &&
                     box->totals.link_size < box->totals.size - box->totals.size / 10;
-    if (is_menu(choice, index)) return true;
-    if (state->is_data || state->data_size > 0 || has_code) return false;
-    if (surrounds_message(choice, index)) return true;
+    return choice->states[index].is_data || choice->states[index].data_size > 0 || has_code;
+}
+
+// Whether a box has boilerplate, which need not be all of it.
+static bool has_furniture(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_state *state = &choice->states[index];
     if (state->is_remark || state->is_in_notice || state->has_tabs || state->is_in_disclosure_control ||
         is_member(choice, box))
         return false;
@@ -226,8 +282,54 @@ static bool is_furniture(const select_choice *choice, uint32_t index) {
     bool is_named = (box->hints & names) != 0 || state->is_frame > choice->states[box->parent].is_frame;
     // An inline part of a sentence stays with the sentence.
     if (box->is_inline && box->totals.blocks == 1 && !is_named) return false;
-    return is_widget(box, state) || is_invitation(choice, box, state) || is_teaser(choice, index) ||
+    return is_control_group(box, state) || is_entry_form(box, state) || is_teaser(choice, index) ||
            is_link_row(choice, index) || (is_named && fits_name(choice, index));
+}
+
+// Links that stand apart from the text, and are no part of a line or of a list of text.
+static bool is_stray_link(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    if (box->outer != box->parent || box->totals.link_size <= box->totals.size / 2 ||
+        choice->states[index].paragraphs > 0)
+        return false;
+    bool is_in_line = choice->layout->boxes[box->parent].twins > 2 &&
+                      choice->outline->boxes[box->parent].totals.blocks <= 3;
+    return !is_member(choice, box) && !is_in_line;
+}
+
+typedef enum verdict { VERDICT_NONE, VERDICT_MIXED, VERDICT_INSERT } verdict;
+
+static verdict judge(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_state *state = &choice->states[index];
+    // Markup is stronger evidence than shape, so it outweighs more of the model's choice.
+    uint32_t chosen_size = select_chosen_size(choice, box);
+    uint64_t tags = chosen_size <= box->totals.size / 2 ? insert_tags(choice, index) : 0;
+    // An aside with a list of facts is the author's, even with a picture or a link.
+    if (tags == MOCRA_HINT(ASIDE) && state->plain_list_size > box->totals.size / 3 && !state->is_page_frame)
+        return VERDICT_MIXED;
+    if (tags != 0 || is_tooltip(choice->outline, box)) return VERDICT_INSERT;
+    if (chosen_size > box->totals.size / 4) return VERDICT_NONE;
+    if (!is_menu(choice, index)) {
+        if (holds_data(choice, index)) return VERDICT_NONE;
+        if (holds_comments(choice, index) || surrounds_message(choice, index)) return VERDICT_INSERT;
+        if (choice->states[box->parent].is_mixed && (is_card(choice, index) || is_stray_link(choice, index)))
+            return VERDICT_INSERT;
+        if (!has_furniture(choice, index)) return VERDICT_NONE;
+    }
+    // A few labels, such as "Share" or a date, go with their links.
+    bool has_text = state->paragraphs > 0 || state->free_blocks > box->totals.links + LABELS_MAX;
+    return has_text && !is_card(choice, index) ? VERDICT_MIXED : VERDICT_INSERT;
+}
+
+// Whether a box has the headline that a reader sees, and not a copy in a menu or a dialog.
+static bool shows_headline(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    // Above the site's menu, a heading is the site's name.
+    bool is_banner = box->hints & MOCRA_HINT(HEADER) && !choice->states[index].is_in_section &&
+                     box->totals.link_size > box->totals.size - box->totals.size / 4;
+    return select_box_has(box, choice->layout->headline) && !is_banner &&
+           !(box->hints & (MOCRA_HINT(NAV) | MOCRA_HINT(DIALOG) | MOCRA_HINT(FOOTER) | MOCRA_HINT(HIDDEN)));
 }
 
 void mocra_select_find_inserts(select_choice *choice, uint32_t bulk) {
@@ -235,15 +337,19 @@ void mocra_select_find_inserts(select_choice *choice, uint32_t bulk) {
     for (uint32_t index = 1; index < outline->box_count; index++) {
         const select_box *box = &outline->boxes[index];
         select_box_state *state = &choice->states[index];
-        // Whatever encloses the content is no insert.
-        if (box->totals.blocks == 0 ||
-            (index <= bulk && select_box_has(box, outline->boxes[bulk].first_block)))
+        const select_box_state *parent = &choice->states[box->parent];
+        // Whatever encloses the content or its headline is no insert.
+        bool has_bulk = index <= bulk && select_box_has(box, outline->boxes[bulk].first_block);
+        if (box->totals.blocks == 0 || has_bulk || (!parent->is_insert && shows_headline(choice, index)))
             continue;
-        state->post = is_post(choice, index) ? index : choice->states[box->parent].post;
-        // Markup is stronger evidence than shape, so it outweighs more of the model's choice.
-        uint32_t chosen_size = select_chosen_size(choice, box);
-        state->is_insert = choice->states[box->parent].is_insert ||
-                           (chosen_size <= box->totals.size / 2 && is_marked_up(choice, index)) ||
-                           (chosen_size <= box->totals.size / 4 && is_furniture(choice, index));
+        state->names = box->hints | parent->names;
+        state->post = is_post(choice, index) ? index : parent->post;
+        state->is_in_comments = parent->is_in_comments || holds_comments(choice, index);
+        verdict verdict = parent->is_insert ? VERDICT_INSERT : judge(choice, index);
+        state->is_insert = verdict == VERDICT_INSERT;
+        state->is_mixed = verdict == VERDICT_MIXED || parent->is_mixed;
+        bool begins = state->is_insert && !parent->is_insert;
+        state->interrupts_declared = parent->interrupts_declared ||
+                                     (begins && outline->boxes[box->outer].microdata & MICRODATA_CONTENT);
     }
 }

@@ -17,23 +17,24 @@ static bool is_frame(const mocra_html_tree *tree, uint32_t node, bool is_in_main
            (element == MOCRA_HTML_HEADER || element == MOCRA_HTML_FOOTER || element == MOCRA_HTML_ASIDE);
 }
 
-// The sizes are in bytes, because nothing has counted the letters.
-static bool is_doubtful(const mocra_html_tree *tree, const uint8_t *keep) {
+// The size is in bytes, because nothing has counted the letters.
+static int count_left_out(const mocra_html_tree *tree, const uint8_t *keep) {
     uint64_t kept = 0, left_out = 0;
+    bool has_code = false;
     for (uint32_t node = mocra_html_tree_next(tree, 0, 0); node != 0;) {
         const mocra_html_node *item = &tree->nodes[node];
         if (item->is_text)
             *(keep[node] ? &kept : &left_out) += span_trimmed(span_of(tree, item->content)).length;
-        if (!keep[node] && item->element == MOCRA_HTML_PRE) return true;
+        has_code |= !keep[node] && item->element == MOCRA_HTML_PRE;
         bool is_apart = item->element == MOCRA_HTML_A || item->element == MOCRA_HTML_NAV ||
                         item->element == MOCRA_HTML_FOOTER;
         bool skips = !item->is_text && ((is_apart && !keep[node]) || mocra_select_is_opaque(tree, node));
         node = skips ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
     }
-    return mocra_select_is_much(left_out, kept);
+    return mocra_select_reported_size(left_out, kept, has_code);
 }
 
-bool mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep) {
+int mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep) {
     uint32_t root = mocra_html_tree_next(tree, 0, 0);
     while (root != 0 && !is_main(tree, root)) root = mocra_html_tree_next(tree, root, 0);
     for (uint32_t node = root; !keep[node]; node = tree->nodes[node].parent) keep[node] = 1;
@@ -41,5 +42,5 @@ bool mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep) {
         keep[node] = !is_frame(tree, node, root != 0);
         node = keep[node] ? mocra_html_tree_next(tree, node, root) : mocra_html_tree_skip(tree, node, root);
     }
-    return is_doubtful(tree, keep);
+    return count_left_out(tree, keep);
 }

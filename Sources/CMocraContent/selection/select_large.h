@@ -8,7 +8,7 @@
 enum { SELECT_MODEL_NODES_MAX = 500000 };
 
 // Marks the main landmark in a zeroed `keep`, or without one the page outside its header, footer and
-// sidebars. Navigation is left out of both. Returns whether that leaves out code or much unlinked text.
-bool mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep);
+// sidebars. Navigation is left out of both. Returns as `mocra_content_select` does.
+int mocra_select_by_landmarks(const mocra_html_tree *tree, uint8_t *keep);
 
 #endif

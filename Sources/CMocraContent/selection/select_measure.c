@@ -1,7 +1,8 @@
 // Measures what each box holds: running text, code and tables of data.
+#include "select_bytes.h"
 #include "select_choice.h"
 
-enum { PAGER_BLOCKS_MAX = 8 };
+enum { PAGER_BLOCKS_MAX = 8, LIST_LINES_MIN = 3 };
 
 static bool is_text_element(uint8_t element) {
     return element == MOCRA_HTML_P || element == MOCRA_HTML_LI || element == MOCRA_HTML_DT ||
@@ -38,6 +39,51 @@ static bool is_notice(const select_choice *choice, uint32_t index) {
            !select_box_has(box, choice->layout->headline);
 }
 
+// A line with a link must be a sentence or a list item, which a byline or a row of tags is not.
+static bool is_paragraph(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    uint8_t element = choice->outline->boxes[block->container].element;
+    if (block->text.words == 0 || select_is_linked(block) || select_is_title(choice, index)) return false;
+    if (block->link_size > 0) return element == MOCRA_HTML_LI || select_is_sentence(block);
+    return is_text_element(element) || select_is_statement(block);
+}
+
+static void count_control(const mocra_html_tree *tree, const select_box *box, select_box_state *state) {
+    state->fields += box->element == MOCRA_HTML_TEXTAREA;
+    if (box->element != MOCRA_HTML_INPUT) return;
+    byte_span type = span_of_attribute(tree, box->node, "type");
+    state->fields += span_is(type, "email") || span_is(type, "password");
+    state->checkboxes += span_is(type, "checkbox");
+}
+
+// The checkbox is in the label or beside it. A single such line is an option, as in "Remember me", and
+// so are the lines of a search filter.
+static bool is_checklist_label(const select_choice *choice, uint32_t index) {
+    const select_box *box = &choice->outline->boxes[index];
+    const select_box_layout *places = choice->layout->boxes;
+    uint32_t lines = choice->states[box->parent].checkboxes;
+    const uint8_t *strengths = select_strengths(choice->layout, index);
+    if (lines == 0 || box->element != MOCRA_HTML_OTHER || strengths[HINT_FILTER] != 0) return false;
+    return lines > 1 || places[index].twins > 1 || strengths[HINT_ITEM] != 0;
+}
+
+static bool is_plain_list(const select_box *box, const select_box_state *state) {
+    return (box->element == MOCRA_HTML_UL || box->element == MOCRA_HTML_OL) &&
+           state->items >= LIST_LINES_MIN && state->paragraphs >= LIST_LINES_MIN &&
+           box->totals.blocks <= 3 * state->items && box->totals.words >= 2 * state->items &&
+           box->totals.link_size <= box->totals.size / 4;
+}
+
+static void count_controls(select_choice *choice) {
+    for (uint32_t index = choice->outline->box_count; index-- > 1;) {
+        const select_box *box = &choice->outline->boxes[index];
+        if (box->totals.controls == 0) continue;
+        count_control(choice->outline->tree, box, &choice->states[index]);
+        choice->states[box->parent].fields += choice->states[index].fields;
+        choice->states[box->parent].checkboxes += choice->states[index].checkboxes;
+    }
+}
+
 void mocra_select_measure(select_choice *choice) {
     const select_outline *outline = choice->outline;
     for (uint32_t index = 0; index < outline->block_count; index++) {
@@ -51,20 +97,31 @@ void mocra_select_measure(select_choice *choice) {
         choice->states[block->box].free_blocks +=
             block->text.words > 0 && block->link_size < block->text.size && !select_is_title(choice, index) &&
             !(block->inline_hints & MOCRA_HINT(CONTROL));
+        choice->states[block->box].paragraphs += is_paragraph(choice, index);
     }
+    count_controls(choice);
     for (uint32_t index = outline->box_count; index-- > 1;) {
         const select_box *box = &outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
         uint8_t element = box->element;
-        if (box->hints & (MOCRA_HINT(FORM) | MOCRA_HINT(CONTROL)))
-            state->free_blocks = state->statement_size = 0;
+        if (box->hints & MOCRA_HINT(CONTROL)) {
+            state->is_checklist_label = is_checklist_label(choice, index);
+            if (state->is_checklist_label)
+                state->paragraphs = box->totals.blocks;
+            else
+                state->free_blocks = state->paragraphs = state->statement_size = 0;
+        }
         state->is_data = is_data(choice, index);
         if (state->is_data) state->data_size = box->totals.size;
+        state->is_in_plain_list = is_plain_list(box, state);
+        if (state->is_in_plain_list) state->plain_list_size = box->totals.size;
+        parent->plain_list_size += state->plain_list_size;
         parent->has_code |= state->has_code |= element == MOCRA_HTML_PRE && box->totals.blocks > 0;
         parent->text_size += state->text_size;
         parent->sentences += state->sentences;
         parent->statement_size += state->statement_size;
         parent->free_blocks += state->free_blocks;
+        parent->paragraphs += state->paragraphs;
         parent->link_blocks += state->link_blocks;
         parent->data_size += state->data_size;
         parent->rows += state->rows + (element == MOCRA_HTML_TR);
@@ -78,6 +135,7 @@ void mocra_select_measure(select_choice *choice) {
         select_box_state *state = &choice->states[index];
         const select_box_state *parent = &choice->states[outline->boxes[index].parent];
         state->is_data |= parent->is_data;
+        state->is_in_plain_list |= parent->is_in_plain_list;
         state->is_in_notice = parent->is_in_notice || is_notice(choice, index);
     }
 }
@@ -89,5 +147,5 @@ bool mocra_select_is_authored(const select_choice *choice, uint32_t index) {
     bool lists_pages = choice->outline->boxes[index].hints & MOCRA_HINT(ASIDE) && !state->has_code &&
                        totals->link_size > totals->size / 2;
     if (state->data_size > totals->size / 2) return !lists_pages;
-    return state->text_size > totals->size / 2 && totals->controls + totals->teasers == 0;
+    return state->text_size > totals->size / 2 && state->fields + totals->teasers == 0;
 }

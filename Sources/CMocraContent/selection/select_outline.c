@@ -61,6 +61,7 @@ static bool add_text(builder *builder, uint32_t node) {
     if (box->is_in_link) block->link_size += block->text.size - before;
     if (builder->emphasis_depth > 0) block->emphasis_size += block->text.size - before;
     if (box->is_inline) block->inline_hints |= box->hints;
+    block->is_declared |= box->microdata & MICRODATA_CONTENT;
     if (box->is_in_link && builder->new_link != 0) {
         block->links++;
         block->fragment_links += outline->boxes[builder->new_link].links_to_fragment;
@@ -107,12 +108,19 @@ static bool is_listing(const select_outline *outline, const select_box *box) {
            span_contains(span_of(tree, tree->nodes[box->node].attributes), "readonly");
 }
 
+static void inherit_microdata(select_box *box, const select_box *parent) {
+    if (!(box->microdata & MICRODATA_ITEM)) box->microdata |= parent->microdata & MICRODATA_PRODUCT;
+    bool describes_product = box->microdata & MICRODATA_DESCRIPTION && parent->microdata & MICRODATA_PRODUCT;
+    if (describes_product || parent->microdata & MICRODATA_CONTENT) box->microdata |= MICRODATA_CONTENT;
+}
+
 static void open_box(builder *builder, uint32_t node) {
     select_outline *outline = builder->outline;
     uint32_t index = outline->box_count++;
     select_box *box = &outline->boxes[index];
     *box = (select_box){.node = node, .parent = builder->box, .first_block = MOCRA_SELECT_NONE};
     mocra_select_classify(&builder->classifier, outline->tree, box);
+    inherit_microdata(box, &outline->boxes[box->parent]);
     if (is_listing(outline, box)) {
         box->element = MOCRA_HTML_PRE;
         box->hints |= MOCRA_HINT(CODE);

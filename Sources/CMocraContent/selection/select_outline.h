@@ -35,6 +35,16 @@ typedef struct select_totals {
     uint32_t repeated_words;
 } select_totals;
 
+// What microdata says about an element.
+typedef enum select_microdata {
+    // Its property is a body, an ingredient, a step or an answer.
+    MICRODATA_CONTENT = 1,
+    MICRODATA_DESCRIPTION = 2,
+    // It begins an item, and that item is a product.
+    MICRODATA_ITEM = 4,
+    MICRODATA_PRODUCT = 8,
+} select_microdata;
+
 // Boxes are numbered in document order. Box 0 is the document. An inline element that only continues a
 // block's text has no box.
 typedef struct select_box {
@@ -61,6 +71,8 @@ typedef struct select_box {
     // Set on the link itself.
     bool links_to_fragment;
     bool links_to_host;
+    // Bits of `select_microdata`. Descendants inherit MICRODATA_CONTENT and MICRODATA_PRODUCT.
+    uint8_t microdata;
 } select_box;
 
 typedef struct select_text {
@@ -101,6 +113,8 @@ typedef struct select_block {
     uint32_t breaks;
     // Images since the previous block.
     uint32_t images_before;
+    // Microdata names some of its text as content.
+    bool is_declared;
     // The hints of the inline elements in it.
     uint64_t inline_hints;
 } select_block;
@@ -124,6 +138,7 @@ typedef struct select_outline {
     uint32_t block_count;
     uint32_t title_words;
     bool kinds[PAGE_KIND_COUNT];
+    bool has_linked_data;
     select_address address;
     // A bit for each genre in the classes of `body`.
     uint8_t body_genres;

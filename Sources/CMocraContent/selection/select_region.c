@@ -38,6 +38,10 @@ static uint32_t find_body(const select_choice *choice, uint32_t bulk, uint32_t b
     }
     while (body > boundary && select_is_title(choice, outline->boxes[body].first_block))
         body = outline->boxes[body].parent;
+    // An article begins with its own title, even if the headline is a copy in the breadcrumbs.
+    for (uint32_t box = body; box > boundary; box = outline->boxes[box].parent)
+        if (outline->boxes[box].hints & MOCRA_HINT(ARTICLE) && outline->boxes[box].first_block > headline)
+            return box;
     return body;
 }
 
@@ -64,7 +68,7 @@ static bool is_plainly_content(const select_choice *choice, uint32_t index, cons
         !choice->states[choice->outline->blocks[headline].box].is_frame)
         return false;
     if (select_is_title(choice, index)) return is_in_body || state->is_in_main;
-    return is_in_body && select_is_sentence(block);
+    return is_in_body && (select_is_sentence(block) || state->is_in_plain_list);
 }
 
 // An article may be one part of the main landmark. Code or a table under a heading of its own is another, and
@@ -83,6 +87,20 @@ static void keep_data_beside(select_choice *choice, const select_box *bounds) {
     }
 }
 
+// Between the headline and the last chosen prose, a lead or a list may stand outside the article.
+static void keep_text_between(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    bool precedes_prose = false;
+    for (uint32_t index = outline->block_count; index-- > choice->layout->headline;) {
+        const select_box_state *state = &choice->states[outline->blocks[index].box];
+        if (state->is_frame || select_is_insert(choice, index)) continue;
+        bool is_prose = select_is_prose(&outline->blocks[index]);
+        bool is_lead = is_prose && index < choice->region_start;
+        choice->chosen[index] |= precedes_prose && (is_lead || state->is_in_plain_list);
+        precedes_prose |= choice->chosen[index] && is_prose;
+    }
+}
+
 void mocra_select_keep_region(select_choice *choice) {
     const select_outline *outline = choice->outline;
     select_sum_chosen(choice);
@@ -98,9 +116,12 @@ void mocra_select_keep_region(select_choice *choice) {
         if (first == MOCRA_SELECT_NONE) first = index;
         last = index;
     }
+    choice->region_start = first;
+    choice->region_end = last + 1;
     for (uint32_t index = first; index <= last; index++)
         choice->chosen[index] |= !select_is_insert(choice, index);
     keep_data_beside(choice, bounds);
+    keep_text_between(choice);
 }
 
 // The box that a heading applies to. An `hgroup` holds only the heading and its subtitles.

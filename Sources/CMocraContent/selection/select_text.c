@@ -233,6 +233,25 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
     }
 }
 
+size_t mocra_select_copy_letters(const uint8_t *data, size_t length, uint8_t *out) {
+    size_t count = 0;
+    for (size_t at = 0; at < length;) {
+        uint32_t code = data[at];
+        if (code <= ' ') {
+            at = skip_spaces(data, at, length);
+            continue;
+        }
+        at += code < 0x80 && code != '&' ? 1 : read_character(data + at, length - at, &code);
+        if (code < 0x80) {
+            out[count] = (uint8_t)(code | 0x20);
+            count += is_letter((uint8_t)code) || is_digit((uint8_t)code);
+        } else if (is_spaced_letter(code) || is_unspaced(code)) {
+            out[count++] = (uint8_t)(code | 0x80);
+        }
+    }
+    return count;
+}
+
 bool mocra_select_is_blank(const uint8_t *data, size_t length) {
     for (size_t at = 0; (at = skip_spaces(data, at, length)) < length;) {
         uint32_t code = data[at];

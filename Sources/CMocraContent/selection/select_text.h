@@ -25,6 +25,10 @@ void mocra_select_vocabulary_init(select_vocabulary *vocabulary, const mocra_htm
 void mocra_select_count_text(select_vocabulary *vocabulary, select_source source, const uint8_t *data,
                              size_t length, select_text *text);
 
+// Writes a byte other than 0 for each letter or digit of undecoded HTML text, and returns their number. Texts
+// that differ only in spacing, punctuation or ASCII case give the same bytes. `out` may be `data`.
+size_t mocra_select_copy_letters(const uint8_t *data, size_t length, uint8_t *out);
+
 // Whether undecoded HTML text is all white space, including no-break spaces.
 bool mocra_select_is_blank(const uint8_t *data, size_t length);
 

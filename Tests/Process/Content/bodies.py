@@ -148,10 +148,11 @@ def test_a_link_to_an_error_code_is_no_control(lab: Lab) -> None:
     assert "[E42]" in convert_manual(lab, PROSE + part)
 
 
-def test_the_invitation_of_a_form_goes_with_it(lab: Lab) -> None:
-    box = "<div class=box><p>Sign up for our newsletter</p><form><label>Email</label><input></form></div>"
+def test_the_invitation_of_a_form_does_not_end_an_article(lab: Lab) -> None:
+    box = "<div class=signup><p>Get our newsletter.<form><label>Email</label><input type=email></form></div>"
+    assert "newsletter" not in article_ending_in(lab, box)
     markdown = article_ending_in(lab, box + PROSE.upper())
-    assert "newsletter" not in markdown and markdown.endswith("ITS WINDOW."), markdown
+    assert "Email" not in markdown and markdown.endswith("ITS WINDOW."), markdown
 
 
 def test_a_section_with_code_stays_whatever_its_wording(lab: Lab) -> None:

@@ -1,0 +1,217 @@
+// Keeps the visible text that a page declares as its content. Microdata marks that text itself. JSON-LD has a
+// copy, which is matched in two ways: a paragraph by its runs of letters, and a short line as a whole.
+#include <errno.h>
+#include <stdlib.h>
+
+#include "select_choice.h"
+#include "select_schema.h"
+#include "select_text.h"
+
+// A run of letters is hashed into 64 bits, from which each later letter shifts out a few.
+enum { RUN_SHIFT = 5, RUN_LETTERS = 64 / RUN_SHIFT + 1 };
+
+// Shorter text, such as a tag or a name, can occur in the body by chance.
+enum { PARAGRAPH_SIZE_MIN = 40 };
+
+// A line may have its amount, its unit and its name in separate blocks.
+enum { LINE_BLOCKS_MAX = 4, LINE_SIZE_MAX = 100 };
+
+enum { SLOTS_PER_LETTER = 8, SLOT_BITS_MIN = 14, SLOT_BITS_MAX = 22 };
+
+// What is known about a hash: whether JSON-LD has it, and whether the chosen text has it already.
+enum { RUN_DECLARED = 1, RUN_KEPT = 2, LINE_DECLARED = 4, LINE_KEPT = 8 };
+
+typedef struct matcher {
+    select_choice *choice;
+    uint8_t *slots;
+    unsigned slot_bits;
+    // The letters of all blocks, and where those of each block start.
+    uint8_t *letters;
+    uint32_t *starts;
+    // By box: the size of the declared lines directly in it that are not chosen.
+    uint32_t *missing_sizes;
+} matcher;
+
+// Whether a reader sees a block as text, and not as a part of a menu, a dialog or a button.
+static bool is_visible_text(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const uint8_t *strengths = select_strengths(choice->layout, block->box);
+    return !choice->states[block->box].is_concealed && strengths[HINT_NAV] + strengths[HINT_DIALOG] == 0 &&
+           choice->outline->boxes[block->container].element != MOCRA_HTML_BUTTON;
+}
+
+static uint8_t *slot_of(const matcher *matcher, uint64_t hash) {
+    return &matcher->slots[select_word_hash(hash ^ hash >> 32) >> (64 - matcher->slot_bits)];
+}
+
+static byte_span letters_of(const matcher *matcher, uint32_t first, uint32_t count) {
+    const uint32_t *starts = &matcher->starts[first];
+    return (byte_span){matcher->letters + starts[0], starts[count] - starts[0]};
+}
+
+static void mark_runs(const matcher *matcher, byte_span text, uint8_t mark) {
+    uint64_t run = 0;
+    for (size_t at = 0; at < text.length; at++) {
+        run = (run << RUN_SHIFT) + text.data[at];
+        if (at + 1 >= RUN_LETTERS) *slot_of(matcher, run) |= mark;
+    }
+}
+
+// The percentage of a text's runs that have a mark.
+static size_t marked_percent(const matcher *matcher, byte_span text, uint8_t mark) {
+    if (text.length < RUN_LETTERS) return 0;
+    uint64_t run = 0;
+    size_t marked = 0;
+    for (size_t at = 0; at < text.length; at++) {
+        run = (run << RUN_SHIFT) + text.data[at];
+        marked += at + 1 >= RUN_LETTERS && *slot_of(matcher, run) & mark;
+    }
+    return 100 * marked / (text.length + 1 - RUN_LETTERS);
+}
+
+// The hash ignores order, because a page may show "flour, 400 g" and declare "400 g flour".
+static uint8_t *slot_of_line(const matcher *matcher, byte_span text) {
+    uint64_t sum = 0;
+    for (size_t at = 0; at < text.length; at++) {
+        uint64_t hash = select_word_hash(text.data[at]);
+        sum += hash * (hash >> 32);
+    }
+    return slot_of(matcher, sum);
+}
+
+static void read_blocks(const matcher *matcher) {
+    const select_outline *outline = matcher->choice->outline;
+    const mocra_html_tree *tree = outline->tree;
+    uint32_t length = 0;
+    for (uint32_t node = 0; (node = mocra_html_tree_next(tree, node, 0)) != 0;) {
+        if (outline->block_of[node] == MOCRA_SELECT_NONE) continue;
+        byte_span text = span_of(tree, tree->nodes[node].content);
+        length += (uint32_t)mocra_select_copy_letters(text.data, text.length, matcher->letters + length);
+        matcher->starts[outline->block_of[node] + 1] = length;
+    }
+}
+
+static void mark_kept_runs(const matcher *matcher) {
+    for (uint32_t index = 0; index < matcher->choice->outline->block_count; index++)
+        if (matcher->choice->chosen[index]) mark_runs(matcher, letters_of(matcher, index, 1), RUN_KEPT);
+}
+
+static void keep_paragraphs(const matcher *matcher) {
+    enum { DECLARED_PERCENT_MIN = 70 };
+    select_choice *choice = matcher->choice;
+    // Most pages lack no declared paragraph, so the chosen text is hashed only on the first match.
+    bool knows_kept = false;
+    for (uint32_t index = 0; index < choice->outline->block_count; index++) {
+        const select_block *block = &choice->outline->blocks[index];
+        if (choice->chosen[index] || select_is_linked(block) || !is_visible_text(choice, index)) continue;
+        bool may_match = block->text.size >= PARAGRAPH_SIZE_MIN || select_is_sentence(block) ||
+                         select_is_chosen(choice, index - 1);
+        byte_span text = letters_of(matcher, index, 1);
+        if (!may_match || marked_percent(matcher, text, RUN_DECLARED) < DECLARED_PERCENT_MIN) continue;
+        if (!knows_kept) mark_kept_runs(matcher);
+        knows_kept = true;
+        if (marked_percent(matcher, text, RUN_KEPT) == 100) continue;
+        choice->chosen[index] = true;
+        mark_runs(matcher, text, RUN_KEPT);
+    }
+}
+
+// The slot of a box that could be a line, or NULL. Of nested wrappers, only the outermost is one.
+static uint8_t *slot_of_box(const matcher *matcher, const select_box *box) {
+    const select_totals *totals = &box->totals;
+    if (totals->blocks == 0 || totals->blocks > LINE_BLOCKS_MAX || totals->size > LINE_SIZE_MAX ||
+        box->outer != box->parent || !is_visible_text(matcher->choice, box->first_block))
+        return NULL;
+    return slot_of_line(matcher, letters_of(matcher, box->first_block, totals->blocks));
+}
+
+static bool is_missing(const uint8_t *slot) {
+    return slot != NULL && (*slot & (LINE_DECLARED | LINE_KEPT)) == LINE_DECLARED;
+}
+
+// One line may match by chance, as a menu's "Salt" does, so lines count only together with others.
+static void keep_lines(const matcher *matcher) {
+    select_choice *choice = matcher->choice;
+    const select_box *first = choice->outline->boxes + 1, *end = first + choice->outline->box_count - 1;
+    select_sum_chosen(choice);
+    for (const select_box *box = first; box < end; box++) {
+        if (select_chosen_size(choice, box) < box->totals.size) continue;
+        uint8_t *slot = slot_of_box(matcher, box);
+        if (slot != NULL) *slot |= LINE_KEPT;
+    }
+    for (const select_box *box = first; box < end; box++)
+        if (is_missing(slot_of_box(matcher, box))) matcher->missing_sizes[box->parent] += box->totals.size;
+    for (const select_box *box = first; box < end; box++) {
+        uint32_t missing_size = matcher->missing_sizes[box->parent];
+        uint8_t *slot = missing_size > 0 ? slot_of_box(matcher, box) : NULL;
+        if (!is_missing(slot)) continue;
+        const select_box *list = &choice->outline->boxes[box->parent];
+        uint32_t known_size = missing_size + select_chosen_size(choice, list);
+        if (known_size == box->totals.size || known_size < list->totals.size / 4) continue;
+        *slot |= LINE_KEPT;
+        for (uint32_t block = box->first_block; select_box_has(box, block); block++)
+            choice->chosen[block] = true;
+    }
+}
+
+static int keep_passages(select_choice *choice, const select_passages *passages) {
+    const select_outline *outline = choice->outline;
+    size_t text_bytes = 0;
+    for (uint32_t node = 1; node < outline->tree->count; node++)
+        if (outline->block_of[node] != MOCRA_SELECT_NONE)
+            text_bytes += span_of(outline->tree, outline->tree->nodes[node].content).length;
+    size_t slots_min = SLOTS_PER_LETTER * (passages->length + outline->boxes[0].totals.size);
+    unsigned bits = SLOT_BITS_MIN;
+    while (bits < SLOT_BITS_MAX && (size_t)1 << bits < slots_min) bits++;
+    matcher matcher = {
+        .choice = choice,
+        .slots = calloc((size_t)1 << bits, 1),
+        .slot_bits = bits,
+        .letters = malloc(text_bytes),
+        .starts = calloc((size_t)outline->block_count + 1, sizeof *matcher.starts),
+        .missing_sizes = calloc(outline->box_count, sizeof *matcher.missing_sizes),
+    };
+    bool is_allocated = matcher.slots != NULL && matcher.letters != NULL && matcher.starts != NULL &&
+                        matcher.missing_sizes != NULL;
+    if (is_allocated) {
+        bool has_lines = false;
+        for (size_t at = 0; at < passages->length;) {
+            byte_span text = {passages->letters + at, strlen((const char *)passages->letters + at)};
+            mark_runs(&matcher, text, RUN_DECLARED);
+            at += text.length + 1;
+            if (text.length > LINE_SIZE_MAX) continue;
+            *slot_of_line(&matcher, text) |= LINE_DECLARED;
+            has_lines = true;
+        }
+        read_blocks(&matcher);
+        keep_paragraphs(&matcher);
+        if (has_lines) keep_lines(&matcher);
+    }
+    free(matcher.slots);
+    free(matcher.letters);
+    free(matcher.starts);
+    free(matcher.missing_sizes);
+    return is_allocated ? 0 : -ENOMEM;
+}
+
+// A marked element still loses the inserts within it, such as an article's row of sharing links.
+static void keep_microdata(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        if (!block->is_declared || !is_visible_text(choice, index)) continue;
+        if (choice->states[block->box].interrupts_declared) continue;
+        bool is_copy = block->text.words > 1 && choice->chosen[choice->layout->blocks[index].first_copy];
+        choice->chosen[index] |= !is_copy;
+    }
+}
+
+int mocra_select_keep_declared(select_choice *choice) {
+    keep_microdata(choice);
+    if (!choice->outline->has_linked_data) return 0;
+    select_passages passages = {0};
+    int result = mocra_select_read_passages(choice->outline->tree, &passages);
+    if (result == 0 && passages.length > 0) result = keep_passages(choice, &passages);
+    free(passages.letters);
+    return result;
+}

@@ -1,0 +1,162 @@
+// Controls and links remove only themselves, declared text is content, and the rest of a loss is counted.
+import Testing
+
+private let sentences = [
+    "The oven needs an hour to heat, so light it before you begin to weigh anything",
+    "A wet dough is hard to shape, but it gives the open crumb that most people want",
+    "Let the loaf cool on a rack, because it goes on baking for a while after it comes out",
+]
+
+private func prose(_ days: ClosedRange<Int>) -> String {
+    days.map { "<p>\(sentences[$0 % 3]), as we found on day \($0).</p>" }.joined()
+}
+
+private let lines = ["400 g flour", "9 g sea salt", "2 dl crème fraîche"]
+
+private func list(_ start: String = "", _ end: String = "") -> String {
+    "<ul>" + lines.map { "<li>\(start)\($0)\(end)" }.joined() + "</ul>"
+}
+
+private func page(
+    top: String = "<h1>Bread</h1>", middle: String = "", end: String = "", after: String = "",
+    linkedData: String = "{}"
+) -> SelectedPage {
+    SelectedPage(
+        """
+        <title>Bread</title><script type=application/ld+json>\(linkedData)</script>
+        <nav><a href=/>Home</a></nav>
+        <main><article>\(top)<div>\(prose(1...12))\(middle)\(prose(13...24))\(end)</div></article></main>
+        \(after)<footer>Imprint</footer>
+        """)
+}
+
+private let portrait = "<a href=/ann><img src=/ann.jpg>Ann</a>"
+
+struct InsertTests {
+    @Test(arguments: [
+        "<div class=card>\(portrait)<button>Press</button><h2>You need</h2>\(list())</div>",
+        "<div class=no-ads>\(portrait)<button>Press</button>\(list("<input type=checkbox> "))</div>",
+        "<form>\(list("<label><input type=checkbox> ", "</label>"))<button>Press</button></form>",
+        "<form>\(list("<input type=checkbox><label for=a>", "</label>"))<button>Press</button></form>",
+        "<form><h2>You need</h2>\(list())<input type=email><button>Press</button></form>",
+    ])
+    func aButtonGoesAndItsListStays(box: String) {
+        for page in [page(middle: box), page(end: box)] {
+            #expect(lines.allSatisfy(page.has), "\(page.markdown)")
+            #expect(!page.has("Press"))
+        }
+    }
+
+    @Test(arguments: ["teaser", "share", "meta", "header"])
+    func theHeadlinesBoxKeepsItsLead(name: String) {
+        let top = "<div class=\(name)><h1>Bread</h1><p>Rye is back.</p>\(portrait)<button>Go</button></div>"
+        #expect(page(top: top).markdown.hasPrefix("# Bread\n\nRye is back."))
+    }
+
+    @Test func aRowOfLinksGoesAndTheParagraphBesideItStays() {
+        let row = (1...9).map { "<a href=/\($0)>Network\($0)</a> " }.joined()
+        let box = "<div class=share><p>Serves four.</p><div class=row>\(row)</div></div>"
+        let page = page(top: "<h1>Bread</h1>\(box)")
+        #expect(page.has("Serves four."))
+        #expect(!page.has("Network"))
+    }
+
+    @Test func picturedIngredientsAreNoTeasers() {
+        let tiles = lines.map { "<div class=t><a href=/i><img src=/i.jpg>\($0.prefix(7))</a></div>" }
+        #expect(page(middle: "<h2>You need</h2><div>\(tiles.joined())</div>").has("9 g sea"))
+    }
+
+    @Test func anAsideKeepsItsListOfFacts() {
+        #expect(lines.allSatisfy(page(top: "<h1>Bread</h1><aside><img src=/a.jpg>\(list())</aside>").has))
+    }
+
+    @Test(arguments: [
+        "<div><button>Up</button><div role=tooltip>Dropped if it is useful.</div></div>",
+        "<form><label><input type=checkbox> Dropped name</label><button>Send</button></form>",
+        "<button><span class=sr-only>Dropped: save this recipe to your own collection now</span></button>",
+    ])
+    func aControlTakesItsOwnLabelAlong(control: String) {
+        #expect(!page(top: "<h1>Bread</h1>\(control)").has("Dropped"))
+    }
+}
+
+struct DeclaredTextTests {
+    private static let text = "Brush the crust with salted butter &amp; honey while it is still warm"
+    private static let string =
+        #""<p>Brush the crust with salted butter \u0026 honey while it is still warm""#
+    private static let ingredients =
+        #"{"recipeIngredient": ["flour, 400 g", "9 g Sea Salt", "2 dl cr\u00e8me fra&icirc;che"]}"#
+
+    private func sidebar(_ content: String) -> String { "<aside>\(portrait)\(content)</aside>" }
+
+    @Test(arguments: [
+        (#"{"articleBody": TEXT}"#, true),
+        (#"{"@graph": [{"recipeInstructions": [{"itemListElement": [{"text": TEXT}]}]}]}"#, true),
+        (#"[{"@type": "HowTo", "step": [{"text": TEXT}]}];"#, true),
+        (#"{"mainEntity": [{"acceptedAnswer": {"text": TEXT}}]}"#, true),
+        (#"{"description": TEXT, "@type": ["Product"]}"#, true),
+        (#"{"@type": "WebSite", "description": TEXT}"#, false),
+        (#"{"@type": "Recipe", "comment": [{"text": TEXT}]}"#, false),
+        (#"{"articleBody": TEXT, {}"#, false),
+    ])
+    func linkedDataKeepsOnlyWhatItNamesAsContent(json: String, isKept: Bool) {
+        let page = page(
+            after: sidebar("<p>\(Self.text)"), linkedData: json.replacing("TEXT", with: Self.string))
+        #expect(page.has("Brush the crust") == isKept)
+        #expect(!page.has("Ann"))
+    }
+
+    @Test(arguments: [
+        ("<div itemprop=articleBody>", true), ("<div itemprop='suggestedAnswer acceptedAnswer'>", true),
+        ("<div itemtype=https://schema.org/Product><div itemprop=description>", true),
+        ("<div itemtype=https://schema.org/Person><div itemprop=description>", false),
+        ("<div itemprop=recipeInstructions hidden>", false),
+    ])
+    func microdataKeepsOnlyWhatItNamesAsContent(start: String, isKept: Bool) {
+        #expect(page(after: sidebar("\(start)<p>\(Self.text)")).has("Brush the crust") == isKept)
+    }
+
+    @Test func shortLinesAreKeptOnce() {
+        #expect(!page(after: sidebar(list())).has("flour"))
+        for end in ["", list()] {
+            let page = page(end: end, after: sidebar(list() + list()), linkedData: Self.ingredients)
+            #expect(lines.map { page.markdown.ranges(of: $0).count } == [1, 1, 1])
+        }
+    }
+
+    @Test func aMenuEntryIsNoIngredient() {
+        let menu = "<ul><li><a href=/s>Salt</a><li><a href=/c>Cakes</a></ul>"
+        #expect(!page(after: sidebar(menu), linkedData: #"{"recipeIngredient": ["salt"]}"#).has("Salt"))
+    }
+
+    @Test func aDeclaredBodyStillLosesItsInserts() {
+        let body = "<div itemprop=articleBody>\(prose(30...32))\(sidebar("<p>Sale"))\(prose(33...35))</div>"
+        #expect(!page(middle: body).has("Sale"))
+    }
+}
+
+struct LeftOutTests {
+    @Test func textBeyondTheRegionCounts() {
+        let rest = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
+        #expect(page(after: "<div>\(rest)</div>").isDoubtful)
+    }
+
+    @Test func textThatIsDroppedInsideTheRegionCounts() {
+        let notes = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
+        let page = page(top: "<h1>Bread</h1><aside>\(portrait)\(notes)</aside>")
+        #expect(!page.has("Mill"))
+        #expect(page.isDoubtful)
+    }
+
+    @Test func commentsDoNotCount() {
+        let comments = (1...9).map {
+            """
+            <li class=comment><div class=author>\(portrait)</div><div>\($0) May 2024</div>
+            <p>Thanks, I have made this \($0) times now and my whole family loves it!<pre>\($0) stars</pre>
+            """
+        }
+        let page = page(after: "<div id=comments><h2>Comments</h2><ol>\(comments.joined())</ol></div>")
+        #expect(!page.has("Thanks"))
+        #expect(!page.isDoubtful)
+    }
+}
