@@ -8,6 +8,14 @@
 
 #if defined(__SSE2__)
 #include <emmintrin.h>
+#elif defined(__AARCH64EL__) && defined(__ARM_NEON)
+#define MOCRA_HTML_NEON 1
+#include <arm_neon.h>
+
+// Four bits for each byte of a comparison's result.
+static inline uint64_t nibbles_of(uint8x16_t found) {
+    return vget_lane_u64(vreinterpret_u64_u8(vshrn_n_u16(vreinterpretq_u16_u8(found), 4)), 0);
+}
 #endif
 
 // Byte classes. CR counts as white space, because the HTML Standard normalizes it to LF.
@@ -56,6 +64,16 @@ static inline uint32_t find_end(const uint8_t *data, uint32_t at, uint32_t end, 
         if (is(data[at], class)) return at;
         at++;
     }
+#elif defined(MOCRA_HTML_NEON)
+    for (; end - at >= 16; at += 16) {
+        uint8x16_t block = vld1q_u8(data + at);
+        uint8x16_t found = vcleq_u8(block, vdupq_n_u8(' ')) | vceqq_u8(block, vdupq_n_u8('/')) |
+                           vceqq_u8(block, vdupq_n_u8('=')) | vceqq_u8(block, vdupq_n_u8('>'));
+        for (uint64_t bits = nibbles_of(found) & 0x1111111111111111; bits != 0; bits &= bits - 1) {
+            uint32_t place = at + (uint32_t)__builtin_ctzll(bits) / 4;
+            if (is(data[place], class)) return place;
+        }
+    }
 #endif
     while (at < end && !is(data[at], class)) at++;
     return at;
@@ -69,6 +87,11 @@ static inline uint32_t find_byte(const uint8_t *data, uint32_t at, uint32_t end,
         __m128i block = _mm_loadu_si128((const __m128i *)(data + at));
         uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(block, wanted));
         if (bits != 0) return at + (uint32_t)__builtin_ctz(bits);
+    }
+#elif defined(MOCRA_HTML_NEON)
+    for (; end - at >= 16; at += 16) {
+        uint64_t bits = nibbles_of(vceqq_u8(vld1q_u8(data + at), vdupq_n_u8(byte)));
+        if (bits != 0) return at + (uint32_t)__builtin_ctzll(bits) / 4;
     }
 #endif
     while (at < end && data[at] != byte) at++;

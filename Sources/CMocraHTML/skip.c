@@ -2,46 +2,25 @@
 // tags.
 #include "skip.h"
 
+#include "blocks.h"
 #include "bytes.h"
 #include "words.h"
 
-#if defined(__x86_64__)
+#if defined(MOCRA_VECTOR)
 
-#include <immintrin.h>
+enum { LOOKAHEAD_BYTES = 8 };
 
-#define AVX2 __attribute__((target("avx2,bmi,lzcnt")))
-
-enum { BLOCK_BYTES = 64, LOOKAHEAD_BYTES = 8 };
-
-typedef struct block {
-    __m256i low, high;
-} block;
-
-AVX2 static inline block load(const uint8_t *data) {
-    return (block){_mm256_loadu_si256((const __m256i *)data),
-                   _mm256_loadu_si256((const __m256i *)(data + 32))};
+static inline uint64_t leading_zeros(uint64_t bits) {
+    return bits == 0 ? 64 : (uint64_t)__builtin_clzll(bits);
 }
 
-AVX2 static inline uint64_t bits_of(__m256i low, __m256i high) {
-    return (uint32_t)_mm256_movemask_epi8(low) | (uint64_t)(uint32_t)_mm256_movemask_epi8(high) << 32;
-}
-
-AVX2 static inline uint64_t equal(block bytes, char wanted) {
-    __m256i all = _mm256_set1_epi8(wanted);
-    return bits_of(_mm256_cmpeq_epi8(bytes.low, all), _mm256_cmpeq_epi8(bytes.high, all));
-}
-
-// The bytes from `first` to `last`.
-AVX2 static inline uint64_t within(block bytes, char first, char last) {
-    __m256i offset = _mm256_set1_epi8((char)(-128 - first));
-    __m256i limit = _mm256_set1_epi8((char)(-127 + last - first));
-    return bits_of(_mm256_cmpgt_epi8(limit, _mm256_add_epi8(bytes.low, offset)),
-                   _mm256_cmpgt_epi8(limit, _mm256_add_epi8(bytes.high, offset)));
+static inline uint64_t trailing_zeros(uint64_t bits) {
+    return bits == 0 ? 64 : (uint64_t)__builtin_ctzll(bits);
 }
 
 // Whether the start tag with this name may matter, judged by its first three bytes. The list must cover the
 // elements that HTMLExtractor reads and those that reader.c acts on outside foreign content.
-AVX2 static inline bool may_matter(const uint8_t *name) {
+MOCRA_VECTOR static inline bool may_matter(const uint8_t *name) {
     static const uint32_t prefixes[] = {
         WORD('a', 'r', 'e'), WORD('b', 'a', 's'), WORD('f', 'r', 'a'), WORD('i', 'f', 'r'),
         WORD('l', 'i', 'n'), WORD('m', 'a', 't'), WORD('m', 'e', 't'), WORD('n', 'o', 'e'),
@@ -52,11 +31,7 @@ AVX2 static inline bool may_matter(const uint8_t *name) {
     uint32_t prefix;
     memcpy(&prefix, name, sizeof(prefix));
     prefix = (prefix | 0x202020) & 0xFFFFFF;
-    block known = load((const uint8_t *)prefixes);
-    __m256i wanted = _mm256_set1_epi32((int)prefix);
-    __m256i found =
-        _mm256_or_si256(_mm256_cmpeq_epi32(known.low, wanted), _mm256_cmpeq_epi32(known.high, wanted));
-    return !_mm256_testz_si256(found, found) | (prefix == WORD('x', 'm', 'p'));
+    return has_word(prefixes, prefix) | (prefix == WORD('x', 'm', 'p'));
 }
 
 // Each ">" that may be inside a value quoted with `quotes`. Such a value's opening quote is the last of its
@@ -66,9 +41,9 @@ static inline uint64_t quoted_ends(uint64_t quotes, uint64_t may_open, uint64_t 
 }
 
 // Bits at the "<" or ">" of the tags in a block that the tokenizer has to read. Only the lowest is reliable.
-AVX2 static inline uint64_t stops_in(const uint8_t *data, block bytes, uint64_t starts, uint64_t ends) {
-    __m256i case_bit = _mm256_set1_epi8(0x20);
-    block lowered = {_mm256_or_si256(bytes.low, case_bit), _mm256_or_si256(bytes.high, case_bit)};
+MOCRA_VECTOR static inline uint64_t stops_in(const uint8_t *data, block bytes, uint64_t starts,
+                                             uint64_t ends) {
+    block lowered = with_case_bit(bytes);
     uint64_t letters = within(lowered, 'a', 'z');
     uint64_t start_tags = starts & letters >> 1;
     uint64_t end_tags = starts & equal(bytes, '/') >> 1 & letters >> 2;
@@ -79,13 +54,13 @@ AVX2 static inline uint64_t stops_in(const uint8_t *data, block bytes, uint64_t 
     uint64_t stops = others | anchors | quoted_ends(equal(bytes, '"'), may_open, ends) |
                      quoted_ends(equal(bytes, '\''), may_open, ends);
     for (uint64_t rest = start_tags & letters >> 2 & letters >> 3; rest != 0; rest &= rest - 1) {
-        uint64_t at = _tzcnt_u64(rest);
+        uint64_t at = trailing_zeros(rest);
         stops |= (uint64_t)may_matter(data + at + 1) << at;
     }
     return stops;
 }
 
-AVX2 static uint32_t skip_blocks(const uint8_t *data, uint32_t at, uint32_t length) {
+MOCRA_VECTOR static uint32_t skip_blocks(const uint8_t *data, uint32_t at, uint32_t length) {
     while (length - at >= BLOCK_BYTES + LOOKAHEAD_BYTES) {
         block bytes = load(data + at);
         uint64_t starts = equal(bytes, '<');
@@ -96,8 +71,8 @@ AVX2 static uint32_t skip_blocks(const uint8_t *data, uint32_t at, uint32_t leng
         uint64_t ends = equal(bytes, '>');
         uint64_t stops = stops_in(data + at, bytes, starts, ends);
         // The data state resumes after the last ">" before the first stop, and lasts until the next "<".
-        uint64_t passed = 64 - _lzcnt_u64(ends & ~stops & (stops - 1));
-        uint64_t step = passed == 64 ? 64 : _tzcnt_u64(starts & UINT64_MAX << passed);
+        uint64_t passed = 64 - leading_zeros(ends & ~stops & (stops - 1));
+        uint64_t step = passed == 64 ? 64 : trailing_zeros(starts & UINT64_MAX << passed);
         at += (uint32_t)step;
         // Without a step, the tag is longer than a block.
         if (stops != 0 || step == 0) break;
@@ -108,9 +83,8 @@ AVX2 static uint32_t skip_blocks(const uint8_t *data, uint32_t at, uint32_t leng
 #endif
 
 uint32_t mocra_html_skip_inert(const uint8_t *data, uint32_t at, uint32_t length) {
-#if defined(__x86_64__)
-    if (__builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi2"))
-        return skip_blocks(data, at, length);
+#if defined(MOCRA_VECTOR)
+    if (has_vectors()) return skip_blocks(data, at, length);
 #endif
     return find_byte(data, at, length, '<');
 }
