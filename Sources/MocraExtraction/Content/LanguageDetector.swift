@@ -38,6 +38,8 @@ package struct LanguageDetector: Sendable {
     private let functions: (detect: UInt, code: UInt)
 
     private init() throws(Unavailable) {
+        // This library has only the larger tables. Loaded first and globally, they replace the small ones.
+        _ = unsafe dlopen("libcld2_full.so.0", RTLD_NOW | RTLD_GLOBAL)
         guard let library = unsafe dlopen("libcld2.so.0", RTLD_NOW | RTLD_LOCAL),
             let detect = unsafe dlsym(library, Self.detectSymbol),
             let code = unsafe dlsym(library, Self.codeSymbol)
@@ -64,8 +66,8 @@ package struct LanguageDetector: Sendable {
             &textBytes, &isReliable, &validBytes)
         guard isReliable, textBytes > 0 else { return nil }
         let code = unsafe String(cString: unsafeBitCast(functions.code, to: Code.self)(language))
-        // These stand for an unknown language, in any script or in a known one.
-        guard code != "un", !code.hasPrefix("xx") else { return nil }
+        // These stand for an unknown language, in any script or in a known one, and for Pig Latin.
+        guard code != "un", !code.hasPrefix("xx"), !code.hasPrefix("zz") else { return nil }
         return Self.currentCodes[code] ?? code
     }
 

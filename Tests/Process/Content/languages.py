@@ -7,12 +7,15 @@ from warcio.archiveiterator import ArchiveIterator
 
 GERMAN = "Der Zug nach Hamburg fährt heute später ab, weil die Strecke noch gesperrt ist. " * 5
 RUSSIAN = "Поезд в Казань сегодня отправится позже, потому что путь всё ещё закрыт. " * 5  # noqa: RUF001
+# Only CLD2's larger tables have this language.
+OCCITAN = "Lo trèn partirà mai tard uèi, perque la linha es encara barrada e los obrièrs i trabalhan. " * 5
 PAGES = {
+    "/oc": Reply(f"<p>{OCCITAN}"),
     "/de": Reply(f"<html lang=en-US><title>Zug</title><p>{GERMAN}"),
     "/ru": Reply(RUSSIAN.encode("cp1251"), headers={"Content-Type": "text/plain; charset=windows-1251"}),
     "/numbers": Reply("<p>12 34 56"),
 }
-EXPECTED = {"/de": "de", "/ru": "ru", "/numbers": None}
+EXPECTED = {"/oc": "oc", "/de": "de", "/ru": "ru", "/numbers": None}
 
 
 def test_items_archives_and_replays_have_the_language_of_the_text(lab: Lab) -> None:
