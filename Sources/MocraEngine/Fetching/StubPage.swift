@@ -1,3 +1,5 @@
+import Glibc
+
 /// An HTML page with almost no visible text, such as the shell of a JavaScript application.
 ///
 /// This is a heuristic scan for warnings. It stops as soon as the page turns out to have content.
@@ -64,10 +66,19 @@ struct StubPage: Sendable, Equatable {
         return end + 1
     }
 
-    /// The position of `text`, or the end of the body.
+    /// The position of `text`, which must not begin with a letter, or the end of the body.
     private static func find(_ text: StaticString, in body: Span<UInt8>, from start: Int) -> Int {
+        let first = unsafe Int32(text.utf8Start.pointee)
         var index = start
-        while index < body.count, !body.hasPrefix(ignoringCase: text, at: index) { index += 1 }
+        while index < body.count, !body.hasPrefix(ignoringCase: text, at: index) {
+            let next = index + 1
+            index = unsafe body.withUnsafeBytes { bytes in
+                guard let base = bytes.baseAddress,
+                    let found = unsafe memchr(base + next, first, bytes.count - next)
+                else { return bytes.count }
+                return unsafe UnsafeRawPointer(found) - base
+            }
+        }
         return index
     }
 }

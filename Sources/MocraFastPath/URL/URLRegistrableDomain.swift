@@ -27,8 +27,13 @@ extension WebURL {
     private static let nameBytesMax = 253
 
     private static func hasEmptyLabel(_ host: Substring) -> Bool {
-        host.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false).contains(
-            where: \.isEmpty)
+        var isAtLabelStart = true
+        for byte in host.utf8 {
+            let isDot = byte == UInt8(ascii: ".")
+            if isDot, isAtLabelStart { return true }
+            isAtLabelStart = isDot
+        }
+        return isAtLabelStart
     }
 
     /// How many bytes at the end of `host` are its registrable domain.

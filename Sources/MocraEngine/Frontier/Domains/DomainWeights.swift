@@ -76,6 +76,8 @@ final class DomainWeights: Sendable {
     static let seedWeight: Float = 16
 
     private let domains: SharedRecentTable<DomainStanding> = SharedRecentTable(generationMax: 1 << 18)
+    /// Saves a lookup in the public suffix list for each vote.
+    private let domainsByHost: SharedRecentTable<UInt64> = SharedRecentTable(generationMax: 1 << 14)
     private let pages: Atomic<Int> = Atomic(0)
     private let hasOtherDomains: Atomic<Bool> = Atomic(false)
     private let leader: Mutex<Leader> = Mutex(Leader())
@@ -127,7 +129,8 @@ final class DomainWeights: Sendable {
         var last: Substring?
         for link in links where link.host != last {
             last = link.host
-            guard case let target = link.domainKey, target != domain else { continue }
+            let target = domainsByHost.update(link.host.stableHash, default: link.domainKey) { $0 }
+            guard target != domain else { continue }
             domains.update(target, default: initial(target)) { $0.addVoter(voter) }
             if !hasOtherDomains.load(ordering: .relaxed) { hasOtherDomains.store(true, ordering: .relaxed) }
         }
