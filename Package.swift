@@ -194,8 +194,11 @@ let package = Package(
         .target(
             name: "MocraModel", dependencies: ["MocraStore", "MocraExtraction"],
             swiftSettings: swiftSettings),
+        // The digests and gzip members of WARC records.
         .target(
-            name: "MocraSinks", dependencies: ["MocraModel", "CMocraOS", "CLibPQ"],
+            name: "CMocraWARC", dependencies: ["COpenSSL", "CZlib", "CDeflate"], cSettings: hotCSettings),
+        .target(
+            name: "MocraSinks", dependencies: ["MocraModel", "CMocraOS", "CMocraWARC", "CLibPQ"],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraConfiguration",

@@ -3,6 +3,9 @@
 internal import CMocraHTML
 package import MocraFastPath
 
+/// The part of `PageFacts` that does not depend on links.
+package typealias PageHeading = (title: String?, robots: [PageRobotsMeta])
+
 /// Extracts a page's `PageFacts` without building a tree.
 ///
 /// Errors: none. Invalid input at worst yields no links.
@@ -33,17 +36,25 @@ package enum HTMLExtractor {
         builder(of: bytes, charset: charset, isXML: isXML, limits: limits).finish(documentURL: documentURL)
     }
 
+    /// The page's title and robots directives, without the cost of its links.
+    package static func heading(
+        of bytes: RawSpan, charset: String?, isXML: Bool
+    ) -> PageHeading {
+        builder(of: bytes, charset: charset, isXML: isXML, limits: ExtractionLimits(), readsLinks: false)
+            .heading
+    }
+
     /// The number of link references on the page, before they are resolved. For benchmarks.
     package static func referenceCount(in bytes: RawSpan) -> Int {
         builder(of: bytes, charset: nil, isXML: false, limits: ExtractionLimits()).referenceCount
     }
 
     private static func builder(
-        of bytes: RawSpan, charset: String?, isXML: Bool, limits: ExtractionLimits
+        of bytes: RawSpan, charset: String?, isXML: Bool, limits: ExtractionLimits, readsLinks: Bool = true
     ) -> PageFactsBuilder {
         unsafe HTMLText.with(bytes, charset: charset) { text, queryEncoding in
             var builder = PageFactsBuilder(limits: limits, queryEncoding: queryEncoding)
-            var page = HTMLPage(isXML: isXML)
+            var page = HTMLPage(isXML: isXML, readsLinks: readsLinks)
             unsafe page.read(text, into: &builder)
             return builder
         }
@@ -53,12 +64,14 @@ package enum HTMLExtractor {
 /// Tokenizes a page, and passes its links and title to the builder.
 private struct HTMLPage {
     let isXML: Bool
+    let readsLinks: Bool
     /// Buffers for decoded values, one for each value that is needed at the same time.
     private var scratch: [UInt8] = []
     private var otherScratch: [UInt8] = []
 
-    init(isXML: Bool) {
+    init(isXML: Bool, readsLinks: Bool) {
         self.isXML = isXML
+        self.readsLinks = readsLinks
     }
 
     mutating func read(_ text: UnsafeBufferPointer<UInt8>, into builder: inout PageFactsBuilder) {
@@ -130,7 +143,7 @@ private struct HTMLPage {
         or other: mocra_html_link_attribute? = nil, _ found: HTMLLinkAttributes,
         _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
     ) {
-        guard let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
+        guard readsLinks, let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
         let written = unsafe UnsafeBufferPointer(
             start: data + Int(url.start), count: Int(url.end - url.start))
         if found[MOCRA_HTML_WITH_REL] == nil,

@@ -140,6 +140,8 @@ struct PageFactsBuilder {
 
     // MARK: Result
 
+    var heading: PageHeading { (boundedTitle(), robots) }
+
     /// Ends the page: determines its base URL, and builds its links and facts within the limits.
     consuming func finish(documentURL: WebURL) -> PageScan {
         var base = documentURL

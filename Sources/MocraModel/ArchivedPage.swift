@@ -13,7 +13,9 @@ package struct ArchivedPage: Sendable {
     package var body: [UInt8]
     /// The content coding that `body` still has; nil if it is decoded.
     package var coding: String?
-    /// The media type of the decoded body.
+    /// The gzip data from which `body` was decoded.
+    package var gzippedBody: [UInt8]?
+    /// The media type of the decoded body; nil if it is uncertain.
     package var payloadType: String?
     /// Whether the request was HEAD, so that the response has no body whatever its headers say.
     package var isHead = false

@@ -177,20 +177,23 @@ public struct Download: ~Copyable, Sendable {
     }
 
     /// A copy of the response and its connection details, for a WARC archive.
-    package borrowing func archived() -> ArchivedPage {
+    ///
+    /// - Parameter asReceived: Whether the body keeps its content coding, if other tools can decode it.
+    package borrowing func archived(asReceived: Bool) -> ArchivedPage {
         var page = ArchivedPage(
             url: "", date: WallClockInstant(milliseconds: 0), request: [], responseHead: [], body: [])
         switch content {
         case .lease(let response):
             page.responseHead = response.headCopy()
-            if let encoded = response.encodedBodyCopy(),
-                let coding = header("content-encoding")?.lowercased(),
+            let coding = header("content-encoding")?.lowercased()
+            if asReceived, let coding, let encoded = response.encodedBodyCopy(),
                 (header("transfer-encoding") ?? "chunked").lowercased() == "chunked",
                 ArchivedPage.isPortable(encoded, coding: coding, decodedBytes: bodyBytes)
             {
                 (page.body, page.coding) = (encoded, coding)
             } else {
                 page.body = response.bodyCopy()
+                if coding == "gzip" { page.gzippedBody = response.encodedBodyCopy() }
             }
             page.isHTTP2 = response.isHTTP2
         case .owned(let answer):
@@ -200,21 +203,9 @@ public struct Download: ~Copyable, Sendable {
         }
         page.isTruncated = isTruncated
         page.address = remoteAddress
-        page.payloadType = identifiedType()
+        let declared = header("content-type").flatMap(ContentType.parse)
+        page.payloadType = withBody { PayloadType.identify($0, declared: declared) }
         return page
-    }
-
-    /// The declared media type, unless it is missing or generic or the body is a PDF file.
-    private borrowing func identifiedType() -> String? {
-        guard bodyBytes > 0 else { return nil }
-        let declared = header("content-type").flatMap(ContentType.parse)?.essence
-        return withBody { body in
-            if unsafe body.withUnsafeBytes({ unsafe $0.starts(with: "%PDF-".utf8) }) {
-                return "application/pdf"
-            }
-            if let declared, declared != "application/octet-stream" { return declared }
-            return ContentType.sniffsAsHTML(body) ? "text/html" : "application/octet-stream"
-        }
     }
 
     /// Lends the decoded body. Complexity: O(1), or one copy when the body spans several buffers.

@@ -157,7 +157,7 @@ extension Response {
                 if name.lowercased() == "x-robots-tag" { headers.append(value) }
             }
         }
-        return robotsPolicy.directives(headers: headers, metas: scan.summary.robots)
+        return robotsPolicy.directives(headers: headers, metas: heading.robots)
     }
 
     /// The links that the page lets this crawler follow: all, unless its `robots` say otherwise.
@@ -171,7 +171,25 @@ extension Response {
     package var allowsAllLinks: Bool { robotsPolicy.followsAll(robots) }
 
     /// The page's title; nil when it has none or is not HTML.
-    public var title: String? { scan.summary.title }
+    public var title: String? { heading.title }
+
+    /// Reads `title` and `robots` now, in a pass that ignores links. Links would then take a second pass.
+    ///
+    /// The pass cannot stop at the title, because a robots `meta` element may follow anywhere.
+    package func scanWithoutLinks() {
+        guard isHTML else { return }
+        let type = contentType
+        let heading = withBody {
+            HTMLExtractor.heading(of: $0, charset: type?.charset, isXML: type?.isXHTML ?? false)
+        }
+        facts.searched.withLock { $0.heading = heading }
+    }
+
+    private var heading: PageHeading {
+        if let heading = facts.searched.withLock({ $0.heading }) { return heading }
+        let scan = scan
+        return (scan.summary.title, scan.summary.robots)
+    }
 
     /// The page as a tree, for selectors.
     ///
@@ -198,9 +216,6 @@ extension Response {
         return selection
     }
 
-    /// A copy for an archive.
-    package borrowing func archived() -> ArchivedPage { download.archived() }
-
     /// The page's links in document order, absolute, repeats included.
     public func links() -> [PageLink] { page.links }
 }
@@ -209,6 +224,7 @@ extension Response {
 package final class FactsMemory: Sendable {
     /// Results that few pages need.
     struct Searched {
+        var heading: PageHeading?
         var html: HTMLDocument?
         var json: Result<JSONDocument, ExtractionError>?
         var text: [UInt8]?

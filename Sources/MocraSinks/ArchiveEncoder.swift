@@ -5,7 +5,7 @@ import Synchronization
 package struct EncodedPage: Sendable {
     /// Kept for `ArchiveEncoder.confirm`.
     let page: ArchivedPage
-    let payload: ArchivedPayload
+    let response: HashedResponse
     /// The record that `answer` is a revisit of.
     let refersTo: UUIDv7?
     /// The response or revisit record, and then the other records. Nil if compression ran out of memory.
@@ -27,18 +27,20 @@ package final class ArchiveEncoder: Sendable {
     package init(isCompressed: Bool) { self.isCompressed = isCompressed }
 
     func encode(_ page: ArchivedPage) -> EncodedPage {
-        let payload = ArchivedPayload(page)
-        return encode(page, payload, earlier: bodies.withLock { $0[payload] })
+        let response = HashedResponse(page)
+        return encode(page, response, earlier: bodies.withLock { $0[response.payload] })
     }
 
     /// Returns the records to append next. They are encoded again if the same body was appended or forgotten
     /// in the meantime.
     func confirm(_ encoded: EncodedPage) -> EncodedPage {
-        let earlier = bodies.withLock { $0[encoded.payload] }
+        let earlier = bodies.withLock { $0[encoded.response.payload] }
         let current =
             earlier?.id == encoded.refersTo
-            ? encoded : encode(encoded.page, encoded.payload, earlier: earlier)
-        if let original = current.original { bodies.withLock { $0.insert(current.payload, original) } }
+            ? encoded : encode(encoded.page, encoded.response, earlier: earlier)
+        if let original = current.original {
+            bodies.withLock { $0.insert(current.response.payload, original) }
+        }
         return current
     }
 
@@ -49,22 +51,27 @@ package final class ArchiveEncoder: Sendable {
 
     /// The record as it is stored. Nil if compression runs out of memory. With `isPacked`, the body is
     /// already compressed, so the gzip member only stores it.
-    func bytes(of record: WARCRecord, isPacked: Bool = false) -> [UInt8]? {
-        guard isCompressed else { return record.bytes }
-        return (isPacked ? FramePackers.storedGzip : FramePackers.fastGzip).pack(record.bytes)
+    func bytes(of record: WARCRecord, body: [UInt8] = [], isPacked: Bool = false) -> [UInt8]? {
+        let bytes = record.bytes(withBody: body)
+        guard isCompressed else { return bytes }
+        return (isPacked ? FramePackers.storedGzip : FramePackers.fastGzip).pack(bytes)
     }
 
-    private func encode(_ page: ArchivedPage, _ payload: ArchivedPayload, earlier: ArchivedOriginal?)
+    private func encode(_ page: ArchivedPage, _ response: HashedResponse, earlier: ArchivedOriginal?)
         -> EncodedPage
     {
-        let records = ArchivedRecords(page, payload: payload.digest, earlier: earlier, ids: ids)
+        let records = ArchivedRecords(page, response, earlier: earlier, ids: ids)
         // Below this size, the page's headers and other records are worth compressing.
         let isPacked = page.coding != nil && earlier == nil && page.body.count >= 8 << 10
         let others = records.others.compactMap { bytes(of: $0, isPacked: isPacked) }
+        let body = earlier == nil ? page.body : []
+        let gzipped = isCompressed && earlier == nil ? page.gzippedBody : nil
+        let spliced = gzipped.flatMap { WARCMember.splice(records.answer, body: body, gzipped: $0) }
         let answer =
-            others.count == records.others.count ? bytes(of: records.answer, isPacked: isPacked) : nil
+            others.count == records.others.count
+            ? spliced ?? bytes(of: records.answer, body: body, isPacked: isPacked) : nil
         return EncodedPage(
-            page: page, payload: payload, refersTo: earlier?.id,
+            page: page, response: response, refersTo: earlier?.id,
             bytes: answer.map { ($0, others.reduce([], +)) }, indexEntry: WARCIndex.Entry(records.answer),
             original: records.original)
     }

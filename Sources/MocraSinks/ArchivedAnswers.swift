@@ -31,11 +31,16 @@ package struct ArchivedAnswers: ~Copyable {
     package private(set) var damage: [WARCError] = []
     package private(set) var damageCount = 0
 
-    /// - Parameter offset: Where a record begins. Nil for a pass over the whole file.
-    package init(path: String, from offset: Int? = nil, blockBytesMax: Int) throws(WARCError) {
+    /// - Parameters:
+    ///   - offset: Where a record begins. Nil for a pass over the whole file.
+    ///   - skims: As for `WARCReader`.
+    package init(path: String, from offset: Int? = nil, blockBytesMax: Int, skims: Bool = false)
+        throws(WARCError)
+    {
         self.path = path
         reader = try WARCReader(
-            path: path, from: offset ?? 0, blockBytesMax: blockBytesMax, readsAhead: offset == nil)
+            path: path, from: offset ?? 0, blockBytesMax: blockBytesMax, readsAhead: offset == nil,
+            skims: skims)
     }
 
     /// Reads a record again.

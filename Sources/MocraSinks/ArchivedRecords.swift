@@ -11,9 +11,7 @@ struct ArchivedOriginal: Sendable {
 struct ArchivedPayload: Sendable, Hashable {
     let digest: SHA1Digest
     /// The same bytes mean something else under another content coding.
-    private let coding: String?
-
-    init(_ page: ArchivedPage) { (digest, coding) = (SHA1Digest(of: page.body.span), page.coding) }
+    let coding: String?
 }
 
 /// Recently archived bodies, so that a repeated body is stored once.
@@ -35,6 +33,7 @@ struct ArchivedBodies: Sendable {
 
 /// The WARC records for one page: its response or revisit, its request and its metadata.
 struct ArchivedRecords: Sendable {
+    /// Its block is only the HTTP head, so that the body need not be copied.
     var answer: WARCRecord
     var others: [WARCRecord]
     /// What later duplicates can refer to. Nil for a revisit or a small body.
@@ -43,13 +42,11 @@ struct ArchivedRecords: Sendable {
     static let repeatedBytesMin = 512
 
     /// - Parameter earlier: An archived response with the same payload.
-    init(_ page: ArchivedPage, payload: SHA1Digest, earlier: ArchivedOriginal?, ids: UUIDv7Generator) {
-        let head = HTTPHead.forStoredBody(
-            page.responseHead, bodyBytes: page.isHead ? nil : page.body.count, isDecoded: page.coding == nil)
+    init(_ page: ArchivedPage, _ response: HashedResponse, earlier: ArchivedOriginal?, ids: UUIDv7Generator) {
         let id = ids.next()
         answer = WARCRecord(
             earlier == nil && !page.isNotModified ? .response : .revisit, id: id, date: page.date,
-            block: earlier == nil ? head + page.body : head)
+            block: response.head, digest: earlier == nil ? response.blockDigest : nil)
         answer.fields.append(("WARC-Target-URI", page.url))
         if page.isNotModified {
             answer.fields += [
@@ -57,7 +54,7 @@ struct ArchivedRecords: Sendable {
                 ("WARC-Refers-To-Target-URI", page.url),
             ]
         } else {
-            answer.fields.append(("WARC-Payload-Digest", WARCRecord.name(payload)))
+            answer.fields.append(("WARC-Payload-Digest", WARCRecord.name(response.payload.digest)))
             if let type = page.payloadType { answer.fields.append(("WARC-Identified-Payload-Type", type)) }
         }
         answer.fields.append(("Content-Type", "application/http; msgtype=response"))

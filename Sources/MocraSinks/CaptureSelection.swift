@@ -1,6 +1,6 @@
 // Chooses which capture to replay when archives hold several of one page.
 
-import MocraFastPath
+package import MocraFastPath
 
 /// The last capture of a page wins, unless another tool recorded a failed or partial one after a good one.
 package struct CaptureSelection {
@@ -42,8 +42,16 @@ package struct CaptureSelection {
     private static func page(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
         let (record, facts) = (answer.record, answer.facts)
         let isReadable = facts != nil || record.kind != .response || record.httpHead != nil
-        let name = (isReadable ? record.url : nil) ?? "\(answer.place)"
-        return URLFingerprint(Array("\(facts?.module ?? "") \(facts?.node ?? "") \(name)".utf8).span)
+        return key(of: answer, name: (isReadable ? record.url : nil) ?? "\(answer.place)")
+    }
+
+    /// A key that competing captures share. It needs no block.
+    package static func target(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
+        key(of: answer, name: answer.record.url ?? "")
+    }
+
+    private static func key(of answer: ArchivedAnswers.Answer, name: String) -> URLFingerprint {
+        URLFingerprint(Array("\(answer.facts?.module ?? "") \(answer.facts?.node ?? "") \(name)".utf8).span)
     }
 
     private static func isGood(_ record: WARCRecord) -> Bool {

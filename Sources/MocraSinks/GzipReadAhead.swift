@@ -34,6 +34,7 @@ struct GzipReadAhead {
     private static let jobsMax: Int = 32
 
     private let file: File
+    private let skims: Bool
     private let rangeCount: Int
     private let jobs: OrderedJobs<[Int: Member]> = OrderedJobs()
     private var submittedCount: Int = 0
@@ -42,21 +43,24 @@ struct GzipReadAhead {
     private var members: [Int: Member] = [:]
 
     /// Nil unless the descriptor is that of a regular file.
-    init?(_ descriptor: Int32) {
+    ///
+    /// - Parameter skims: Whether to use `WARCMember.skim` where it applies.
+    init?(_ descriptor: Int32, skims: Bool = false) {
         var status = stat()
         guard unsafe fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
             case let copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 0), copy >= 0
         else { return nil }
         file = File(copy)
+        self.skims = skims
         rangeCount = (Int(status.st_size) + Self.rangeBytes - 1) / Self.rangeBytes
     }
 
-    /// The member that begins at `offset`, with a verified checksum.
+    /// The member that begins at `offset`, with a verified checksum unless it was skimmed.
     mutating func member(at offset: Int) -> Member? {
         while takenCount <= offset / Self.rangeBytes, takenCount < rangeCount {
             while submittedCount < rangeCount, !jobs.isFull, jobs.count < Self.jobsMax {
                 let start = submittedCount * Self.rangeBytes
-                jobs.submit { [file] in Self.members(of: file, from: start) }
+                jobs.submit { [file, skims] in Self.members(of: file, from: start, skims: skims) }
                 submittedCount += 1
             }
             members = jobs.waitForNext() ?? [:]
@@ -65,23 +69,30 @@ struct GzipReadAhead {
         return members.removeValue(forKey: offset)
     }
 
-    private static func members(of file: File, from start: Int) -> [Int: Member] {
+    private static func members(of file: File, from start: Int, skims: Bool) -> [Int: Member] {
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: rangeBytes + overlapBytes) { buffer, count in
             count = unsafe max(
                 0, pread(file.descriptor, buffer.baseAddress, rangeBytes + overlapBytes, start))
         }
         guard var reader = GzipMemberReader() else { return [:] }
         var members: [Int: Member] = [:]
-        var (position, room) = (0, contentBytesMax)
-        while position < min(rangeBytes, bytes.count - 2), room > 0 {
-            guard bytes[position] == 0x1F, bytes[position + 1] == 0x8B, bytes[position + 2] == 8,
-                let member = inflate(bytes.span.extracting(position..<bytes.count), &reader, room: &room)
-            else {
-                position += 1
-                continue
+        var position = WARCMember.nextSignature(in: bytes, from: 0)
+        var room = contentBytesMax
+        while position < min(rangeBytes, bytes.count), room > 0 {
+            // Nearly every member ends at the next signature. Only the others need the streaming reader.
+            let likely = bytes[position..<WARCMember.nextSignature(in: bytes, from: position + 1)]
+            var content = skims ? WARCMember.skim(likely, &reader) : nil
+            room -= content?.count ?? 0
+            if content == nil, case let size = WARCMember.statedSize(of: likely), size <= room {
+                room -= size
+                content = WARCMember.inflate(likely)
+            }
+            var member = content.map { Member(content: $0, length: likely.count) }
+            if member == nil {
+                member = inflate(bytes.span.extracting(position..<bytes.count), &reader, room: &room)
             }
             members[start + position] = member
-            position += member.length
+            position = WARCMember.nextSignature(in: bytes, from: position + (member?.length ?? likely.count))
         }
         return members
     }

@@ -76,9 +76,11 @@ package struct WARCReader: ~Copyable {
     ///   - from: Where a record begins.
     ///   - blockBytesMax: How much of a block is kept.
     ///   - readsAhead: Whether to decompress on all cores, for a pass over the whole file.
-    package init(path: String, from offset: Int = 0, blockBytesMax: Int = 1 << 30, readsAhead: Bool = false)
-        throws(WARCError)
-    {
+    ///   - skims: With `readsAhead`, a response may come without its block, and its damage may go unnoticed.
+    package init(
+        path: String, from offset: Int = 0, blockBytesMax: Int = 1 << 30, readsAhead: Bool = false,
+        skims: Bool = false
+    ) throws(WARCError) {
         self.path = path
         self.blockBytesMax = blockBytesMax
         inputEnd = offset
@@ -99,7 +101,7 @@ package struct WARCReader: ~Copyable {
         if input.starts(with: [0x1F, 0x8B]) {
             members = GzipMemberReader()
             if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
-            if readsAhead, sealed == nil { readAhead = GzipReadAhead(descriptor) }
+            if readsAhead, sealed == nil { readAhead = GzipReadAhead(descriptor, skims: skims) }
         }
     }
 

@@ -18,10 +18,12 @@ package struct WARCRecord: Sendable {
     }
 
     /// Creates a record with the common fields. `bytes` adds `Content-Length`.
-    init(_ kind: Kind, id: UUIDv7, date: WallClockInstant, block: [UInt8]) {
+    ///
+    /// - Parameter digest: The block's digest, if `block` is only its start.
+    init(_ kind: Kind, id: UUIDv7, date: WallClockInstant, block: [UInt8], digest: SHA1Digest? = nil) {
         fields = [
             ("WARC-Type", kind.rawValue), ("WARC-Record-ID", Self.name(id)), ("WARC-Date", "\(date)"),
-            ("WARC-Block-Digest", Self.name(SHA1Digest(of: block.span))),
+            ("WARC-Block-Digest", Self.name(digest ?? SHA1Digest(of: block.span))),
         ]
         self.block = block
     }
@@ -39,15 +41,26 @@ package struct WARCRecord: Sendable {
     package var url: String? { field("WARC-Target-URI").map(Self.withoutBrackets) }
 
     /// The serialized, uncompressed record.
-    var bytes: [UInt8] {
+    var bytes: [UInt8] { bytes(withBody: []) }
+
+    /// The same for a record whose block continues with `body`.
+    func bytes(withBody body: [UInt8]) -> [UInt8] {
+        var bytes = heads(bodyBytes: body.count)
+        bytes.reserveCapacity(bytes.count + body.count + 4)
+        bytes += body
+        bytes += "\r\n\r\n".utf8
+        return bytes
+    }
+
+    /// The serialized record up to such a body.
+    func heads(bodyBytes: Int) -> [UInt8] {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(fields.reduce(block.count + 64) { $0 + $1.0.utf8.count + $1.1.utf8.count + 4 })
         bytes += "WARC/1.1\r\n".utf8
         for (name, value) in fields { Self.append(name, value, to: &bytes) }
-        Self.append("Content-Length", String(block.count), to: &bytes)
+        Self.append("Content-Length", String(block.count + bodyBytes), to: &bytes)
         bytes += "\r\n".utf8
         bytes += block
-        bytes += "\r\n\r\n".utf8
         return bytes
     }
 

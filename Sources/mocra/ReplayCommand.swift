@@ -1,5 +1,6 @@
 // `mocra replay`: extracts items from WARC files, without fetching their pages.
 import ArgumentParser
+internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
 
@@ -18,7 +19,7 @@ struct ReplayCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "WARC file, plain or gzip-compressed, or an s3:// object or directory. Repeatable.",
+            "WARC file, plain or gzip-compressed, or a directory of them, local or s3://. Repeatable.",
             valueName: "file"))
     var warc: [String] = []
     @Option(
@@ -65,7 +66,7 @@ struct ReplayCommand: AsyncParsableCommand {
             var replay = try replay(plan, features)
             replay.isConcurrent = plan.content?.dependsOnOrder != true
             replay.usage = try CrawlPlan.usage(in: module)
-            let paths = try RemoteArchives.localPaths(warc)
+            let paths = try RemoteArchives.localPaths(warc).flatMap(Self.archives)
             try outputs.checkInputsAreKept(paths.map { ("--warc", $0) })
             // Check the archives before an output is truncated.
             for path in paths { try ArchiveReplay.check(path) }
@@ -101,6 +102,20 @@ struct ReplayCommand: AsyncParsableCommand {
                 "pages from another crawl go to the module's first step: choose another with --node")
         }
         if summary.items == 0 || hasLosses { throw Ending(Ending.failed) }
+    }
+
+    /// The path itself, or for a directory the WARC files below it, in the order of their paths.
+    private static func archives(at path: String) throws -> [String] {
+        let directory = path.hasSuffix("/") ? path : path + "/"
+        guard !path.isEmpty, FileManager.default.fileExists(atPath: directory + ".") else { return [path] }
+        guard let names = try? FileManager.default.subpathsOfDirectory(atPath: directory + ".") else {
+            throw Ending(Ending.wrongUse, "--warc \(path): cannot list all its files; check the permissions")
+        }
+        let archives = names.filter { $0.hasSuffix(".warc") || $0.hasSuffix(".warc.gz") }
+        guard !archives.isEmpty else {
+            throw Ending(Ending.wrongUse, "--warc \(path): no .warc or .warc.gz file found")
+        }
+        return archives.sorted().map { directory + $0 }
     }
 
     private func replay(_ plan: CrawlPlan, _ features: SiteFeatures?) throws -> ArchiveReplay {

@@ -118,6 +118,7 @@ enum ArrowChecks {
         ImportRule(module: "MocraBrowser", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "MocraConnectors", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "CMocraParquet", within: ["Sources"], only: ["Sources/MocraConnectors/Parquet"]),
+        ImportRule(module: "CMocraWARC", within: ["Sources"], only: ["Sources/MocraSinks"]),
         ImportRule(module: "CMocraClients", within: ["Sources"], only: ["Sources/MocraConnectors/Servers"]),
         ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
         ImportRule(
@@ -167,7 +168,7 @@ enum ArrowChecks {
                 "Sources/CMocraIO/tls/tls_private.h", "Sources/System/COpenSSL/shim.h",
                 "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
                 "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",
-                "Tests/CTLSPeer/tls_peer.c",
+                "Tests/CTLSPeer/tls_peer.c", "Sources/CMocraWARC/digests.c", "Tests/Fuzz/warc_fuzzer.c",
             ]
         ),
         ("ares", ["Sources/CMocraIO/dns/dns_query.c", "Sources/System/CCares/shim.h"]),
@@ -179,7 +180,7 @@ enum ArrowChecks {
             "zlib",
             [
                 "Sources/CMocraIO/decoding/decode_zlib.c", "Sources/System/CZlib/shim.h",
-                "Tests/Fuzz/decode_fuzzer.c",
+                "Tests/Fuzz/decode_fuzzer.c", "Sources/CMocraWARC/members.c", "Tests/Fuzz/warc_fuzzer.c",
             ]
         ),
         ("brotli/", ["Sources/CMocraIO/decoding/decode_brotli.c", "Sources/System/CBrotli/shim.h"]),
@@ -194,7 +195,7 @@ enum ArrowChecks {
             "libdeflate",
             [
                 "Sources/CMocraIO/decoding/decode_deflate.c", "Sources/System/CDeflate/shim.h",
-                "Tests/Fuzz/decode_fuzzer.c",
+                "Tests/Fuzz/decode_fuzzer.c", "Sources/CMocraWARC/members.c",
             ]
         ),
         ("xxhash", ["Sources/System/CXXHash/shim.h"]),

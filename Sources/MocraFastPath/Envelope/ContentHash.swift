@@ -99,6 +99,11 @@ package struct SHA1Digest: Sendable, Hashable {
             }
         }
         precondition(done == 1 && length == 20, "OpenSSL failed to compute SHA-1")
+        self.init(computed: digest)
+    }
+
+    /// Wraps the 20 bytes of a digest.
+    package init(computed digest: [UInt8]) {
         let word = { (bytes: Range<Int>) in digest[bytes].reduce(0 as UInt64) { $0 << 8 | UInt64($1) } }
         words = (word(0..<8), word(8..<16), UInt32(word(16..<20)))
     }

@@ -48,7 +48,7 @@ def varied_inputs(lab):
     pages = {
         "/": Reply('<title>Home</title><a href="/linked">x</a>'),
         "/robots.txt": Reply("User-agent: *\nDisallow: /private", "text/plain"),
-        "/noindex": Reply('<meta name="robots" content="noindex"><title>Hidden</title>'),
+        "/noindex": Reply('<title>Hidden</title><a href=/>Home</a><meta name="robots" content="noindex">'),
         "/busy": Reply(status=429),
         "/loop": redirect("/loop"),
         "/to-refused": redirect(other.url + "/no"),

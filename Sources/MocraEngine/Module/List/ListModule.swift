@@ -84,6 +84,7 @@ private struct ListPage: Node {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
         var found = Extracted()
+        response.scanWithoutLinks()
         let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
         found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         if isIndexable || found.features?.file != nil {

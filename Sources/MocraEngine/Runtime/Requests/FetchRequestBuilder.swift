@@ -7,7 +7,6 @@ final class FetchRequestBuilder {
     private let sessions: RunSessions
     private let review: PageReview
     private let readsAllBodies: Bool
-    private let keepsEncodedBodies: Bool
     /// Several WARC readers drop a body with Brotli or zstd, so by default such an archive has none.
     private let acceptsOnlyGzip: Bool
     private let stages: [any HeaderStage]
@@ -19,9 +18,9 @@ final class FetchRequestBuilder {
         review = context.urlRules.review
         readsAllBodies = context.plan.recordsResponses
         let download = context.plan.configuration.download
-        keepsEncodedBodies = readsAllBodies && download.archivesReceivedBodies
         acceptsOnlyGzip =
-            keepsEncodedBodies && download.fetch.acceptEncoding == FetchConfiguration().acceptEncoding
+            readsAllBodies && download.archivesReceivedBodies
+            && download.fetch.acceptEncoding == FetchConfiguration().acceptEncoding
         self.stages = stages
     }
 
@@ -52,7 +51,7 @@ final class FetchRequestBuilder {
         if fetch.bodyBytesMax == nil, !readsAllBodies {
             fetch.mediaBytesMax = review.mediaBytesMax(for: modules[module])
         }
-        fetch.keepsEncodedBody = keepsEncodedBodies
+        fetch.keepsEncodedBody = readsAllBodies
         fetch.usesSearchDomains = coordinator.isSeedHost(request.url.host)
         // An immediate resend would ignore the host's delay, so the frontier retries instead.
         fetch.resendsOverFreshConnection = !isPaced

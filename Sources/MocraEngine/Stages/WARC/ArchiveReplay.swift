@@ -48,7 +48,8 @@ public struct ArchiveReplay: Sendable {
 
     /// The result of the first pass, which numbers the responses across all files.
     private struct Survey {
-        var captures = CaptureSelection()
+        /// Nil if no page has several captures.
+        var captures: CaptureSelection?
         /// The records whose bodies other records refer to.
         var originals = ArchivedOriginals()
         /// Whether the archives have pages of this module. If so, only those are replayed.
@@ -141,12 +142,12 @@ public struct ArchiveReplay: Sendable {
     /// Errors: `WARCError` for a file that is not an archive, and `SinkError`. Memory: one page, and a few
     /// bytes per URL.
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
-        let survey = try survey(paths)
+        let survey = try skim(paths) ?? survey(paths)
         var window = Window(pagesMax: isConcurrent ? 8 * ProcessorCount.available : 1, sinks: sinks)
         defer { while let page = window.pages.popFirst() { page.task.cancel() } }
-        if survey.captures.superseded > 0 {
+        if let superseded = survey.captures?.superseded, superseded > 0 {
             window.summary.note(
-                "repeated captures skipped: \(survey.captures.superseded); each URL is replayed once, from"
+                "repeated captures skipped: \(superseded); each URL is replayed once, from"
                     + " its last successful capture if it has one")
         }
         if !module.purposes(under: usage).isEmpty { window.summary.note(UsageConfiguration.ownSignalsNotice) }
@@ -156,7 +157,7 @@ public struct ArchiveReplay: Sendable {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
             while let answer = try answers.next() {
                 number += 1
-                guard isPage(answer), survey.captures.contains(answer, number: number),
+                guard isPage(answer), survey.captures?.contains(answer, number: number) ?? true,
                     !survey.hasOwnPages || answer.facts?.module == module.name
                 else { continue }
                 let page = Window.Page { try await replay(answer, in: path, originals) }
@@ -171,8 +172,30 @@ public struct ArchiveReplay: Sendable {
         return window.summary
     }
 
-    private func survey(_ paths: [String]) throws(WARCError) -> Survey {
+    /// A survey that decompresses only the headers of responses. It cannot tell whether they are intact, so
+    /// it never excludes a page: it returns nil if there is a choice to make.
+    private func skim(_ paths: [String]) throws(WARCError) -> Survey? {
         var survey = Survey()
+        var targets: Set<URLFingerprint> = []
+        var ownCount = 0
+        for path in paths {
+            var answers = try ArchivedAnswers(path: path, blockBytesMax: 64 << 10, skims: true)
+            while let answer = try answers.next() {
+                guard isPage(answer) else { continue }
+                if answer.facts?.module == module.name { ownCount += 1 }
+                guard targets.insert(CaptureSelection.target(of: answer)).inserted,
+                    ownCount == 0 || ownCount == targets.count
+                else { return nil }
+                survey.originals.expect(answer.record)
+            }
+            guard answers.damageCount == 0 else { return nil }
+        }
+        try survey.originals.locate(in: paths)
+        return survey
+    }
+
+    private func survey(_ paths: [String]) throws(WARCError) -> Survey {
+        var survey = Survey(captures: CaptureSelection())
         var number = 0
         for path in paths {
             // This pass needs no bodies.
@@ -181,12 +204,12 @@ public struct ArchiveReplay: Sendable {
                 number += 1
                 guard isPage(answer) else { continue }
                 survey.originals.expect(answer.record)
-                survey.captures.add(answer, number: number)
+                survey.captures?.add(answer, number: number)
                 if answer.facts?.module == module.name { survey.hasOwnPages = true }
             }
         }
         try survey.originals.locate(in: paths)
-        survey.captures.finish(survey.originals)
+        survey.captures?.finish(survey.originals)
         return survey
     }
 

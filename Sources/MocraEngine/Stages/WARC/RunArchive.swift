@@ -9,6 +9,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let modules: [CompiledModule]
     private let userAgent: String
     private let acceptEncoding: String
+    private let keepsCodings: Bool
     private let usage: UsageGate?
     private let hold: OutputHold?
     private let isDurable: Bool
@@ -22,6 +23,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding
+        keepsCodings = configuration.download.archivesReceivedBodies
         // The configuration's check has refused a missing library.
         languages = configuration.download.archivesLanguages ? try? LanguageDetector.shared.get() : nil
         let facts = [
@@ -41,7 +43,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         (facts.turn, facts.isTruncated) = (Self.replayTurn(attempt), response.isTruncated)
         if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
         if let languages, response.isSuccess { facts.language = response.language(by: languages) }
-        var page = response.archived()
+        var page = response.download.archived(asReceived: keepsCodings)
         page.isNotModified = response.status == 304 && modules[attempt.module].changes != nil
         if page.isNotModified { facts.turn = .parse }
         page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
@@ -56,7 +58,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         .Write]
     {
         if let usage, !usage.permitsArchiving(download, from: request.url, attempt) { return [] }
-        var page = download.archived()
+        var page = download.archived(asReceived: keepsCodings)
         page.date = .now()
         // These facts have no `turn`, so a replay does not pass this response to a step.
         if let attempt { page.facts = facts(of: attempt).fields }
@@ -93,7 +95,8 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
                 return { await receipt.wait() }
             }
             guard let hold, hold.isHolding else { return start() }
-            return hold.postpone(bytes: 1_024 + page.body.count, start) ? nil : start()
+            let bytes = 1_024 + page.body.count + (page.gzippedBody?.count ?? 0)
+            return hold.postpone(bytes: bytes, start) ? nil : start()
         }
     }
 
