@@ -98,6 +98,29 @@ def drip(connection, stream):
     hold(connection)
 
 
+def credit(stream, count):
+    return frame(WINDOW_UPDATE, 0, stream, struct.pack(">I", count))
+
+
+def read_upload(connection, stream):
+    """Returns the size of the request's body, whose window it gives back 64 bytes at a time."""
+    size = 0
+    while True:
+        kind, flags, _, payload = read_frame(connection)
+        if kind != DATA:
+            continue
+        size += len(payload)
+        if flags & END_STREAM:
+            return size
+        steps = size // 64 - (size - len(payload)) // 64
+        connection.sendall(steps * (credit(0, 64) + credit(stream, 64)))
+
+
+def upload(connection, stream):
+    connection.sendall(whole(stream, b"%d" % read_upload(connection, stream)))
+    hold(connection)
+
+
 def send(*pieces):
     def play(connection, stream):
         for piece in pieces:
@@ -127,6 +150,8 @@ BEHAVIOURS = {
     ),
     "interim": send(lambda s: headers(s, b"\x08\x03103"), whole),
     "drip": drip,
+    "upload": upload,
+    "upload-flood": lambda c, s: (read_upload(c, s), flood(c, credit(0, 1))),
     "mid-goaway": mid_goaway,
     "settings-flood": flooding(frame(SETTINGS, 0, 0)),
     "ping-flood": flooding(frame(PING, 0, 0, b"12345678")),
@@ -201,6 +226,11 @@ def read_exactly(connection, count):
     return data
 
 
+def read_frame(connection):
+    head = read_exactly(connection, 9)
+    return *struct.unpack(">BBI", head[3:]), read_exactly(connection, int.from_bytes(head[:3], "big"))
+
+
 def serve_http1(connection):
     while b"\r\n\r\n" not in connection.recv(65536):
         pass
@@ -212,10 +242,7 @@ def serve(connection, behaviour):
     read_exactly(connection, len(PREFACE))
     connection.sendall(frame(SETTINGS, 0, 0))
     while True:
-        head = read_exactly(connection, 9)
-        length = int.from_bytes(head[:3], "big")
-        kind, flags, stream = struct.unpack(">BBI", head[3:])
-        read_exactly(connection, length)
+        kind, flags, stream, _ = read_frame(connection)
         if kind == SETTINGS and not flags & ACK:
             connection.sendall(frame(SETTINGS, ACK, 0))
         if kind == HEADERS:

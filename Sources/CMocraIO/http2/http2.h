@@ -9,8 +9,8 @@
 
 #include "../loop/loop.h"
 
-// The connection fails after this many bytes without a head or content. This stops floods of settings, pings,
-// resets, continuations and empty frames.
+// The connection fails after this many bytes without a head, content or credit for an upload. This stops
+// floods of settings, pings, resets, continuations and empty frames.
 #define HTTP2_IDLE_FRAMES_BYTES_MAX (256u << 10)
 #define HTTP2_STREAM_WINDOW_BYTES (256u << 10)
 #define HTTP2_CONNECTION_WINDOW_BYTES (16u << 20)
@@ -27,6 +27,7 @@ struct http2_session {
     uint32_t buffer;      // the buffer that holds the input being parsed
     uint64_t idle_bytes;  // received since the last head or content
     uint64_t late_bytes;  // content that may still arrive for streams that we have reset
+    uint64_t credit_due;  // window that the server may still return for the content that we have sent
     uint64_t pinged_ns;   // 0 before the first PING
     uint32_t served;      // completed responses
     bool is_retired;      // takes no more streams: GOAWAY, or stream IDs exhausted

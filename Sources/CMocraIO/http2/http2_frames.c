@@ -149,6 +149,13 @@ static bool is_protocol_error(uint32_t code) {
            code == NGHTTP2_INADEQUATE_SECURITY;
 }
 
+// Credit for content that we have sent is progress, however small the steps in which it comes.
+static void on_window_update(http2_session *session, uint64_t increment) {
+    if (session->credit_due == 0) return;
+    session->credit_due -= increment < session->credit_due ? increment : session->credit_due;
+    session->idle_bytes = 0;
+}
+
 static int on_frame(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *context) {
     http2_session *session = context;
     fetch *owner = frame->hd.stream_id > 0 ? owner_of(nghttp2, frame->hd.stream_id) : NULL;
@@ -162,6 +169,9 @@ static int on_frame(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *
         return 0;
     case NGHTTP2_SETTINGS:
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) on_settings(session);
+        return 0;
+    case NGHTTP2_WINDOW_UPDATE:
+        on_window_update(session, (uint64_t)frame->window_update.window_size_increment);
         return 0;
     case NGHTTP2_GOAWAY:
         if (is_protocol_error(frame->goaway.error_code) ||
@@ -225,6 +235,8 @@ static int on_sent(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *c
     // Recent versions of nghttp2 detect some floods before the session's own limit is reached.
     if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM)
         session->fault = MOCRA_ERR_FLOOD;
+    // Content uses up both its stream's window and the connection's.
+    if (frame->hd.type == NGHTTP2_DATA) session->credit_due += 2 * frame->hd.length;
     if (frame->hd.type != NGHTTP2_HEADERS) return 0;
     fetch *owner = owner_of(nghttp2, frame->hd.stream_id);
     if (owner == NULL) return 0;
