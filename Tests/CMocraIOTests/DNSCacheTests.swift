@@ -20,7 +20,7 @@ private let second: UInt64 = 1_000_000_000
         _ name: String, _ texts: [String] = ["192.0.2.1"], error: Int32 = MOCRA_OK, until expires: UInt64
     ) throws {
         var set = try addressSet(texts)
-        unsafe mocra_dns_cache_put(cache, name, name.utf8.count, error, &set, expires)
+        unsafe mocra_dns_cache_put(cache, name, name.utf8.count, error, &set, 0, expires)
     }
 
     func get(_ name: String, at now: UInt64) -> (Int32, [String]) {

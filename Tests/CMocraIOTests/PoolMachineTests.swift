@@ -9,7 +9,7 @@ import Testing
         private let pool: OpaquePointer
 
         init(connections: UInt32, perOrigin: UInt32) throws {
-            unsafe pool = try #require(unsafe mocra_pool_create(connections, perOrigin))
+            unsafe pool = try #require(unsafe mocra_pool_create(connections, perOrigin, 7))
         }
 
         deinit {

@@ -122,6 +122,19 @@ struct FetchDNSTests {
         }
     }
 
+    @Test("A slow name gets its whole timeout after quick ones, whatever the version of c-ares")
+    func slowAfterQuick() async throws {
+        let server = try ScriptedDNS {
+            .after(milliseconds: $0.name == "8.test" ? 1_500 : 0, .addresses(["127.0.0.1"]))
+        }
+        try await withDNS([server.address]) { fetcher async throws in
+            for index in 0...8 {
+                #expect(try await fetcher.loops[0].address(of: WebURL("http://\(index).test/")) != nil)
+            }
+        }
+        withExtendedLifetime(server) {}
+    }
+
     // MARK: Families
 
     @Test("IPv4 does not wait for IPv6 that is never answered, nor fails with it")
@@ -276,11 +289,11 @@ struct FetchDNSTests {
 
     // MARK: Many
 
-    @Test("A zone that never answers keeps no other name waiting")
-    func tarpit() async throws {
+    @Test("A zone that never answers keeps no other name waiting", arguments: ["test", "co.zz"])
+    func tarpit(suffix: String) async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in
-            question.name.hasSuffix("tarpit.test") ? .silence : .addresses(["127.0.0.1"])
+            question.name.contains(".tarpit.") ? .silence : .addresses(["127.0.0.1"])
         }
         try await withDNS([server.address]) {
             $0.dnsTimeoutMs = 60_000
@@ -289,17 +302,17 @@ struct FetchDNSTests {
             let tarpit = Task {
                 await withTaskGroup(of: Void.self) { group in
                     for index in 0..<2_000 {
-                        group.addTask { _ = try? await fetcher.get("http://h\(index).tarpit.test/") }
+                        group.addTask { _ = try? await fetcher.get("http://h\(index).tarpit.\(suffix)/") }
                     }
                 }
             }
             #expect(try await eventually { server.questions.count >= 128 })
             // Many zones: none may share the limit of the one that is silent.
             for index in 0..<200 {
-                #expect(try await fetcher.get("http://good\(index).test:\(origin.port)/").text == "ok")
+                #expect(try await fetcher.get("http://good\(index).\(suffix):\(origin.port)/").text == "ok")
             }
             // 64 look-ups of one zone are in flight, two questions each. None has timed out.
-            #expect(server.questions.count { $0.name.hasSuffix("tarpit.test") } == 128)
+            #expect(server.questions.count { $0.name.contains(".tarpit.") } == 128)
             tarpit.cancel()
             await tarpit.value
         }

@@ -1,4 +1,4 @@
-// sources: all but tls.c tls_chains.c tls_context.c tls_library.c tls_sessions.c
+// sources: all but tls.c tls_chains.c tls_context.c tls_files.c tls_library.c tls_roots.c tls_sessions.c
 // libraries: nghttp2 cares uring brotlidec zstd deflate
 // libFuzzer entry for what an HTTP/2 server sends. A loop's connection is made by hand, without a socket and
 // with TLS that passes bytes through; the first byte says how many fetches are its streams and of which kind,
@@ -141,7 +141,8 @@ static fetch *begin(unsigned kind) {
     item->refusals = HTTP2_REFUSALS_MAX;
     item->head = (kind & 2) != 0;
     item->streams_body = (kind & 4) != 0;
-    item->content_open = item->streams_content = false;
+    // An upload that never ends, and so outlasts its response.
+    item->content_open = item->streams_content = item->finishes_upload = (kind & 32) != 0;
     item->content_chunked = false;
     item->body_bytes_max = loop->options.body_bytes_max;
     item->media_bytes_max = 16;

@@ -1,11 +1,12 @@
 // The resolver; see dns.h. A cache miss starts a look-up, which has an A query, an AAAA query and a list of
-// waiters. Look-ups beyond the concurrency limit are queued by zone (the name's last two labels). Zones are
+// waiters. Look-ups beyond the concurrency limit are queued by zone (the registered domain). Zones are
 // served round-robin and each has its own limit, so an unresponsive zone cannot block the others.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
+#include "../support/hash.h"
 #include "../support/mocra_assert.h"
 #include "dns_private.h"
 #include "mocra_timers.h"
@@ -16,6 +17,8 @@
 #define CHECK_LABEL_BYTES 14u
 #define TIMEOUT_MS 2000u
 #define TRIES 2u
+// A name whose addresses fail is looked up at most this often.
+#define REFRESH_NS 1000000000u
 
 // Life cycle
 
@@ -49,6 +52,8 @@ int mocra_resolver_create(mocra_driver *driver, const mocra_resolver_options *op
     if (resolver == NULL) return MOCRA_ERR_MEMORY;
     if (getrandom(&resolver->seed, sizeof(resolver->seed), GRND_NONBLOCK) != sizeof(resolver->seed))
         resolver->seed = (uint64_t)(uintptr_t)resolver;
+    resolver->negative_ns_max =
+        options->negative_ms_max > 0 ? options->negative_ms_max * 1000000ull : UINT64_MAX;
     resolver->checks.ready = true;
     resolver->places_free = LOOKUPS_MAX;
     for (uint32_t i = 0; i < LOOKUPS_MAX; i++) resolver->places[i] = i;
@@ -90,22 +95,27 @@ void mocra_resolver_destroy(mocra_resolver *resolver) {
 
 // Look-ups
 
-static uint64_t hash_name(const mocra_resolver *resolver, const char *name, size_t length) {
-    uint64_t hash = resolver->seed ^ 0xcbf29ce484222325u;
-    for (size_t i = 0; i < length; i++) {
-        hash = (hash ^ (uint8_t)name[i]) * 0x100000001b3u;
-        hash ^= hash >> 29;
-    }
-    return hash ^ hash >> 32;
+// Where the name's last `count` labels begin.
+static size_t last_labels(const char *name, size_t length, unsigned count) {
+    while (length > 0 && (name[length - 1] != '.' || --count > 0)) length--;
+    return length;
 }
 
-// Finds or creates the zone for the name's last two labels. NULL if allocation fails. Zones with the same
-// hash share a limit, which is harmless.
+// Whether two labels look like co.uk or com.br. A wrong guess only changes which names share a limit.
+static bool is_country_registry(const char *labels, size_t length) {
+    static const char *const kinds[] = {"ac.",  "co.", "com.", "edu.", "go.", "gob.",
+                                        "gov.", "ne.", "net.", "or.",  "org."};
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++)
+        if (length == strlen(kinds[i]) + 2 && memcmp(labels, kinds[i], length - 2) == 0) return true;
+    return false;
+}
+
+// Finds or creates the name's zone. NULL if allocation fails. Zones with the same hash share a limit, which
+// is harmless.
 static zone *zone_of(mocra_resolver *resolver, const char *name, size_t length) {
-    size_t start = length;
-    unsigned dots = 0;
-    while (start > 0 && (name[start - 1] != '.' || ++dots < 2)) start--;
-    uint64_t hash = hash_name(resolver, name + start, length - start);
+    size_t start = last_labels(name, length, 2);
+    if (is_country_registry(name + start, length - start)) start = last_labels(name, length, 3);
+    uint64_t hash = hash_bytes(resolver->seed, name + start, length - start);
     zone **slot = &resolver->zones[hash % BUCKETS];
     for (zone *known = *slot; known != NULL; known = known->next_in_bucket)
         if (known->hash == hash) return known;
@@ -338,7 +348,7 @@ const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const ui
 // family's addresses are already available.
 static int join(mocra_resolver *resolver, const char *name, size_t length, bool is_check, uint32_t waiter,
                 uint64_t now, mocra_addresses *out) {
-    uint64_t hash = hash_name(resolver, name, length);
+    uint64_t hash = hash_bytes(resolver->seed, name, length);
     lookup *item = find_lookup(resolver, name, length, hash);
     if (item == NULL) item = add_lookup(resolver, name, length, hash, is_check, now);
     if (item == NULL) return MOCRA_ERR_MEMORY;
@@ -365,7 +375,7 @@ int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t l
     mocra_dns_name(host, length, known);
     const char *parent = is_top_level ? strrchr(known, '.') : strchr(known, '.');
     char label[CHECK_LABEL_BYTES + 1] = "";
-    uint64_t random = hash_name(resolver, (const char *)&now, sizeof(now)) + waiter;
+    uint64_t random = hash_bytes(resolver->seed, (const char *)&now, sizeof(now)) + waiter;
     for (size_t i = 0; i < CHECK_LABEL_BYTES; i++, random /= 23) label[i] = (char)('a' + random % 23);
     char name[MOCRA_DNS_NAME_MAX + 1];
     int written = snprintf(name, sizeof(name), "%s%s", label, parent != NULL ? parent : "");
@@ -409,6 +419,15 @@ int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t
     }
     resolver->cache_misses++;
     return join(resolver, name, name_length, false, waiter, now, out);
+}
+
+void mocra_resolver_refresh(mocra_resolver *resolver, const uint8_t *host, size_t length, uint64_t failed_ns,
+                            uint64_t now) {
+    char name[MOCRA_DNS_NAME_MAX + 1];
+    size_t name_length = mocra_dns_name(host, length, name);
+    if (name_length == 0 || now < REFRESH_NS) return;
+    uint64_t instant = failed_ns < now - REFRESH_NS ? failed_ns : now - REFRESH_NS;
+    mocra_dns_cache_forget(resolver->cache, name, name_length, instant);
 }
 
 void mocra_resolver_event(mocra_resolver *resolver, const mocra_driver_event *event) {

@@ -17,6 +17,7 @@ typedef struct mocra_resolver_options {
     uint32_t timeout_ms;     // for each attempt at a server; 0: 2,000
     uint32_t tries;          // attempts at each server; 0: 2
     mocra_families families;
+    uint32_t negative_ms_max;  // how long a missing name may be cached; 0: as its zone says
 } mocra_resolver_options;
 
 // `error` is MOCRA_OK with addresses, or why there are none. A waiter that gets the addresses of only one
@@ -32,6 +33,9 @@ void mocra_resolver_destroy(mocra_resolver *resolver);
 // selects among the overrides. The returned addresses have no port.
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
+// Forgets the cached answer whose addresses failed at `failed_ns`, once it is a second old.
+void mocra_resolver_refresh(mocra_resolver *resolver, const uint8_t *host, size_t length, uint64_t failed_ns,
+                            uint64_t now);
 // Tests the DNS servers with a random name that no cache can hold, bypassing the window. The name is a
 // sibling of `host`, or with `is_top_level` a name in its top-level domain. Results are as above, or ARGUMENT
 // if `host` resolves without DNS.

@@ -68,9 +68,10 @@ static void tell_all(mocra_resolver *resolver, lookup *item, uint64_t now, mocra
     lookup_update_retries(resolver, item);
     uint64_t lifetime_ns;
     int error = conclude(item, &lifetime_ns);
+    if (error != MOCRA_OK && lifetime_ns > resolver->negative_ns_max) lifetime_ns = resolver->negative_ns_max;
     // A TTL of 0 is for the current waiters only.
     if (lifetime_ns > 0 && item->zone != &resolver->checks)
-        mocra_dns_cache_put(resolver->cache, item->name, item->length, error, &item->addresses,
+        mocra_dns_cache_put(resolver->cache, item->name, item->length, error, &item->addresses, now,
                             now + lifetime_ns);
     mocra_addresses addresses = {0};
     if (error == MOCRA_OK) dns_system_order(resolver->system, &item->addresses, now, &addresses);

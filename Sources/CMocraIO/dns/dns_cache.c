@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../support/hash.h"
+
 #define BUCKETS_MIN 256u
 #define BUCKETS_MAX (1u << 20)
 
@@ -14,6 +16,7 @@ typedef struct entry {
     struct entry *newer;
     struct entry *older;
     uint64_t hash;
+    uint64_t stored;
     uint64_t expires;
     int error;
     uint8_t length;
@@ -31,17 +34,6 @@ struct mocra_dns_cache {
     uint32_t names_max;
     uint32_t count;
 };
-
-// 64-bit FNV-1a with a secret seed and extra mixing, because names come from untrusted pages and must not be
-// able to force collisions.
-static uint64_t hash_name(const mocra_dns_cache *cache, const char *name, size_t length) {
-    uint64_t hash = cache->seed ^ 0xcbf29ce484222325u;
-    for (size_t i = 0; i < length; i++) {
-        hash = (hash ^ (uint8_t)name[i]) * 0x100000001b3u;
-        hash ^= hash >> 29;
-    }
-    return hash ^ hash >> 32;
-}
 
 mocra_dns_cache *mocra_dns_cache_create(uint32_t names_max, uint64_t seed) {
     mocra_dns_cache *cache = calloc(1, sizeof(*cache));
@@ -123,7 +115,7 @@ static void widen(mocra_dns_cache *cache) {
 
 int mocra_dns_cache_get(mocra_dns_cache *cache, const char *name, size_t length, uint64_t now,
                         mocra_address_set *out) {
-    entry **slot = place(cache, name, length, hash_name(cache, name, length));
+    entry **slot = place(cache, name, length, hash_bytes(cache->seed, name, length));
     entry *item = *slot;
     if (item == NULL) return MOCRA_MORE;
     if (now >= item->expires) {
@@ -140,8 +132,8 @@ int mocra_dns_cache_get(mocra_dns_cache *cache, const char *name, size_t length,
 }
 
 void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length, int error,
-                         const mocra_address_set *addresses, uint64_t expires) {
-    uint64_t hash = hash_name(cache, name, length);
+                         const mocra_address_set *addresses, uint64_t now, uint64_t expires) {
+    uint64_t hash = hash_bytes(cache->seed, name, length);
     entry **slot = place(cache, name, length, hash);
     if (*slot != NULL) drop(cache, slot);
     if (cache->names_max == 0 || length > UINT8_MAX) return;
@@ -152,6 +144,7 @@ void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length
     entry *item = malloc(sizeof(*item) + v6_size + v4_size + length);
     if (item == NULL) return;
     item->hash = hash;
+    item->stored = now;
     item->expires = expires;
     item->error = error;
     item->length = (uint8_t)length;
@@ -167,6 +160,11 @@ void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length
     *bucket = item;
     list_push(cache, item);
     cache->count++;
+}
+
+void mocra_dns_cache_forget(mocra_dns_cache *cache, const char *name, size_t length, uint64_t instant) {
+    entry **slot = place(cache, name, length, hash_bytes(cache->seed, name, length));
+    if (*slot != NULL && (*slot)->stored <= instant) drop(cache, slot);
 }
 
 uint32_t mocra_dns_cache_count(const mocra_dns_cache *cache) {

@@ -77,6 +77,7 @@ struct mocra_resolver {
     mocra_hosts *given;
     dns_system *system;
     uint64_t seed;
+    uint64_t negative_ns_max;
     waiting *waiters;
     uint32_t waiters_capacity;
     uint32_t lookups;  // queued or under way

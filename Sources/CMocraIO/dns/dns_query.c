@@ -13,11 +13,18 @@
 #include <string.h>
 
 #include "../support/mocra_assert.h"
+#include "mocra_io.h"
 #include "mocra_timers.h"
 
 // c-ares 1.28 added queries that return parsed records, and deprecated the older calls.
 #define HAS_RECORD_API (ARES_VERSION >= 0x011c00)
-#define SOCKETS_MAX (2 * MOCRA_DNS_SERVERS_MAX)
+// From 1.32, a channel that has had three answers replaces its timeout with five times their mean latency,
+// down to 250 ms, and no option prevents that. An attempt that it ends early is therefore repeated on a spare
+// channel that has had fewer. The spare channels follow those of the servers, and exist only while in use.
+#define ADAPTING_VERSION 0x012000
+#define ADAPTING_ANSWERS 3u
+#define CHANNELS_MAX (MOCRA_DNS_SERVERS_MAX + 24u)
+#define SOCKETS_MAX (2 * CHANNELS_MAX)
 // How often the sockets are read without an event, while queries are in flight.
 #define CATCH_UP_NS 50000000u
 
@@ -25,7 +32,9 @@ typedef struct query {
     dns_client *client;
     uint32_t next;  // in the free, returned or finished list
     uint32_t tag;
-    uint64_t sent_ns;  // of the first attempt
+    uint64_t sent_ns;     // of the first attempt
+    uint64_t attempt_ns;  // when the last attempt began
+    uint32_t channel;
     uint16_t type;
     uint8_t server;  // MOCRA_DNS_SERVERS_MAX: it has been replaced
     uint8_t attempts;
@@ -43,6 +52,8 @@ typedef struct channel {
     dns_client *client;
     ares_channel handle;
     uint32_t waiting;  // queries in flight
+    uint32_t answers;
+    uint8_t server;  // of a spare channel
 } channel;
 
 typedef struct polled {
@@ -71,7 +82,7 @@ struct dns_client {
     uint64_t caught_up_ns;
     list returned;  // an attempt is over
     list finished;  // for dns_client_take
-    channel channels[MOCRA_DNS_SERVERS_MAX];
+    channel channels[CHANNELS_MAX];
     polled sockets[SOCKETS_MAX];
     query queries[DNS_QUERIES_MAX];
 };
@@ -81,6 +92,10 @@ static pthread_once_t library_once = PTHREAD_ONCE_INIT;
 // Runs once per process, because c-ares's reference count is not thread-safe.
 static void library_init(void) {
     (void)ares_library_init(ARES_LIB_INIT_ALL);
+}
+
+const char *mocra_dns_library_version(void) {
+    return ares_version(NULL);
 }
 
 static void push(dns_client *client, list *to, uint32_t index) {
@@ -143,6 +158,11 @@ static int open_channel(channel *item, const mocra_dns_server *server, uint32_t 
 #ifdef ARES_OPT_QUERY_CACHE
     // The resolver has its own bounded cache. A qcache_max_ttl of 0 turns off the one in c-ares.
     mask |= ARES_OPT_QUERY_CACHE;
+#endif
+#ifdef ARES_OPT_MAXTIMEOUTMS
+    // Otherwise the timeout is at most 5 s.
+    options.maxtimeout = options.timeout;
+    mask |= ARES_OPT_MAXTIMEOUTMS;
 #endif
     if (ares_init_options(&item->handle, &options, mask) != ARES_SUCCESS) return MOCRA_ERR_MEMORY;
     if (server == NULL) return MOCRA_OK;
@@ -214,11 +234,13 @@ static int open_channels(dns_client *client) {
 }
 
 // The queries in flight return as failed.
+static void close_channel(channel *item) {
+    if (item->handle != NULL) ares_destroy(item->handle);
+    item->handle = NULL;
+}
+
 static void close_channels(dns_client *client) {
-    for (uint32_t i = 0; i < MOCRA_DNS_SERVERS_MAX; i++) {
-        if (client->channels[i].handle != NULL) ares_destroy(client->channels[i].handle);
-        client->channels[i].handle = NULL;
-    }
+    for (uint32_t i = 0; i < CHANNELS_MAX; i++) close_channel(&client->channels[i]);
 }
 
 void dns_client_reread_servers(dns_client *client) {
@@ -302,7 +324,8 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *da
     (void)timeouts;
     query *item = context;
     dns_client *client = item->client;
-    client->channels[item->server].waiting--;
+    client->channels[item->channel].waiting--;
+    client->channels[item->channel].answers += data != NULL;
     // Use c-ares's status only if there is no response to parse.
     item->error = data != NULL && size > 0 ? mocra_dns_answer_parse(data, (size_t)size, item->name,
                                                                     item->length, item->type, &item->answer)
@@ -324,6 +347,18 @@ static void on_record(void *context, ares_status_t status, size_t timeouts, cons
 }
 #endif
 
+static void send_query(dns_client *client, query *item, uint32_t index) {
+    item->channel = index;
+    client->channels[index].waiting++;
+#if HAS_RECORD_API
+    // Failures are reported to the callback too.
+    (void)ares_query_dnsrec(client->channels[index].handle, item->name, ARES_CLASS_IN,
+                            (ares_dns_rec_type_t)item->type, on_record, item, NULL);
+#else
+    ares_query(client->channels[index].handle, item->name, 1, item->type, on_answer, item);
+#endif
+}
+
 static void attempt(dns_client *client, query *item, uint64_t now) {
     uint32_t server = mocra_dns_servers_pick(&client->servers, item->tried, now);
     if (server == MOCRA_DNS_SERVERS_MAX) {
@@ -340,14 +375,43 @@ static void attempt(dns_client *client, query *item, uint64_t now) {
     item->tried |= 1u << server;
     item->server = (uint8_t)server;
     item->spoke = false;
-    client->channels[server].waiting++;
-#if HAS_RECORD_API
-    // Failures are reported to the callback too.
-    (void)ares_query_dnsrec(client->channels[server].handle, item->name, ARES_CLASS_IN,
-                            (ares_dns_rec_type_t)item->type, on_record, item, NULL);
-#else
-    ares_query(client->channels[server].handle, item->name, 1, item->type, on_answer, item);
-#endif
+    item->attempt_ns = now;
+    send_query(client, item, server);
+}
+
+static bool timed_out_early(const dns_client *client, const query *item, uint64_t now) {
+    if (item->error != MOCRA_ERR_DNS_TIMEOUT || item->channel != item->server ||
+        item->server >= client->servers.count)
+        return false;
+    int version = 0;
+    (void)ares_version(&version);
+    return version >= ADAPTING_VERSION && now - item->attempt_ns < client->timeout_ms * 1000000ull * 9 / 10;
+}
+
+// Finds or opens a channel to `server` that still has the configured timeout. MOCRA_NONE if all are in use.
+static uint32_t spare_channel(dns_client *client, uint8_t server) {
+    uint32_t unused = MOCRA_NONE;
+    for (uint32_t i = MOCRA_DNS_SERVERS_MAX; i < CHANNELS_MAX; i++) {
+        const channel *each = &client->channels[i];
+        if (each->handle == NULL)
+            unused = i;
+        else if (each->server == server && each->answers < ADAPTING_ANSWERS)
+            return i;
+    }
+    if (unused == MOCRA_NONE) return MOCRA_NONE;
+    channel *spare = &client->channels[unused];
+    *spare = (channel){.client = client, .server = server};
+    if (open_channel(spare, &client->servers.list[server], client->timeout_ms) == MOCRA_OK) return unused;
+    close_channel(spare);
+    return MOCRA_NONE;
+}
+
+static bool repeat_attempt(dns_client *client, query *item) {
+    uint32_t spare = spare_channel(client, item->server);
+    if (spare == MOCRA_NONE) return false;
+    item->timeouts--;
+    send_query(client, item, spare);
+    return true;
 }
 
 uint32_t dns_client_ask(dns_client *client, uint32_t tag, const char *name, size_t length, uint16_t type,
@@ -408,13 +472,16 @@ static void catch_up(dns_client *client, uint64_t now) {
 
 void dns_client_process(dns_client *client, uint64_t now) {
     catch_up(client, now);
-    for (uint32_t i = 0; i < client->servers.count; i++)
-        if (client->channels[i].waiting > 0)
-            ares_process_fd(client->channels[i].handle, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+    for (uint32_t i = 0; i < CHANNELS_MAX; i++) {
+        channel *each = &client->channels[i];
+        if (each->waiting > 0) ares_process_fd(each->handle, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+        if (each->waiting == 0 && i >= MOCRA_DNS_SERVERS_MAX) close_channel(each);
+    }
     uint32_t index;
     // An attempt that fails immediately returns to this list, but attempts_max bounds the loop.
     while ((index = pop(client, &client->returned)) != MOCRA_NONE) {
         query *item = &client->queries[index];
+        if (timed_out_early(client, item, now) && repeat_attempt(client, item)) continue;
         if (item->server < client->servers.count)
             mocra_dns_servers_note(&client->servers, item->server, item->spoke, now);
         bool settled = item->error == MOCRA_OK || item->error == MOCRA_ERR_DNS_NAME;
@@ -444,7 +511,7 @@ bool dns_client_take(dns_client *client, uint64_t now, dns_result *out) {
 uint64_t dns_client_next(const dns_client *client, uint64_t now) {
     if (client->returned.first != MOCRA_NONE || client->finished.first != MOCRA_NONE) return now;
     uint64_t next = MOCRA_NEVER;
-    for (uint32_t i = 0; i < client->servers.count; i++) {
+    for (uint32_t i = 0; i < CHANNELS_MAX; i++) {
         if (client->channels[i].waiting == 0) continue;
         struct timeval interval;
         struct timeval *due = ares_timeout(client->channels[i].handle, NULL, &interval);

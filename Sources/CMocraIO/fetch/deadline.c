@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "../pool/pool.h"
 #include "../window/window.h"
 
 // When to check again on a fetch whose timeout found unread input.
@@ -71,6 +72,10 @@ static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
 }
 
 void fetch_deadline(mocra_loop *loop, fetch *item) {
+    if (item->state == FETCH_FOLLOWING && loop->now < item->total_deadline) {
+        fetch_acquire(loop, item);
+        return;
+    }
     // The stream could not be submitted; see fail_later in http2.c.
     if (item->state == FETCH_ACTIVE && item->stream == 0 && item->stream_error != MOCRA_OK &&
         connection_at(loop, item->connection)->http2 != NULL) {
@@ -106,10 +111,10 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
     // A check must say what did not respond, even if the total timeout is the shorter one.
     bool blames_phase = phase_over || item->check != MOCRA_CHECK_NONE;
     int error = blames_phase ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;
-    if (item->state == FETCH_WAITING && mocra_pool_waits_for_descriptors(loop->pool, item->index))
-        error = MOCRA_ERR_DESCRIPTORS;
+    bool is_short = item->state == FETCH_WAITING && mocra_pool_waits_for_descriptors(loop->pool, item->index);
+    if (is_short) error = loop->shortage;
     // The engine looks for this prefix, and does not count such a timeout against the site.
-    const char *cause = error != MOCRA_ERR_DESCRIPTORS ? local_wait(loop, item, error) : NULL;
+    const char *cause = is_short ? NULL : local_wait(loop, item, error);
     if (cause != NULL)
         snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s", cause);
     // The engine looks for this text too: a timeout later in the negotiation may be the site's.

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../pool/pool.h"
 #include "../window/window.h"
 
 // The buffer size that a slot keeps for its next fetch, so that steady traffic does not allocate.
@@ -98,8 +99,9 @@ static void take_options(const mocra_loop *loop, fetch *item, const mocra_fetch_
     item->notify_requested = options->notify_requested;
     item->retried = item->refused = item->downgraded = item->was_held = false;
     item->check = (uint8_t)options->check;
-    item->wants_fresh = options->check == MOCRA_CHECK_CONNECTION;
+    item->wants_fresh = options->fresh || options->check == MOCRA_CHECK_CONNECTION;
     item->refusals = 0;
+    item->failovers = 0;
     item->upgrades = options->upgrades;
     item->http2 = options->http2 && options->secure && !options->upgrades;
     item->resends = options->resends;
@@ -128,6 +130,8 @@ static void take_options(const mocra_loop *loop, fetch *item, const mocra_fetch_
     item->keeps_trailers = options->keeps_trailers;
     item->total_to_head = options->total_to_head;
     item->tells_refusal = options->tells_refusal;
+    item->finishes_upload = options->finishes_upload;
+    item->unpools_events = options->unpools_events && options->stream_body;
     item->unix_length = 0;
 }
 
@@ -203,6 +207,8 @@ static bool resolve_next(mocra_loop *loop, fetch *item) {
         if (length == 0) return false;
         name = (const uint8_t *)candidate;
     }
+    uint64_t failed_ns = addresses_all_failed_ns(loop, item);
+    if (failed_ns != 0) mocra_resolver_refresh(loop->resolver, name, length, failed_ns, loop->now);
     bool is_top_level = item->check == MOCRA_CHECK_TOP_LEVEL;
     int result = is_top_level || item->check == MOCRA_CHECK_SIBLING
                      ? mocra_resolver_check(loop->resolver, name, length, port, is_top_level, item->index,
@@ -263,6 +269,7 @@ void fetch_resolved(void *context, uint32_t index, int error, const mocra_addres
     if (addresses != &item->addresses) item->addresses = *addresses;
     item->response.resolved_ns = loop->now;
     if (item->lookup_only) {
+        addresses_order(loop, item);
         item->response.address = item->addresses.list[0];
         item->parsed.status = 0;
         fetch_finish(loop, item, MOCRA_OK);
@@ -273,15 +280,19 @@ void fetch_resolved(void *context, uint32_t index, int error, const mocra_addres
 
 void fetch_acquire(mocra_loop *loop, fetch *item) {
     uint8_t key[POOL_KEY_BYTES_MAX];
+    size_t key_length = proxy_pool_key(item, key);
+    bool fresh = (item->retried || item->refused || item->wants_fresh) && !item->sharing.joins;
+    item->sharing.joins = false;
+    if (loop->leaders > 0 && (fresh || !mocra_pool_has_open(loop->pool, key, key_length)) &&
+        sharing_follow(loop, item))
+        return;
     uint32_t origin;
     mocra_pool_decision decision;
-    int result = mocra_pool_origin(loop->pool, key, proxy_pool_key(item, key), &origin);
+    int result = mocra_pool_origin(loop->pool, key, key_length, &origin);
     // A forward proxy's connections serve all origins, so the per-origin limit does not apply.
     if (result == MOCRA_OK && proxy_is_forward(item))
         mocra_pool_set_limit(loop->pool, origin, loop->options.connections_max);
-    if (result == MOCRA_OK)
-        result = mocra_pool_acquire(loop->pool, origin, item->index,
-                                    item->retried || item->refused || item->wants_fresh, &decision);
+    if (result == MOCRA_OK) result = mocra_pool_acquire(loop->pool, origin, item->index, fresh, &decision);
     if (result != MOCRA_OK) {
         fetch_finish(loop, item, result);
         return;
@@ -361,6 +372,9 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
     mocra_timers_clear(&loop->timers, item->index);
     mocra_resolver_cancel(loop->resolver, item->index);
     if (loop->window.path != NULL) window_leave(loop, item, error);
+    bool is_withdrawn = error == MOCRA_ERR_CANCELLED || error == MOCRA_ERR_TOTAL_TIMEOUT;
+    sharing_leave(loop, item, is_withdrawn ? SHARING_WITHDRAWN : SHARING_FAILED);
+    if (error != MOCRA_OK) addresses_note_error(loop, item, error);
     if (error != MOCRA_OK && item->downgraded) http2_fallback_failed(loop, item, error);
     if (error == MOCRA_ERR_HEADER_TOO_LARGE)
         snprintf(item->response.reason, sizeof(item->response.reason), "%u bytes (max_header_size raises it)",
@@ -391,6 +405,7 @@ void fetch_end(mocra_loop *loop, fetch *item, uint8_t event, int error) {
     switch ((fetch_state)item->state) {
     case FETCH_QUEUED:
     case FETCH_RESOLVING:
+    case FETCH_FOLLOWING:
         fetch_finish(loop, item, error);
         return;
     case FETCH_WAITING:

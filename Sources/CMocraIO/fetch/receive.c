@@ -2,6 +2,7 @@
 // unless those are scarce.
 #include <string.h>
 
+#include "../pool/pool.h"
 #include "../window/window.h"
 
 static void fail(mocra_loop *loop, connection *item, int error) {
@@ -132,6 +133,18 @@ static void complete(mocra_loop *loop, connection *item, fetch *owner, bool keep
                      (mocra_connection_event){.type = MOCRA_EVENT_COMPLETE, .keep_alive = keep_alive});
 }
 
+void receive_end_upload(mocra_loop *loop, connection *item) {
+    item->awaits_upload = false;
+    // A server that ignores the body could take it for the next request, so the connection is not reused.
+    complete(loop, item, fetch_at(loop, item->fetch), false, false);
+}
+
+// A body that was held back for 100 Continue is not wanted any more.
+static bool continues_upload(const connection *item, const fetch *owner) {
+    return content_outlasts_response(owner) && owner->out_limit == owner->request.length &&
+           !content_is_out(item, owner);
+}
+
 // Copies the new bytes of the trailer section, which end at `end`.
 static int take_trailers(fetch *owner, const uint8_t *end) {
     size_t count = mocra_http1_body_trailer_bytes(&owner->framing) - owner->trailers.length;
@@ -158,6 +171,11 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
         }
         data += piece.consumed;
         length -= piece.consumed;
+        if (result == MOCRA_OK && !cut && continues_upload(item, owner)) {
+            item->awaits_upload = true;
+            connection_send_more(loop, item);
+            return;
+        }
         if (result == MOCRA_OK || cut) {
             // Bytes after the response are unsolicited, so they prevent reuse.
             bool is_clean = length == 0 && !cut && !owner->framing.bare_lf;
@@ -348,6 +366,7 @@ static void deliver(mocra_loop *loop, connection *item, const uint8_t *data, siz
             complete(loop, item, owner, false, true);
             return;
         }
+        if (owner->unpools_events) keep_unpool_events(loop, item, owner);
         data += consumed;
         length -= consumed;
     }
@@ -434,7 +453,7 @@ void receive_bytes(mocra_loop *loop, connection *item, const uint8_t *data, size
 
 void receive_end(mocra_loop *loop, connection *item, bool authenticated) {
     mocra_connection_event event = {.type = MOCRA_EVENT_END};
-    if (item->machine.state == MOCRA_CONNECTION_RESPONDING) {
+    if (item->machine.state == MOCRA_CONNECTION_RESPONDING && !item->awaits_upload) {
         fetch *owner = fetch_at(loop, item->fetch);
         if (owner->response.head != NULL && mocra_http1_body_eof(&owner->framing) == MOCRA_OK) {
             // Without close_notify, a close-delimited body may be truncated (RFC 9112 §9.8).

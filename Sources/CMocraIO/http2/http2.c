@@ -106,6 +106,7 @@ int http2_start(mocra_loop *loop, connection *item, fetch *owner) {
     session->item = item;
     session->streams_first = MOCRA_NONE;
     session->buffer = TRANSIENT;
+    session->sharing_key = sharing_key(loop, owner);
     item->http2 = session;
     int result = open_session(loop, session);
     if (result != MOCRA_OK) {
@@ -128,6 +129,8 @@ static void join(http2_session *session, fetch *owner) {
     owner->state = FETCH_ACTIVE;
     owner->connection = session->item->index;
     owner->stream = 0;
+    owner->awaits_upload = false;
+    owner->upload_framed = false;
     owner->stream_error = MOCRA_OK;
     owner->stream_previous = MOCRA_NONE;
     owner->stream_next = session->streams_first;
@@ -147,6 +150,7 @@ static void part(http2_session *session, fetch *owner) {
     if (owner->stream_next != MOCRA_NONE)
         fetch_at(loop, owner->stream_next)->stream_previous = owner->stream_previous;
     session->streams--;
+    http2_window_release(loop, owner);
     owner->connection = MOCRA_NONE;
 }
 
@@ -161,7 +165,7 @@ void http2_leave(http2_session *session, fetch *owner) {
     if (!session->is_retired && age_max > 0 && loop->now - item->opened_ns >= age_max) http2_retire(session);
     mocra_pool_release(loop->pool, item->index, loop->now, &decision);
     fetch_run_decision(loop, &decision);
-    if (session->is_retired && session->streams == 0 && item->machine.state != MOCRA_CONNECTION_CLOSING)
+    if (http2_is_spent(session) && item->machine.state != MOCRA_CONNECTION_CLOSING)
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
     item->entered--;
 }
@@ -234,10 +238,33 @@ void http2_submit(mocra_loop *loop, connection *item, fetch *owner) {
     fail_later(loop, owner, fault_of(stream));
 }
 
+// Finishes a fetch that awaited its upload, and has left the session. Its response stands either way.
+static void end_upload(mocra_loop *loop, fetch *owner, bool is_sent) {
+    if (!is_sent) owner->response.flags |= MOCRA_RESPONSE_EARLY;
+    fetch_finish(loop, owner, receive_finish_body(owner, false));
+}
+
+// The frames of the last pull have reached the kernel.
+static void end_framed_uploads(http2_session *session) {
+    session->upload_framed = false;
+    keep_linger(session->loop, session->item);
+    for (uint32_t index = session->streams_first; index != MOCRA_NONE;) {
+        fetch *owner = fetch_at(session->loop, index);
+        index = owner->stream_next;
+        if (!owner->upload_framed) continue;
+        session->served++;
+        http2_leave(session, owner);
+        end_upload(session->loop, owner, true);
+        // Leaving can start and end other streams.
+        index = session->streams_first;
+    }
+}
+
 int http2_pull(mocra_loop *loop, connection *item) {
     http2_session *session = item->http2;
     size_t gathered = 0;
     item->entered++;
+    if (session->upload_framed) end_framed_uploads(session);
     // A frame has at most 16 KiB and 9 bytes.
     while (gathered + (16u << 10) + 9 <= PLAINTEXT_BYTES) {
         const uint8_t *frames;
@@ -248,8 +275,10 @@ int http2_pull(mocra_loop *loop, connection *item) {
         gathered += (size_t)length;
     }
     int result = session->fault;
+    bool ends_upload = session->upload_framed || (item->lingers && session->streams == 0);
     // A session that has sent a fatal GOAWAY no longer wants to read.
-    if (result == MOCRA_OK && !nghttp2_session_want_read(session->nghttp2)) result = MOCRA_ERR_HTTP2_PROTOCOL;
+    if (result == MOCRA_OK && !ends_upload && !nghttp2_session_want_read(session->nghttp2))
+        result = MOCRA_ERR_HTTP2_PROTOCOL;
     if (gathered > 0 && result == MOCRA_OK) result = mocra_tls_write(item->tls, loop->scratch, gathered);
     item->entered--;
     return result;
@@ -272,7 +301,7 @@ void http2_receive(mocra_loop *loop, connection *item, const uint8_t *data, size
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = error});
         return;
     }
-    if (session->is_retired && session->streams == 0) {
+    if (http2_is_spent(session)) {
         // A retired, empty session only occupies a pool slot.
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
         return;
@@ -290,8 +319,8 @@ fetch *http2_stream(http2_session *session, int32_t stream) {
     return NULL;
 }
 
-void http2_expect_late(http2_session *session) {
-    session->late_bytes += HTTP2_STREAM_WINDOW_BYTES;
+void http2_expect_late(http2_session *session, const fetch *owner) {
+    session->late_bytes += HTTP2_STREAM_WINDOW_BYTES + owner->receive_window.growth;
     if (session->late_bytes > HTTP2_CONNECTION_WINDOW_BYTES)
         session->late_bytes = HTTP2_CONNECTION_WINDOW_BYTES;
 }
@@ -315,7 +344,7 @@ static bool may_try_again(const http2_session *session, const fetch *owner, int 
     // Nothing was sent yet.
     if (owner->response.requested_ns == 0) return owner->refusals < HTTP2_REFUSALS_MAX;
     if (owner->refused) return owner->resends && owner->refusals < HTTP2_REFUSALS_MAX;
-    if (owner->retried) return false;
+    if (owner->retried || session->loop->now >= owner->total_deadline) return false;
     bool is_lost =
         error == MOCRA_ERR_CLOSED_EARLY || error == MOCRA_ERR_RESET || error == MOCRA_ERR_CONNECTION_LOST;
     return is_lost && owner->repeatable && session->served > 0;
@@ -342,6 +371,10 @@ static void fall_back(mocra_loop *loop, fetch *owner) {
 // Retries or fails a fetch that has left the session.
 static void fail_or_retry(http2_session *session, fetch *owner, int error) {
     mocra_loop *loop = session->loop;
+    if (owner->awaits_upload) {
+        end_upload(loop, owner, false);
+        return;
+    }
     bool is_broken =
         owner->stream_error == MOCRA_OK && (error == MOCRA_ERR_HTTP2_PROTOCOL || session->is_rejected);
     if (is_broken) http2_fallback_note(loop, owner);
@@ -351,6 +384,9 @@ static void fail_or_retry(http2_session *session, fetch *owner, int error) {
             owner->refusals++;
         else
             owner->retried = true;
+        if (owner->refused && owner->refusals > HTTP2_SHARED_REFUSALS_MAX) owner->wants_fresh = true;
+        // The pool does not offer a retired connection again, so any other will do.
+        if (session->is_retired) owner->refused = false;
         fetch_reset_response(loop, owner);
         fetch_try_again(loop, owner);
         return;
@@ -380,10 +416,10 @@ void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error)
     if (owner->stream > 0 &&
         nghttp2_submit_rst_stream(session->nghttp2, NGHTTP2_FLAG_NONE, owner->stream, code) != 0)
         session->fault = MOCRA_ERR_MEMORY;
-    http2_expect_late(session);
+    http2_expect_late(session, owner);
     mark_dirty(session->loop, session->item);
     http2_leave(session, owner);
-    if (error == MOCRA_ERR_HTTP2_PROTOCOL)
+    if (error == MOCRA_ERR_HTTP2_PROTOCOL || (owner->awaits_upload && error != MOCRA_ERR_CANCELLED))
         fail_or_retry(session, owner, error);
     else
         fetch_finish(session->loop, owner, error);
@@ -399,8 +435,7 @@ void http2_open_window(mocra_loop *loop, connection *item, fetch *owner) {
     uint32_t debt = owner->window_debt;
     owner->window_debt = 0;
     if (debt == 0) return;
-    if (nghttp2_session_consume_stream(item->http2->nghttp2, owner->stream, debt) != 0)
-        item->http2->fault = MOCRA_ERR_MEMORY;
+    if (http2_window_consume(item->http2, owner, debt) != MOCRA_OK) item->http2->fault = MOCRA_ERR_MEMORY;
     mark_dirty(loop, item);
 }
 

@@ -2,12 +2,13 @@
 //   http2.c          sessions and streams: begin, end, send
 //   http2_frames.c   what frames say: heads, bodies, resets, limits
 //   http2_request.c  a request's bytes as header fields
+//   http2_window.c   how much a stream may receive
 #ifndef MOCRA_HTTP2_H
 #define MOCRA_HTTP2_H
 
 #include <nghttp2/nghttp2.h>
 
-#include "../loop/loop.h"
+#include "../pool/pool.h"
 
 // The connection fails after this many bytes without a head, content or credit for an upload. This stops
 // floods of settings, pings, resets, continuations and empty frames.
@@ -17,6 +18,8 @@
 #define HTTP2_FIELDS_MAX 128u
 // How often a request may be refused unprocessed before it fails.
 #define HTTP2_REFUSALS_MAX 16u
+// After this many it opens its own connection, since the server takes only a few requests on each.
+#define HTTP2_SHARED_REFUSALS_MAX 2u
 
 struct http2_session {
     nghttp2_session *nghttp2;
@@ -29,11 +32,18 @@ struct http2_session {
     uint64_t late_bytes;  // content that may still arrive for streams that we have reset
     uint64_t credit_due;  // window that the server may still return for the content that we have sent
     uint64_t pinged_ns;   // 0 before the first PING
-    uint32_t served;      // completed responses
-    bool is_retired;      // takes no more streams: GOAWAY, or stream IDs exhausted
-    bool is_rejected;     // the server sent GOAWAY with a protocol error
-    int fault;            // why the session must end, found inside a callback
+    uint64_t sharing_key;
+    bool upload_framed;  // true of one of its fetches
+    uint32_t served;     // completed responses
+    bool is_retired;     // takes no more streams: GOAWAY, or stream IDs exhausted
+    bool is_rejected;    // the server sent GOAWAY with a protocol error
+    int fault;           // why the session must end, found inside a callback
 };
+
+// Whether the connection has no further use.
+static inline bool http2_is_spent(const http2_session *session) {
+    return session->is_retired && session->streams == 0 && !session->item->lingers;
+}
 
 // http2_frames.c
 // The callbacks that all sessions share, created once per process. NULL if allocation fails.
@@ -47,13 +57,20 @@ void http2_stream_failed(http2_session *session, fetch *owner, int error);
 // Resets the stream and fails the fetch.
 void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error);
 // Tolerates up to one window of in-flight content for a stream that was just reset.
-void http2_expect_late(http2_session *session);
+void http2_expect_late(http2_session *session, const fetch *owner);
 // Sends a PING, unless one is still unanswered.
 void http2_ping(http2_session *session);
 // No new streams on this connection.
 void http2_retire(http2_session *session);
 // The stream with this number, or NULL.
 fetch *http2_stream(http2_session *session, int32_t stream);
+
+// http2_window.c
+// Returns consumed bytes to the stream's window, and enlarges it if the reader keeps up. May fail with
+// MEMORY.
+int http2_window_consume(http2_session *session, fetch *owner, uint32_t bytes);
+// Returns the growth of an ended stream to the loop's budget.
+void http2_window_release(mocra_loop *loop, fetch *owner);
 
 // http2_request.c
 // Converts an HTTP/1.1 request's head to HTTP/2 fields (RFC 9113 §8.2, §8.3). It lowercases names in place,

@@ -70,6 +70,9 @@ static int on_invalid_header(nghttp2_session *nghttp2, const nghttp2_frame *fram
 
 // Finishes a response that is complete or was truncated at its limit.
 static void complete(http2_session *session, fetch *owner, bool cut) {
+    owner->awaits_upload = !cut && content_outlasts_response(owner) &&
+                           nghttp2_session_get_stream_local_close(session->nghttp2, owner->stream) == 0;
+    if (owner->awaits_upload) return;
     int result = receive_finish_body(owner, cut);
     if (result != MOCRA_OK) {
         http2_reset(session, owner, NGHTTP2_CANCEL, result);
@@ -80,7 +83,7 @@ static void complete(http2_session *session, fetch *owner, bool cut) {
         owner->content_sent < owner->request.length || owner->content_open || owner->content.length > 0;
     if (is_early) owner->response.flags |= MOCRA_RESPONSE_EARLY;
     if (cut || is_early) {
-        http2_expect_late(session);
+        http2_expect_late(session, owner);
         if (nghttp2_submit_rst_stream(session->nghttp2, NGHTTP2_FLAG_NONE, owner->stream, NGHTTP2_CANCEL) !=
             0)
             session->fault = MOCRA_ERR_MEMORY;
@@ -134,7 +137,9 @@ static void on_settings(http2_session *session) {
         http2_retire(session);
         return;
     }
-    mocra_pool_share(session->loop->pool, session->item->index, theirs < ours ? theirs : ours);
+    uint32_t streams = theirs < ours ? theirs : ours;
+    sharing_note(session->loop, session->sharing_key, streams);
+    mocra_pool_share(session->loop->pool, session->item->index, streams);
     while (session->item->pooled) {
         uint32_t waiting = mocra_pool_take_waiting(session->loop->pool, session->item->index);
         if (waiting == MOCRA_NONE) return;
@@ -203,7 +208,7 @@ static int on_data(nghttp2_session *nghttp2, uint8_t flags, int32_t stream, cons
         complete(session, owner, true);
     else if (owner->is_paused)
         owner->window_debt += (uint32_t)length;
-    else if (nghttp2_session_consume_stream(nghttp2, stream, length) != 0)
+    else if (http2_window_consume(session, owner, (uint32_t)length) != MOCRA_OK)
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     return 0;
 }
@@ -211,7 +216,7 @@ static int on_data(nghttp2_session *nghttp2, uint8_t flags, int32_t stream, cons
 static int on_stream_close(nghttp2_session *nghttp2, int32_t stream, uint32_t code, void *context) {
     http2_session *session = context;
     fetch *owner = owner_of(nghttp2, stream);
-    if (owner == NULL) return 0;
+    if (owner == NULL || owner->upload_framed) return 0;
     int error = MOCRA_ERR_STREAM_RESET;
     if (owner->stream_error != MOCRA_OK)
         error = owner->stream_error;
@@ -230,13 +235,22 @@ static int on_stream_close(nghttp2_session *nghttp2, int32_t stream, uint32_t co
     return 0;
 }
 
+static void on_content_sent(http2_session *session, const nghttp2_frame_hd *frame) {
+    // Content uses up both its stream's window and the connection's.
+    session->credit_due += 2 * frame->length;
+    fetch *owner = owner_of(session->nghttp2, frame->stream_id);
+    if (owner == NULL || !owner->awaits_upload) return;
+    if (!owner->is_paused) fetch_set_phase(session->loop, owner, PHASE_IDLE);
+    owner->upload_framed = (frame->flags & NGHTTP2_FLAG_END_STREAM) != 0;
+    session->upload_framed |= owner->upload_framed;
+}
+
 static int on_sent(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *context) {
     http2_session *session = context;
     // Recent versions of nghttp2 detect some floods before the session's own limit is reached.
     if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM)
         session->fault = MOCRA_ERR_FLOOD;
-    // Content uses up both its stream's window and the connection's.
-    if (frame->hd.type == NGHTTP2_DATA) session->credit_due += 2 * frame->hd.length;
+    if (frame->hd.type == NGHTTP2_DATA) on_content_sent(session, &frame->hd);
     if (frame->hd.type != NGHTTP2_HEADERS) return 0;
     fetch *owner = owner_of(nghttp2, frame->hd.stream_id);
     if (owner == NULL) return 0;

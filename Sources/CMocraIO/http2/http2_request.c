@@ -28,7 +28,11 @@ static nghttp2_nv pseudo(const char *name, const uint8_t *value, size_t length) 
     return field((const uint8_t *)name, strlen(name), value, length);
 }
 
-// One field line: its name in lower case, its value without the space in front.
+static bool is_blank(uint8_t byte) {
+    return byte == ' ' || byte == '\t';
+}
+
+// One field line: its name in lower case, its value without white space around it (RFC 9113 §8.2.1).
 static int take_line(uint8_t *line, size_t length, nghttp2_nv *fields, size_t *count) {
     uint8_t *colon = memchr(line, ':', length);
     if (colon == NULL || memchr(line, '\n', length) != NULL || memchr(line, '\0', length) != NULL)
@@ -38,10 +42,11 @@ static int take_line(uint8_t *line, size_t length, nghttp2_nv *fields, size_t *c
         if (line[i] >= 'A' && line[i] <= 'Z') line[i] |= 0x20;
     const uint8_t *value = colon + 1;
     size_t value_length = length - name_length - 1;
-    while (value_length > 0 && *value == ' ') {
+    while (value_length > 0 && is_blank(*value)) {
         value++;
         value_length--;
     }
+    while (value_length > 0 && is_blank(value[value_length - 1])) value_length--;
     if (is_of_connection(line, name_length, value, value_length)) return MOCRA_OK;
     if (is_named(line, name_length, "host")) {
         fields[2] = pseudo(":authority", value, value_length);

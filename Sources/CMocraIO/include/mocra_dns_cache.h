@@ -18,7 +18,9 @@ int mocra_dns_cache_get(mocra_dns_cache *cache, const char *name, size_t length,
                         mocra_address_set *out);
 // Caches addresses or an error until `expires` (ns), replacing any entry. Skipped if allocation fails.
 void mocra_dns_cache_put(mocra_dns_cache *cache, const char *name, size_t length, int error,
-                         const mocra_address_set *addresses, uint64_t expires);
+                         const mocra_address_set *addresses, uint64_t now, uint64_t expires);
+// Removes the name's entry, unless it was stored after `instant`.
+void mocra_dns_cache_forget(mocra_dns_cache *cache, const char *name, size_t length, uint64_t instant);
 uint32_t mocra_dns_cache_count(const mocra_dns_cache *cache);
 
 #endif

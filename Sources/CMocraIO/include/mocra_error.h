@@ -19,6 +19,7 @@
     X(5, CANCELLED, "cancelled", false, "the fetch was cancelled")                                        \
     X(6, BUSY, "internal", true, "all fetch slots are in use")                                            \
     X(7, DESCRIPTORS, "internal", true, "out of file descriptors")                                        \
+    X(8, PORTS, "internal", true, "out of local ports (net.ipv4.ip_local_port_range)")                    \
     X(10, DNS_NAME, "dns", false, "the host name does not exist: check its spelling")                     \
     X(11, DNS_FAILED, "dns", true,                                                                        \
       "the host name could not be resolved: check the network and the DNS server")                        \

@@ -34,7 +34,7 @@ typedef struct mocra_loop_options {
     uint64_t pool_idle_ns;
     bool verify_tls;
     bool public_addresses_only;
-    // Paths of PEM files, read once; NULL for none.
+    // Paths of PEM files, read again when they change; NULL for none.
     const char *ca_file;      // NULL: the system's store
     const char *crl_file;     // CRLs; issuers without one are not checked
     const char *client_cert;  // presented to any server that asks; needs client_key
@@ -54,6 +54,11 @@ typedef struct mocra_loop_options {
     // The window (mocra_window_machine.h). Loops with the same bind address and cap share one.
     uint64_t window_body_bytes_max;  // memory for the bodies of all loops of the process; 0: no window
     uint64_t window_bytes_per_s;     // the bandwidth cap; 0: none
+    bool tls_system_roots;           // trust the system's store beside ca_file
+    bool tls_client_is_pem;          // client_cert and client_key are PEM texts instead of paths
+    bool spreads;  // treat a host's addresses as replicas, and pick one at random for each connection
+    uint32_t dns_negative_ms_max;  // how long a missing name may be cached; 0: as its zone says
+    uint32_t tcp_keepalive_s;      // the silence before each probe; 0: no probes
 } mocra_loop_options;
 
 // The proxy of one fetch.
@@ -133,6 +138,9 @@ typedef struct mocra_fetch_options {
     // Connect to this Unix socket instead of the host; copied. The address policy does not apply, and `proxy`
     // must be NULL. NULL: none.
     const char *unix_path;
+    bool fresh;            // prefer a new connection to a pooled one
+    bool finishes_upload;  // after an early 2xx response, complete only when the request is sent too
+    bool unpools_events;   // with stream_body: an HTTP/1.1 event stream gives up its place in a crowded pool
 } mocra_fetch_options;
 
 typedef struct mocra_slice {
@@ -291,6 +299,9 @@ const mocra_response *mocra_fetch_response(mocra_loop *loop, uint64_t token);
 // Releases the slot and its buffers. Call it once per fetch, after polling its completion or before starting
 // it. A stale token aborts the process.
 void mocra_fetch_release(mocra_loop *loop, uint64_t token);
+
+// The version of the c-ares that is loaded.
+const char *mocra_dns_library_version(void);
 
 // Milliseconds since 1970 on the wall clock.
 int64_t mocra_wall_clock_ms(void);

@@ -27,8 +27,8 @@ typedef struct mocra_pool_decision {
     uint32_t evict;  // close this idle connection first (already out of the pool), or MOCRA_NONE
 } mocra_pool_decision;
 
-// NULL when out of memory. Both limits at least 1.
-mocra_pool *mocra_pool_create(uint32_t connections_max, uint32_t per_origin_max);
+// NULL when out of memory. Both limits at least 1. `seed` randomizes the hash of keys.
+mocra_pool *mocra_pool_create(uint32_t connections_max, uint32_t per_origin_max, uint64_t seed);
 void mocra_pool_destroy(mocra_pool *pool);
 
 // Finds or creates the origin with this key (scheme, host and port, as any bytes). An origin lives while it
@@ -61,6 +61,8 @@ uint32_t mocra_pool_take_waiting(mocra_pool *pool, uint32_t connection);
 int mocra_pool_postpone(mocra_pool *pool, uint32_t origin, uint32_t fetch, mocra_pool_decision *out);
 // A descriptor became free, or may have: CONNECT for a fetch that waited for one, or NOTHING.
 void mocra_pool_grow(mocra_pool *pool, mocra_pool_decision *out);
+// Whether more than half of the places are taken, in the pool or for this origin.
+bool mocra_pool_is_crowded(const mocra_pool *pool, uint32_t origin);
 // Whether a descriptor shortage is limiting the pool.
 bool mocra_pool_is_short(const mocra_pool *pool);
 // Whether this fetch, or any for MOCRA_NONE, is waiting for a descriptor.

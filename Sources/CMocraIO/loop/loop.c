@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <time.h>
 
+#include "../pool/pool.h"
 #include "../window/window.h"
 
 // With many busy connections, the loop waits up to this long for a batch of completions.
@@ -65,6 +67,7 @@ static int create_resolver(mocra_loop *loop, char *reason) {
         .timeout_ms = loop->options.dns_timeout_ms,
         .tries = loop->options.dns_tries,
         .families = loop->options.dns_families,
+        .negative_ms_max = loop->options.dns_negative_ms_max,
     };
     // The resolver has copied what it needs; the caller's texts may go.
     loop->options.dns_servers = loop->options.dns_given = loop->options.hosts_file = NULL;
@@ -87,6 +90,8 @@ static mocra_tls_options tls_options(const mocra_loop *loop) {
         .crl_file = loop->options.crl_file,
         .client_cert = loop->options.client_cert,
         .client_key = loop->options.client_key,
+        .system_roots = loop->options.tls_system_roots,
+        .client_is_pem = loop->options.tls_client_is_pem,
     };
 }
 
@@ -111,6 +116,8 @@ int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char 
     loop->noted_first = loop->requested_first = MOCRA_NONE;
     loop->notices_first = loop->notices_last = MOCRA_NONE;
     loop->now = clock_now();
+    if (getrandom(&loop->seed, sizeof(loop->seed), GRND_NONBLOCK) != sizeof(loop->seed))
+        loop->seed = (uint64_t)(uintptr_t)loop;
     mocra_timers_init(&loop->timers);
     mocra_timers_init(&loop->keeps);
     if (options->bind_address != NULL &&
@@ -127,7 +134,8 @@ int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char 
     if (result == MOCRA_OK) result = create_resolver(loop, reason);
     if (result == MOCRA_OK && options->window_body_bytes_max > 0) result = join_window(loop);
     if (result == MOCRA_OK) {
-        loop->pool = mocra_pool_create(options->connections_max, options->connections_per_origin_max);
+        loop->pool =
+            mocra_pool_create(options->connections_max, options->connections_per_origin_max, loop->seed);
         loop->scratch = malloc(PLAINTEXT_BYTES);
         if (loop->pool == NULL || loop->scratch == NULL) result = MOCRA_ERR_MEMORY;
     }
@@ -177,6 +185,8 @@ void mocra_loop_destroy(mocra_loop *loop) {
     free(loop->fetch_chunks);
     mocra_slabs_destroy(loop->slabs);
     free(loop->http2_failures);
+    free(loop->http2_origins);
+    free(loop->address_failures);
     free(loop->scratch);
     free(loop);
 }

@@ -2,13 +2,11 @@
 //   loop.c        the turn: events in, completions out
 //   fetch.c       fetch slots: begin, resolve, acquire, finish, release
 //   deadline.c    timeouts, and whose fault they are
-//   race.c        from a place in the pool to a connected socket: the attempts over a host's addresses
+//   pool.h        how connections are opened, shared, tested and kept
 //   proxy.c       what a fetch through a proxy needs beyond that
-//   keep.c        how long a connection is kept
 //   handshakes.c  how many TLS handshakes are under way at once
 //   connection.c  connection slots: runs the actions of the connection machine
 //   receive.c     received bytes: TLS, head, body, decoding, deadlines of a response
-//   liveness.c    pooled connections that were lost in silence
 //   window.h      how many fetches may be in flight
 //   buffers.c     who holds which buffer
 #ifndef MOCRA_LOOP_H
@@ -58,6 +56,7 @@ typedef enum fetch_state {
     FETCH_FINISHED,    // completed, held by the caller
     FETCH_CONNECTING,  // has a place in the pool, and attempts under way
     FETCH_QUEUED,      // waits for a place in the window
+    FETCH_FOLLOWING,   // waits for the HTTP/2 connection that another fetch is opening
 } fetch_state;
 
 // How long the content waits for 100 Continue.
@@ -93,6 +92,22 @@ typedef struct fetch_proxy {
 // An origin's pool key: kind, port and host, followed by the proxy's, with its credentials.
 #define POOL_KEY_BYTES_MAX (4u + HOST_BYTES_MAX + 8u + 3u * MOCRA_PROXY_FIELD_BYTES_MAX)
 
+// The HTTP/2 receive window of a stream, and what has been measured since it was last reviewed.
+typedef struct stream_window {
+    uint32_t growth;  // bytes beyond the initial size
+    uint32_t consumed;
+    uint64_t reviewed_ns;
+    uint64_t paused_ns;  // the fetch's, at that time
+} stream_window;
+
+// A leader opens a connection, and is in a ring with the followers that wait for it.
+typedef struct fetch_sharing {
+    struct fetch *next;  // NULL outside a ring
+    struct fetch *previous;
+    struct http2_origin *led;  // NULL unless it leads
+    bool joins;                // its leader has connected, so it needs no connection of its own
+} fetch_sharing;
+
 typedef struct fetch {
     uint32_t index;
     uint32_t generation;
@@ -115,6 +130,7 @@ typedef struct fetch {
     bool refused;      // the server refused the stream unprocessed, so any method may be resent
     bool wants_fresh;  // needs a new connection, unless it has to wait
     uint8_t refusals;
+    uint8_t failovers;
     uint8_t interim_responses;
     uint16_t port;
     uint16_t host_length;
@@ -124,6 +140,8 @@ typedef struct fetch {
     uint32_t attempts[MOCRA_RACE_PLACES];  // connections, while connecting; else MOCRA_NONE
     int32_t race_error;                    // why the attempts so far failed
     mocra_race race;
+    fetch_sharing sharing;
+    stream_window receive_window;
     const mocra_dns_search *search;  // for the name being resolved; NULL: none
     fetch_proxy *proxy;              // NULL: none
     uint32_t next;                   // free list, or completion queue
@@ -188,6 +206,10 @@ typedef struct fetch {
     bool keeps_trailers;
     bool total_to_head;
     bool tells_refusal;
+    bool unpools_events;
+    bool finishes_upload;
+    bool awaits_upload;   // its HTTP/2 response is complete, and its request is not
+    bool upload_framed;   // and now the last frame of that request is on its way to the socket
     uint8_t decoding;     // a mocra_decoding
     uint8_t unix_length;  // 0 unless it goes to a Unix socket
     mocra_decoder *decoder;
@@ -226,13 +248,16 @@ struct connection {
     bool connecting;
     bool receiving;
     bool sending;
-    bool starved;    // a receive found no buffer
-    bool is_paused;  // nothing is received until the reader of a streamed body caught up
-    bool pooled;     // bound in the pool
-    bool asked;      // part of the request is sent, so a response may arrive
-    bool was_reset;  // a send got the reset, which the kernel reports only once
-    bool note_due;   // report MOCRA_REQUESTED with the next send
-    bool is_dirty;   // listed as having HTTP/2 frames to send
+    bool starved;        // a receive found no buffer
+    bool is_paused;      // nothing is received until the reader of a streamed body caught up
+    bool pooled;         // bound in the pool
+    bool asked;          // part of the request is sent, so a response may arrive
+    bool was_reset;      // a send got the reset, which the kernel reports only once
+    bool note_due;       // report MOCRA_REQUESTED with the next send
+    bool is_dirty;       // listed as having HTTP/2 frames to send
+    bool lacks_port;     // it could not connect for lack of a local port
+    bool awaits_upload;  // its HTTP/1.1 response is complete, and its request is not
+    bool lingers;        // stays open, even if retired, while the server reads the end of an upload
     uint32_t next_dirty;
     http2_session *http2;   // NULL unless multiplexed
     uint32_t tls_chatter;   // ciphertext that reads have generated, such as key updates
@@ -333,8 +358,15 @@ struct mocra_loop {
     uint32_t connections_used;
     uint32_t starved_first;
     uint32_t dirty_first;
-    mocra_slabs *slabs;             // memory of HTTP/2 sessions; made when first needed
-    http2_failure *http2_failures;  // NULL until an origin fails over HTTP/2
+    mocra_slabs *slabs;                        // memory of HTTP/2 sessions; made when first needed
+    http2_failure *http2_failures;             // NULL until an origin fails over HTTP/2
+    struct http2_origin *http2_origins;        // NULL until an origin speaks HTTP/2
+    struct address_failure *address_failures;  // NULL until an address fails
+    uint32_t leaders;                          // fetches that others may follow
+    uint64_t window_growth;                    // of the HTTP/2 streams whose readers may stall
+    uint64_t seed;
+    uint64_t picks;  // random choices of an address so far
+    int shortage;    // what the pool last ran out of: DESCRIPTORS or PORTS
     uint32_t completed_first;
     uint32_t completed_last;
     uint32_t noted_first;      // requests that reach the kernel with the next wait
@@ -402,10 +434,12 @@ void fetch_try_again(mocra_loop *loop, fetch *item);
 // deadline.c
 void fetch_deadline(mocra_loop *loop, fetch *item);
 
-// connection.c
-connection *connection_at(mocra_loop *loop, uint32_t index);
+// sockets.c
 // Opens a socket for `address`. May fail with DESCRIPTORS, MEMORY or CONNECT_….
 int connection_open_socket(const mocra_loop *loop, const mocra_address *address, int *out);
+
+// connection.c
+connection *connection_at(mocra_loop *loop, uint32_t index);
 // Starts a connection attempt in `place` of the fetch's race. Fails like connection_open_socket.
 int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address, uint32_t place);
 void connection_assign(mocra_loop *loop, connection *item, fetch *owner);
@@ -449,16 +483,6 @@ void http2_fallback_apply(mocra_loop *loop, fetch *item);
 // A downgraded fetch failed. Forgets the note if the server may not support HTTP/1.1.
 void http2_fallback_failed(mocra_loop *loop, const fetch *item, int error);
 
-// liveness.c
-// When to test the connection of a request that has just been sent; MOCRA_NEVER for a new connection.
-uint64_t liveness_test_time(const mocra_loop *loop, const fetch *item);
-// Tests the connection once liveness_test_time has passed. This may end the fetch.
-void liveness_test(mocra_loop *loop, fetch *item);
-// The fetch has timed out. Fails its connection, and returns true, if a PING on it is still unanswered.
-bool liveness_gives_up(mocra_loop *loop, fetch *item);
-// A stream is about to be reset for a timeout or a cancellation. Retires or tests a silent connection.
-void liveness_stream_ends(mocra_loop *loop, connection *carrier, const fetch *owner, int error);
-
 // media.c
 // Whether this is a successful response with an audio, video, image, font, document or archive body.
 bool media_is_response(const mocra_http1_head *head, const uint8_t *data);
@@ -473,17 +497,6 @@ uint64_t stream_bytes_held(const mocra_loop *loop);
 // The next notice, or 0 when there is none.
 int stream_next_notice(mocra_loop *loop, uint32_t *index);
 
-// descriptors.c
-// Registers the loop for other loops' descriptor requests, until descriptors_part.
-void descriptors_join(mocra_loop *loop);
-// Whether this newly opened descriptor falls in the reserve that connections may not use.
-bool descriptors_are_few(int newest);
-void descriptors_part(mocra_loop *loop);
-// Asks the other loops of the process for descriptors.
-void descriptors_ask(mocra_loop *loop);
-// Closes idle connections if another loop has asked for descriptors.
-void descriptors_give(mocra_loop *loop);
-
 // content.c
 // Prepares the sending of the fetch's request over HTTP/1.1.
 void content_begin(mocra_loop *loop, fetch *item);
@@ -493,6 +506,10 @@ int content_next(mocra_loop *loop, connection *item, fetch *owner);
 void content_continue(mocra_loop *loop, fetch *item);
 // Whether the whole request has been handed to the kernel.
 bool content_is_out(const connection *item, const fetch *owner);
+// Whether the rest of the request is still to be sent after this response (RFC 9110 §7.5).
+static inline bool content_outlasts_response(const fetch *owner) {
+    return owner->finishes_upload && owner->parsed.status / 100 == 2;
+}
 // Tells a waiting pusher that there is space again.
 void content_tell_room(mocra_loop *loop, fetch *item);
 
@@ -501,26 +518,6 @@ void content_tell_room(mocra_loop *loop, fetch *item);
 bool connection_is_exchanging(const connection *item);
 // Pauses or resumes receiving.
 void connection_pause(mocra_loop *loop, connection *item, bool pauses);
-// race.c
-// Starts connecting, using the slot that the pool granted. On an error no attempt is in flight, and the slot
-// is still held.
-int race_start(mocra_loop *loop, uint32_t origin, fetch *item);
-// Starts the next attempt when its timer fires.
-void race_tick(mocra_loop *loop, fetch *item);
-// Updates the race when a lookup that had returned only one address family completes.
-void race_update_addresses(mocra_loop *loop, fetch *item, const mocra_addresses *all);
-void race_failed(mocra_loop *loop, connection *attempt, int error);
-// Makes the connected attempt the fetch's connection, and ends the others. May fail with MEMORY.
-int race_won(mocra_loop *loop, connection *attempt);
-// Ends every attempt and the fetch.
-void race_stop(mocra_loop *loop, fetch *item, int error);
-// Returns an unusable pool slot, and either finishes the fetch or makes it wait for a descriptor. *out is the
-// pool's decision for the slot.
-void race_give_back(mocra_loop *loop, uint32_t origin, fetch *item, int error, mocra_pool_decision *out);
-// Retries the fetches that wait for descriptors.
-void race_retry_descriptors(mocra_loop *loop);
-// When to call race_retry_descriptors; MOCRA_NEVER if no fetch waits.
-uint64_t race_next_retry(const mocra_loop *loop);
 
 // proxy.c
 // Copies a starting fetch's proxy options. May fail with ARGUMENT, MEMORY or ADDRESS_BLOCKED.
@@ -542,14 +539,6 @@ void proxy_received(mocra_loop *loop, connection *item, const uint8_t *data, siz
 // Continues the negotiation after a send to the proxy has completed.
 void proxy_sent(mocra_loop *loop, connection *item);
 
-// keep.c
-// Whether the connection may serve another request after the response that has just ended.
-bool keep_allows(mocra_loop *loop, connection *item);
-// Starts the connection's idle period.
-void keep_begin(mocra_loop *loop, connection *item);
-// Closes idle connections whose time is over.
-void keep_expire(mocra_loop *loop);
-
 // receive.c
 // Prepares to receive the body, after the head is parsed.
 int receive_begin_body(mocra_loop *loop, fetch *owner);
@@ -564,6 +553,8 @@ int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t l
 int receive_finish_body(fetch *owner, bool cut);
 // Handles raw bytes from the socket. The caller keeps its buffer reference.
 void receive_bytes(mocra_loop *loop, connection *item, const uint8_t *data, size_t length, uint32_t buffer);
+// Completes the response of a connection that awaits_upload, whether or not the request is sent by now.
+void receive_end_upload(mocra_loop *loop, connection *item);
 // The stream ended.
 void receive_end(mocra_loop *loop, connection *item, bool authenticated);
 void receive_handshake(mocra_loop *loop, connection *item);

@@ -1,12 +1,12 @@
 // Connection slots: the driver of the connection machine. It owns sockets, TLS state and what is being sent,
 // and runs the machine's actions in their order.
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "../window/window.h"
+#include "pool.h"
 
 connection *connection_at(mocra_loop *loop, uint32_t index) {
     MOCRA_ASSERT(index < loop->connections_made);
@@ -44,48 +44,6 @@ static void give_slot(mocra_loop *loop, connection *item) {
     loop->connections_free = item->index;
 }
 
-// Binds the socket to the configured local address, if there is one.
-static int bind_socket(const mocra_loop *loop, int fd, const mocra_address *address) {
-    const mocra_address *from = &loop->bind_address;
-    if (from->length == 0 || address->any.sa_family == AF_UNIX) return MOCRA_OK;
-    if (from->any.sa_family != address->any.sa_family) return MOCRA_ERR_CONNECT_UNREACHABLE;
-    int on = 1;
-    // Defer choosing the port until connect, so that different destinations can share it.
-    (void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
-    return bind(fd, &from->any, from->length) == 0 ? MOCRA_OK : MOCRA_ERR_CONNECT_FAILED;
-}
-
-// The kernel receives up to a socket's buffer however slowly we read, so a cap needs a small buffer. Beyond
-// this size the kernel's own choice is small enough.
-static void limit_buffer(int fd, uint64_t bytes_per_s) {
-    if (bytes_per_s == 0 || bytes_per_s > 25000000) return;
-    int bytes = bytes_per_s / 10 > 8192 ? (int)(bytes_per_s / 10) : 8192;
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes));
-}
-
-int connection_open_socket(const mocra_loop *loop, const mocra_address *address, int *out) {
-    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0) {
-        if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS) return MOCRA_ERR_DESCRIPTORS;
-        return errno == ENOMEM ? MOCRA_ERR_MEMORY : MOCRA_ERR_CONNECT_FAILED;
-    }
-    if (descriptors_are_few(fd)) {
-        close(fd);
-        return MOCRA_ERR_DESCRIPTORS;
-    }
-    int on = 1;
-    // On failure Nagle's algorithm stays on, which is only slower.
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    limit_buffer(fd, loop->options.window_bytes_per_s);
-    int result = bind_socket(loop, fd, address);
-    if (result != MOCRA_OK) {
-        close(fd);
-        return result;
-    }
-    *out = fd;
-    return MOCRA_OK;
-}
-
 int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address, uint32_t place) {
     int fd = -1;
     int result = connection_open_socket(loop, address, &fd);
@@ -114,6 +72,8 @@ int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address
     item->head_partial.length = 0;
     item->head_scanned = 0;
     item->was_reset = false;
+    item->lacks_port = false;
+    item->lingers = false;
     item->throttled = item->out_of_order = 0;
     item->received_ns = 0;
     owner->attempts[place] = item->index;
@@ -176,6 +136,7 @@ static fetch *detach(mocra_loop *loop, connection *item, bool request_needed) {
     }
     item->fetch = MOCRA_NONE;
     item->is_paused = false;
+    item->awaits_upload = false;
     item->note_due = false;
     owner->connection = MOCRA_NONE;
     return owner;
@@ -219,6 +180,7 @@ void connection_handshake(mocra_loop *loop, connection *item) {
 
 static void start_request(mocra_loop *loop, connection *item) {
     fetch *owner = fetch_at(loop, item->fetch);
+    sharing_leave(loop, owner, SHARING_FAILED);
     if (!fetch_may_send(owner)) {
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_CANCEL});
         return;
@@ -252,6 +214,7 @@ static void start_multiplex(mocra_loop *loop, connection *item) {
     fetch *owner = detach(loop, item, false);
     owner->response.secured_ns = loop->now;
     describe(item, owner);
+    sharing_leave(loop, owner, SHARING_CONNECTED);
     int result = http2_start(loop, item, owner);
     if (result != MOCRA_OK) {
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = result});
@@ -308,7 +271,11 @@ void connection_send_more(mocra_loop *loop, connection *item) {
         data = owner->request.data;
         length = owner->out_limit;
     }
-    if (item->sent >= length) return;
+    if (item->sent >= length) {
+        if (item->awaits_upload && content_is_out(item, owner)) receive_end_upload(loop, item);
+        return;
+    }
+    if (item->awaits_upload && !owner->is_paused) fetch_set_phase(loop, owner, PHASE_IDLE);
     if (item->note_due && is_new && owner != NULL) {
         item->note_due = false;
         fetch_note_requested(loop, owner);
@@ -348,6 +315,7 @@ static void free_buffers(connection *item) {
 }
 
 static void recycle(mocra_loop *loop, connection *item) {
+    socket_spare_port(item->fd);
     say_goodbye(item);
     close(item->fd);
     item->fd = -1;
@@ -355,7 +323,7 @@ static void recycle(mocra_loop *loop, connection *item) {
     item->tls = NULL;
     http2_destroy(item);
     free_buffers(item);
-    if (mocra_pool_is_short(loop->pool)) loop->descriptors_freed++;
+    if (mocra_pool_is_short(loop->pool) && !item->lacks_port) loop->descriptors_freed++;
     item->generation = (item->generation + 1) & 0xffffff;
     loop->connections_used--;
     give_slot(loop, item);
@@ -371,6 +339,24 @@ static void release(mocra_loop *loop, connection *item) {
     keep_begin(loop, item);
     mocra_pool_release(loop->pool, item->index, loop->now, &decision);
     fetch_run_decision(loop, &decision);
+}
+
+// Fails a fetch, or returns it if another replica may complete the handshake that this one did not.
+static fetch *fail_or_fail_over(mocra_loop *loop, fetch *owner, int error) {
+    // A fetch leaves PHASE_CONNECT before any of its request is written.
+    bool may_move =
+        loop->options.spreads && owner->phase == PHASE_CONNECT && owner->proxy == NULL &&
+        owner->failovers + 1u < owner->addresses.count &&
+        (error == MOCRA_ERR_TLS_PROTOCOL || error == MOCRA_ERR_TLS_TIMEOUT || error == MOCRA_ERR_RESET);
+    if (may_move) addresses_note_failure(loop, owner, &owner->response.address);
+    if (!may_move || !addresses_have_healthy(loop, owner)) {
+        fetch_finish(loop, owner, error);
+        return NULL;
+    }
+    owner->failovers++;
+    owner->response.reason[0] = '\0';
+    sharing_leave(loop, owner, SHARING_WITHDRAWN);
+    return owner;
 }
 
 static void run_actions(mocra_loop *loop, connection *item, mocra_connection_update update) {
@@ -389,7 +375,7 @@ static void run_actions(mocra_loop *loop, connection *item, mocra_connection_upd
         again->retried = true;
         fetch_reset_response(loop, again);
     }
-    if (actions & MOCRA_ACTION_FAIL) fetch_finish(loop, detach(loop, item, false), update.error);
+    if (actions & MOCRA_ACTION_FAIL) again = fail_or_fail_over(loop, detach(loop, item, false), update.error);
     if (actions & MOCRA_ACTION_RELEASE) release(loop, item);
     if (actions & MOCRA_ACTION_CLOSE) start_close(loop, item, update.error);
     if (actions & MOCRA_ACTION_RECYCLE) recycle(loop, item);
@@ -397,6 +383,11 @@ static void run_actions(mocra_loop *loop, connection *item, mocra_connection_upd
 }
 
 void connection_event(mocra_loop *loop, connection *item, mocra_connection_event event) {
+    // Whatever ends the upload now, the response stands.
+    if (item->awaits_upload && event.type != MOCRA_EVENT_CANCEL) {
+        receive_end_upload(loop, item);
+        return;
+    }
     mocra_connection_update update;
     item->entered++;
     if (event.type == MOCRA_EVENT_COMPLETE && event.keep_alive) event.keep_alive = keep_allows(loop, item);
@@ -416,32 +407,12 @@ void connection_settle(mocra_loop *loop, connection *item) {
     run_actions(loop, item, update);
 }
 
-static int connect_error(const connection *item, int error) {
-    // TCP would send its SYN again, but a Unix socket refuses at once when its backlog is full.
-    if (error == -EAGAIN && item->address.any.sa_family == AF_UNIX) return MOCRA_ERR_SOCKET_BUSY;
-    switch (-error) {
-    case ECONNREFUSED:
-    case ENOENT:  // of a Unix socket
-        return MOCRA_ERR_CONNECT_REFUSED;
-    case EHOSTUNREACH:
-    case ENETUNREACH:
-    case EHOSTDOWN:
-    case ENETDOWN:
-    case EACCES:
-    case EPERM:
-        return MOCRA_ERR_CONNECT_UNREACHABLE;
-    case ETIMEDOUT:
-        return MOCRA_ERR_CONNECT_TIMEOUT;
-    default:
-        return MOCRA_ERR_CONNECT_FAILED;
-    }
-}
-
 static void on_connected(mocra_loop *loop, connection *item, int result) {
     item->connecting = false;
     if (item->machine.state != MOCRA_CONNECTION_CONNECTING) return;
     mocra_connection_event event = {.type = MOCRA_EVENT_CONNECTED};
-    int error = result < 0 ? connect_error(item, result) : race_won(loop, item);
+    int error = result < 0 ? socket_connect_error(&item->address, result) : race_won(loop, item);
+    item->lacks_port = error == MOCRA_ERR_PORTS;
     if (result >= 0 && loop->window.path != NULL) window_connected(loop, item);
     if (error != MOCRA_OK) event = (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = error};
     connection_event(loop, item, event);

@@ -4,11 +4,12 @@
 #include <string.h>
 #include <strings.h>
 
-#include "../loop/loop.h"
+#include "../http2/http2.h"
 
 // A connection is dropped this long before the server's own timeout.
 #define MARGIN_NS 500000000u
 #define SECONDS_MAX 86400u
+#define LINGER_NS 5000000000ull
 
 // The value of `name=` in a parameter list, capped at `max`; UINT32_MAX if it is absent.
 static uint32_t parameter(const uint8_t *value, size_t length, const char *name, uint32_t max) {
@@ -50,7 +51,7 @@ bool keep_allows(mocra_loop *loop, connection *item) {
     if (!item->machine.reused) read_hint(loop, item);
     if (item->uses_left != UINT32_MAX) item->uses_left--;
     uint64_t age_max = loop->options.pool_max_age_ns;
-    return item->uses_left > 0 && item->keep_ns > 0 &&
+    return item->pooled && item->uses_left > 0 && item->keep_ns > 0 &&
            (age_max == 0 || loop->now - item->opened_ns < age_max);
 }
 
@@ -67,13 +68,40 @@ void keep_begin(mocra_loop *loop, connection *item) {
         mocra_timers_set(&loop->keeps, item->index, item->keep_until);
 }
 
+void keep_linger(mocra_loop *loop, connection *item) {
+    item->lingers = mocra_timers_reserve(&loop->keeps, loop->connections_capacity) == MOCRA_OK;
+    if (item->lingers) mocra_timers_set(&loop->keeps, item->index, loop->now + LINGER_NS);
+}
+
+static void end_linger(mocra_loop *loop, connection *item) {
+    item->lingers = false;
+    if (socket_has_unacknowledged(item->fd)) keep_linger(loop, item);
+    if (http2_is_spent(item->http2))
+        connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
+}
+
 void keep_expire(mocra_loop *loop) {
     for (;;) {
         uint32_t index = mocra_timers_expire(&loop->keeps, loop->now);
         if (index == MOCRA_NONE) return;
         // The timer is stale if the connection has been reused since.
         connection *item = connection_at(loop, index);
+        if (item->machine.state == MOCRA_CONNECTION_MULTIPLEXED && item->lingers) end_linger(loop, item);
         if (item->machine.state == MOCRA_CONNECTION_IDLE && item->keep_until <= loop->now)
             connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
     }
+}
+
+void keep_unpool_events(mocra_loop *loop, connection *item, const fetch *owner) {
+    static const char events[] = "text/event-stream";
+    if (!item->pooled || !mocra_pool_is_crowded(loop->pool, item->origin)) return;
+    const uint8_t *head = owner->response.head_data;
+    mocra_span type = mocra_http1_find(owner->response.head, head, "content-type", 12).value;
+    if (type.length < strlen(events) ||
+        strncasecmp((const char *)head + type.offset, events, strlen(events)) != 0)
+        return;
+    mocra_pool_decision decision;
+    item->pooled = false;
+    mocra_pool_closed(loop->pool, item->index, &decision);
+    fetch_run_decision(loop, &decision);
 }

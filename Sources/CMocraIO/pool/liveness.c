@@ -7,6 +7,11 @@
 #define PATIENCE_NS 3000000000u
 // A peer that has acknowledged none of this many retransmissions is gone.
 #define TIMEOUTS_MIN 2u
+// How long a PING may stay unanswered. The server may only be busy, so requests that cannot be repeated on
+// another connection wait longer.
+#define PING_NS 7000000000ull
+#define LAST_PING_NS 20000000000ull
+#define PING_CHECK_NS 1000000000u
 
 uint64_t liveness_test_time(const mocra_loop *loop, const fetch *item) {
     if ((item->response.flags & MOCRA_RESPONSE_REUSED) == 0 || item->total_deadline <= loop->now)
@@ -20,19 +25,52 @@ static bool is_silent_since(const connection *carrier, uint64_t instant) {
     return instant != 0 && carrier->received_ns <= instant && carrier->throttled == 0;
 }
 
+// What has lost one connection has probably lost the origin's idle ones too.
+static void close_idle_siblings(mocra_loop *loop, const connection *lost) {
+    for (uint32_t i = 0; lost->pooled && i < loop->connections_made; i++) {
+        connection *other = connection_at(loop, i);
+        if (!other->pooled || other->origin != lost->origin) continue;
+        if (other->http2 != NULL ? other->http2->streams == 0 : other->machine.state == MOCRA_CONNECTION_IDLE)
+            connection_event(loop, other, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
+    }
+}
+
 static void give_up(mocra_loop *loop, connection *carrier) {
+    close_idle_siblings(loop, carrier);
     connection_event(
         loop, carrier,
         (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = MOCRA_ERR_CONNECTION_LOST});
 }
 
+static bool are_all_repeatable(mocra_loop *loop, const http2_session *session) {
+    for (uint32_t index = session->streams_first; index != MOCRA_NONE;) {
+        const fetch *item = fetch_at(loop, index);
+        if (!item->idempotent || item->streams_content || item->retried || item->response.head != NULL)
+            return false;
+        index = item->stream_next;
+    }
+    return true;
+}
+
 void liveness_test(mocra_loop *loop, fetch *item) {
     connection *carrier = connection_at(loop, item->connection);
     if (!is_silent_since(carrier, item->response.requested_ns)) return;
-    if (tcp_facts_read(carrier->fd).timeouts >= TIMEOUTS_MIN)
+    http2_session *session = carrier->http2;
+    bool is_lost = tcp_facts_read(carrier->fd).timeouts >= TIMEOUTS_MIN;
+    if (session != NULL && is_silent_since(carrier, session->pinged_ns)) {
+        // The PING may still be queued behind an upload.
+        if (!is_lost && socket_has_unacknowledged(carrier->fd)) session->pinged_ns = loop->now;
+        uint64_t waited_ns = loop->now - session->pinged_ns;
+        if (waited_ns >= PING_NS) http2_retire(session);
+        is_lost = waited_ns >= (are_all_repeatable(loop, session) ? PING_NS : LAST_PING_NS);
+    }
+    if (is_lost) {
         give_up(loop, carrier);
-    else if (carrier->http2 != NULL)
-        http2_ping(carrier->http2);
+    } else if (session != NULL) {
+        http2_ping(session);
+        item->liveness_deadline = loop->now + PING_CHECK_NS;
+        fetch_set_timer(loop, item);
+    }
 }
 
 bool liveness_gives_up(mocra_loop *loop, fetch *item) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../support/hash.h"
 #include "../support/mocra_assert.h"
 
 // The consecutive releases that may favor their own origin while other origins wait for a slot.
@@ -50,6 +51,7 @@ struct mocra_pool {
     waiter *fetches;
     origin *origins;
     uint32_t *buckets;
+    uint64_t seed;
     uint32_t connections_capacity;
     uint32_t fetches_capacity;
     uint32_t origins_capacity;
@@ -70,7 +72,7 @@ struct mocra_pool {
     uint32_t kept;  // releases that kept their connection while other origins had none
 };
 
-mocra_pool *mocra_pool_create(uint32_t connections_max, uint32_t per_origin_max) {
+mocra_pool *mocra_pool_create(uint32_t connections_max, uint32_t per_origin_max, uint64_t seed) {
     MOCRA_ASSERT(connections_max > 0 && per_origin_max > 0);
     mocra_pool *pool = calloc(1, sizeof(*pool));
     if (pool == NULL) return NULL;
@@ -83,6 +85,7 @@ mocra_pool *mocra_pool_create(uint32_t connections_max, uint32_t per_origin_max)
     memset(pool->buckets, 0xff, pool->buckets_count * sizeof(uint32_t));
     pool->connections_max = pool->connections_limit = connections_max;
     pool->per_origin_max = per_origin_max;
+    pool->seed = seed;
     pool->origins_free = MOCRA_NONE;
     pool->idle_oldest = pool->idle_newest = MOCRA_NONE;
     pool->starved_first = pool->starved_last = MOCRA_NONE;
@@ -111,13 +114,6 @@ static int reserve(void **array, uint32_t *capacity, uint32_t index, size_t size
     *array = grown;
     *capacity = wanted;
     return MOCRA_OK;
-}
-
-// 32-bit FNV-1a, which suits the short keys of this private table.
-static uint32_t hash_key(const uint8_t *key, size_t length) {
-    uint32_t hash = 2166136261u;
-    for (size_t i = 0; i < length; i++) hash = (hash ^ key[i]) * 16777619u;
-    return hash;
 }
 
 static int grow_buckets(mocra_pool *pool) {
@@ -185,7 +181,7 @@ static uint32_t find_origin(const mocra_pool *pool, const uint8_t *key, size_t k
 }
 
 int mocra_pool_origin(mocra_pool *pool, const uint8_t *key, size_t key_length, uint32_t *out) {
-    uint32_t hash = hash_key(key, key_length);
+    uint32_t hash = (uint32_t)hash_bytes(pool->seed, key, key_length);
     uint32_t index = find_origin(pool, key, key_length, hash);
     if (index == MOCRA_NONE) return make_origin(pool, key, key_length, hash, out);
     *out = index;
@@ -198,7 +194,7 @@ void mocra_pool_set_limit(mocra_pool *pool, uint32_t index, uint32_t connections
 }
 
 bool mocra_pool_has_open(const mocra_pool *pool, const uint8_t *key, size_t key_length) {
-    uint32_t index = find_origin(pool, key, key_length, hash_key(key, key_length));
+    uint32_t index = find_origin(pool, key, key_length, (uint32_t)hash_bytes(pool->seed, key, key_length));
     return index != MOCRA_NONE && pool->origins[index].open_first != MOCRA_NONE;
 }
 
@@ -374,6 +370,11 @@ static void decide_connect(mocra_pool *pool, uint32_t index, uint32_t fetch, moc
     out->action = MOCRA_POOL_CONNECT;
     out->origin = index;
     out->fetch = fetch;
+}
+
+bool mocra_pool_is_crowded(const mocra_pool *pool, uint32_t index) {
+    return pool->connections_total > pool->connections_max / 2 ||
+           pool->origins[index].connections > pool->origins[index].connections_max / 2;
 }
 
 bool mocra_pool_is_short(const mocra_pool *pool) {

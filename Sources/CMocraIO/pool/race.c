@@ -2,10 +2,12 @@
 // connection slot, and the first to connect gets the pool slot and the fetch.
 #include <string.h>
 
-#include "../loop/loop.h"
+#include "pool.h"
 
 // How often to check whether the rest of the process has freed descriptors.
 #define DESCRIPTORS_RETRY_NS 50000000u
+// The fetches that try for a port at each check. Their results come later, and a failure scans all ports.
+#define PORT_TRIALS 32u
 
 static void set_timer(mocra_loop *loop, fetch *item, uint64_t when) {
     uint64_t deadline =
@@ -13,8 +15,10 @@ static void set_timer(mocra_loop *loop, fetch *item, uint64_t when) {
     mocra_timers_set(&loop->timers, item->index, when < deadline ? when : deadline);
 }
 
-// Records an attempt's error. A connect error takes precedence over a blocked address.
+// Records an attempt's error. A connect error takes precedence over a blocked address, and a lack of ports
+// over both.
 static void note(fetch *item, int error) {
+    if (item->race_error == MOCRA_ERR_PORTS) return;
     if (error == MOCRA_ERR_ADDRESS_BLOCKED && item->race_error != MOCRA_ERR_DNS_FAILED) return;
     item->race_error = error;
     if (error != MOCRA_ERR_ADDRESS_BLOCKED) item->response.reason[0] = '\0';
@@ -37,6 +41,9 @@ static void drop(mocra_loop *loop, fetch *item, uint32_t place) {
     if (item->attempts[place] == MOCRA_NONE) return;
     connection *dropped = connection_at(loop, item->attempts[place]);
     item->attempts[place] = MOCRA_NONE;
+    // A silent replica would otherwise delay its share of all new connections.
+    if (loop->options.spreads && loop->now - dropped->opened_ns >= MOCRA_RACE_DELAY_NS)
+        addresses_note_failure(loop, item, &dropped->address);
     dropped->fetch = MOCRA_NONE;
     connection_event(loop, dropped, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
 }
@@ -71,6 +78,8 @@ int race_start(mocra_loop *loop, uint32_t origin, fetch *item) {
     item->origin = origin;
     item->race_error = MOCRA_ERR_DNS_FAILED;
     for (uint32_t i = 0; i < MOCRA_RACE_PLACES; i++) item->attempts[i] = MOCRA_NONE;
+    addresses_order(loop, item);
+    sharing_lead(loop, item);
     mocra_race_begin(&item->race, item->addresses.count);
     fetch_set_phase(loop, item, PHASE_CONNECT);
     return go_on(loop, item);
@@ -112,6 +121,7 @@ void race_failed(mocra_loop *loop, connection *failed, int error) {
     item->attempts[failed->place] = MOCRA_NONE;
     mocra_race_failed(&item->race, failed->place);
     note(item, error);
+    if (error != MOCRA_ERR_PORTS) addresses_note_failure(loop, item, &failed->address);
     race_tick(loop, item);
 }
 
@@ -123,6 +133,8 @@ int race_won(mocra_loop *loop, connection *winner) {
     for (uint32_t place = 0; place < MOCRA_RACE_PLACES; place++) drop(loop, item, place);
     mocra_resolver_cancel(loop->resolver, item->index);
     winner->pooled = true;
+    winner->origin = item->origin;
+    if (item->proxy == NULL) item->response.address = winner->address;
     item->state = FETCH_ACTIVE;
     item->connection = winner->index;
     item->response.connected_ns = loop->now;
@@ -141,7 +153,9 @@ void race_stop(mocra_loop *loop, fetch *item, int error) {
 }
 
 void race_give_back(mocra_loop *loop, uint32_t origin, fetch *item, int error, mocra_pool_decision *out) {
-    if (error == MOCRA_ERR_DESCRIPTORS) {
+    if (error == MOCRA_ERR_DESCRIPTORS || error == MOCRA_ERR_PORTS) {
+        loop->shortage = error;
+        sharing_leave(loop, item, SHARING_WITHDRAWN);
         error = mocra_pool_postpone(loop->pool, origin, item->index, out);
         if (error == MOCRA_OK) {
             item->state = FETCH_WAITING;
@@ -170,7 +184,9 @@ void race_retry_descriptors(mocra_loop *loop) {
         return;
     // An attempt that finds no descriptor sets descriptors_retry, which ends this loop.
     loop->descriptors_retry = 0;
-    while (loop->descriptors_retry == 0 && mocra_pool_waits_for_descriptors(loop->pool, MOCRA_NONE)) {
+    uint32_t trials = loop->shortage == MOCRA_ERR_PORTS ? PORT_TRIALS : UINT32_MAX;
+    while (trials-- > 0 && loop->descriptors_retry == 0 &&
+           mocra_pool_waits_for_descriptors(loop->pool, MOCRA_NONE)) {
         mocra_pool_grow(loop->pool, &decision);
         fetch_run_decision(loop, &decision);
     }

@@ -71,14 +71,14 @@ static bool expect_host(mocra_tls_context *context, SSL *openssl, const uint8_t 
     name[length] = '\0';
     mocra_address address;
     if (mocra_address_parse(host, length, &address)) {
-        if (!context->verify) return true;
+        if (!context->options.verify) return true;
         const uint8_t *bytes = address.any.sa_family == AF_INET ? (const uint8_t *)&address.v4.sin_addr
                                                                 : address.v6.sin6_addr.s6_addr;
         size_t size = address.any.sa_family == AF_INET ? 4 : 16;
         return X509_VERIFY_PARAM_set1_ip(SSL_get0_param(openssl), bytes, size) == 1;
     }
     if (SSL_set_tlsext_host_name(openssl, name) != 1) return false;
-    if (!context->verify) return true;
+    if (!context->options.verify) return true;
     SSL_set_hostflags(openssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     return SSL_set1_host(openssl, name) == 1;
 }
@@ -117,6 +117,8 @@ static void warm(mocra_tls *tls) {
 
 int tls_session_came(SSL *openssl, SSL_SESSION *session) {
     const mocra_tls *tls = SSL_get_app_data(openssl);
+    // Resuming it would bring back the authorities and the identity from before a renewal.
+    if (tls->generation != tls->context->generation) return 0;
     return tls_sessions_keep(tls->context->sessions, tls->key, tls->key_length, session) ? 1 : 0;
 }
 
@@ -145,7 +147,9 @@ int mocra_tls_create(mocra_tls_context *context, const uint8_t *host, size_t len
     pthread_once(&once, make_method);
     mocra_tls *tls = method != NULL ? calloc(1, sizeof(*tls) + length + 2) : NULL;
     if (tls == NULL) return MOCRA_ERR_MEMORY;
+    tls_context_renew(context);
     tls->context = context;
+    tls->generation = context->generation;
     tls->alert = -1;
     tls->offers_http2 = offer_http2;
     tls->key_length = length + 2;
@@ -302,7 +306,7 @@ static void explain_missing_issuer(const mocra_tls *tls, char *reason, size_t re
     if (count == 1)
         snprintf(reason, reason_size,
                  "missing intermediate certificate: the server did not send the issuer \"%.64s\"; add that "
-                 "intermediate and its root (or your private CA) to the CA file",
+                 "intermediate (or your private CA) to the CA file",
                  issuer);
     else
         snprintf(reason, reason_size,
@@ -319,7 +323,7 @@ static int fail_handshake(mocra_tls *tls, char *reason, size_t reason_size) {
     // The offered session may have caused the failure.
     if (tls->offers_session) tls_sessions_forget(tls->context->sessions, tls->key, tls->key_length);
     if (result == MOCRA_ERR_MEMORY) return result;
-    if (verified != X509_V_OK && tls->context->verify) {
+    if (verified != X509_V_OK && tls->context->options.verify) {
         snprintf(reason, reason_size, "%s", X509_verify_cert_error_string(verified));
         if (verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
             verified == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE)

@@ -16,7 +16,7 @@
 typedef struct mocra_tls_context mocra_tls_context;
 typedef struct mocra_tls mocra_tls;
 
-// Paths of PEM files, or NULL. They are read once, when the context is made.
+// Paths of PEM files, or NULL. A new connection reads them again if they have changed.
 typedef struct mocra_tls_options {
     bool verify;
     bool legacy_servers;      // accept servers without secure renegotiation (RFC 5746)
@@ -25,6 +25,8 @@ typedef struct mocra_tls_options {
     const char *crl_file;     // revocation lists of any number of issuers
     const char *client_cert;  // with its chain; given to every server that asks for one
     const char *client_key;
+    bool system_roots;   // trust the system's store beside ca_file
+    bool client_is_pem;  // client_cert and client_key are PEM texts instead of paths
 } mocra_tls_options;
 
 typedef struct mocra_tls_statistics {

@@ -84,6 +84,9 @@ static int verify_signatures(X509_STORE_CTX *store) {
         SSL_get_app_data(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
     tls_chains *chains = tls->context->chains;
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    // The chain is built, so this trusts nothing more. It has the dates of an intermediate at its top
+    // checked.
+    X509_STORE_CTX_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     chain_digest digests[LENGTH_MAX + 1] = {0};
     int length = sk_X509_num(chain);
     if (length < 2 || length > LENGTH_MAX || !digest_chain(chains, chain, digests))

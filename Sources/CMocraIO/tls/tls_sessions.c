@@ -87,9 +87,13 @@ static void drop_host(tls_sessions *sessions, uint32_t index) {
     sessions->free = index;
 }
 
+void tls_sessions_clear(tls_sessions *sessions) {
+    while (sessions->oldest != NONE) drop_host(sessions, sessions->oldest);
+}
+
 void tls_sessions_destroy(tls_sessions *sessions) {
     if (sessions == NULL) return;
-    while (sessions->oldest != NONE) drop_host(sessions, sessions->oldest);
+    tls_sessions_clear(sessions);
     free(sessions);
 }
 

@@ -54,6 +54,12 @@ public struct FetchConfiguration: Sendable, Equatable {
     public var poolIdleMs = 60_000
     /// The age at which a connection is closed instead of pooled. 0 means no limit.
     public var poolMaxAgeMs = 600_000
+    /// The silence before each TCP keepalive probe, rounded up to seconds. Four lost probes end a connection.
+    /// Nil sends none.
+    public var tcpKeepAliveMs: Int?
+    /// Whether a host's addresses are replicas. Each new connection then picks one at random, and moves to
+    /// another if its TLS handshake is cut off or times out.
+    public var spreadsConnections = false
     /// Whether HTTP/2 is offered to https servers.
     public var http2 = true
     /// The maximum number of concurrent streams on an HTTP/2 connection. The server may allow fewer.
@@ -71,8 +77,11 @@ public struct FetchConfiguration: Sendable, Equatable {
     public var userAgent = "mocra/\(Release.version)"
     /// Whether to verify the server certificate's chain, validity period and host name.
     public var verifyTLS = true
-    /// PEM file with the certificate authorities to trust instead of the system's.
+    /// PEM file with the certificate authorities to trust instead of the system's. Like the other TLS files,
+    /// it is read again for new connections when it changes.
     public var caFile: String?
+    /// Whether the system's authorities stay trusted beside those of `caFile`.
+    public var keepsSystemRoots = false
     /// PEM file with certificate revocation lists, applied to leaf and intermediate certificates. An issuer
     /// without a list is not checked. An issuer whose list has expired is rejected.
     public var crlFile: String?
@@ -80,6 +89,8 @@ public struct FetchConfiguration: Sendable, Equatable {
     public var clientCert: String?
     /// PEM file with the unencrypted private key for `clientCert`.
     public var clientKey: String?
+    /// A certificate and key to present instead of `clientCert` and `clientKey`.
+    public var clientIdentity: TLSIdentity?
     /// The oldest TLS version to accept.
     public var tlsMinVersion = TLSVersion.v12
     /// Whether to accept TLS 1.2 servers without secure renegotiation (RFC 5746), as browsers do. The client
@@ -96,6 +107,8 @@ public struct FetchConfiguration: Sendable, Equatable {
     /// The number of names in each loop's DNS cache; 0 disables it. Entries expire with their TTL, and the
     /// least recently used is evicted first.
     public var dnsCacheMax = 100_000
+    /// The longest time for which a missing name is cached. Nil leaves that to its zone.
+    public var dnsNegativeCacheMs: Int?
     /// The timeout for one attempt at one DNS server.
     public var dnsTimeoutMs = 2_000
     /// The number of attempts per DNS server.
@@ -138,6 +151,8 @@ public struct FetchConfiguration: Sendable, Equatable {
             ("receiveBuffers", receiveBuffers, 1...32_768),
             ("dnsCacheMax", dnsCacheMax, 0...10_000_000),
             ("dnsTimeoutMs", dnsTimeoutMs, 10...60_000),
+            ("dnsNegativeCacheMs", dnsNegativeCacheMs ?? 1, 1...86_400_000),
+            ("tcpKeepAliveMs", tcpKeepAliveMs ?? 1, 1...7_200_000),
             ("dnsTries", dnsTries, 1...8),
             ("window.maxBytesPerS", window?.maxBytesPerS ?? 8_000, 8_000...(1 << 40)),
             ("window.bodyBytesMax", window?.bodyBytesMax ?? 1, 1...(1 << 60)),
@@ -146,6 +161,7 @@ public struct FetchConfiguration: Sendable, Equatable {
             let missing = clientCert == nil ? "clientCert" : "clientKey"
             return "clientCert and clientKey must be set together: \(missing) is missing"
         }
+        if clientIdentity != nil, clientCert != nil { return "set clientIdentity or clientCert, not both" }
         for (name, path) in [
             ("caFile", caFile), ("crlFile", crlFile), ("clientCert", clientCert), ("clientKey", clientKey),
         ] where path?.isEmpty == true || path?.utf8.contains(0) == true {

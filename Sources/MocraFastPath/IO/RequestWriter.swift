@@ -24,6 +24,7 @@ struct RequestWriter: Sendable {
     func capacity(for request: FetchRequest, through route: FetchRoute? = nil) -> Int {
         var size = request.method.utf8.count + request.url.requestTarget.utf8.count + usual.count + 64
         size += request.url.host.utf8.count + 16
+        size += request.transfer?.rawTarget?.utf8.count ?? 0
         if request.expectsContinue { size += Self.expect.utf8.count }
         if let route, route.isForward {
             size += request.url.host.utf8.count + 64 + 2 * route.proxy.text.count
@@ -54,7 +55,11 @@ struct RequestWriter: Sendable {
         output.append(" ")
         let forward = route.flatMap { $0.isForward ? $0.proxy : nil }
         if forward != nil { writeOrigin(request.url, into: &output) }
-        output.append(request.url.requestTarget)
+        if let target = request.transfer?.rawTarget {
+            output.append(target)
+        } else {
+            output.append(request.url.requestTarget)
+        }
         output.append(" HTTP/1.1\r\n")
         var given = Given()
         for field in request.headers {

@@ -6,8 +6,8 @@ extension RingLoop {
     static let streamBit: UInt64 = 1 << 62
 
     /// Starts a fetch and returns once the response head has arrived. Read the body with `next`. Redirects
-    /// are not followed. The body is truncated at `bodyBytesMax` or `maxResponseSizeBytes`. At most 256 KiB
-    /// are buffered for the reader before backpressure applies.
+    /// are not followed. The body is truncated at `bodyBytesMax` or `maxResponseSizeBytes`. Backpressure
+    /// starts once 256 KiB are unread. Over HTTP/2, up to one window more may then arrive.
     /// - Errors: `FetchError`; `.cancelled` when the task was cancelled.
     public func stream(_ request: FetchRequest) async throws(FetchError) -> FetchStream {
         let mailbox = StreamMailbox(loop: self)

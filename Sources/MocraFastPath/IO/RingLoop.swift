@@ -152,12 +152,18 @@ public final class RingLoop: @unchecked Sendable {
             bind_address: nil,
             tls_legacy_servers: configuration.allowsLegacyTLSServers,
             window_body_bytes_max: UInt64(configuration.window?.bodyBytesMax ?? 0),
-            window_bytes_per_s: UInt64(configuration.window?.maxBytesPerS ?? 0))
+            window_bytes_per_s: UInt64(configuration.window?.maxBytesPerS ?? 0),
+            tls_system_roots: configuration.keepsSystemRoots,
+            tls_client_is_pem: configuration.clientIdentity != nil,
+            spreads: configuration.spreadsConnections,
+            dns_negative_ms_max: UInt32(configuration.dnsNegativeCacheMs ?? 0),
+            tcp_keepalive_s: (UInt32(configuration.tcpKeepAliveMs ?? 0) + 999) / 1_000)
+        let identity = configuration.clientIdentity
         var texts = CTexts()
         unsafe options.ca_file = unsafe texts.keep(configuration.caFile)
         unsafe options.crl_file = unsafe texts.keep(configuration.crlFile)
-        unsafe options.client_cert = unsafe texts.keep(configuration.clientCert)
-        unsafe options.client_key = unsafe texts.keep(configuration.clientKey)
+        unsafe options.client_cert = unsafe texts.keep(identity?.certificatePEM ?? configuration.clientCert)
+        unsafe options.client_key = unsafe texts.keep(identity?.keyPEM ?? configuration.clientKey)
         unsafe options.dns_servers = unsafe texts.keep(configuration.dnsServersText)
         unsafe options.dns_given = unsafe texts.keep(configuration.resolveText)
         unsafe options.hosts_file = unsafe texts.keep(configuration.hostsFile)

@@ -2,10 +2,16 @@
 internal import CMocraIO
 
 /// Replaces a crawler's limits with a service's for one request. The request's `timeoutMs` is then its only
-/// timeout after connecting, unless `idleMs` is set.
+/// timeout after connecting, unless `firstByteMs` or `idleMs` is set.
 package struct TransferOptions: Sendable {
     /// Whether to decode the body. A range response, or one with an unknown coding, is never decoded.
     package var decodes = true
+    /// The longest wait for the response to begin.
+    package var firstByteMs: Int?
+    /// Whether to open a connection although the pool may have one.
+    package var wantsFreshConnection = false
+    /// The request target to send instead of the URL's. The caller has checked its bytes.
+    package var rawTarget: String?
     /// The longest pause within the response.
     package var idleMs: Int?
     /// Whether `timeoutMs` applies only until the response's head arrives.
@@ -22,12 +28,15 @@ package struct TransferOptions: Sendable {
         let never = UInt64(MOCRA_TIMEOUT_NS_MAX)
         func nanoseconds(_ ms: Int) -> UInt64 { min(UInt64(max(ms, 0)), never / 1_000_000) * 1_000_000 }
         unsafe options.total_ns = nanoseconds(timeoutMs)
-        unsafe options.first_byte_ns = never
+        unsafe options.first_byte_ns = firstByteMs.map(nanoseconds) ?? never
         unsafe options.idle_ns = idleMs.map(nanoseconds) ?? never
         unsafe options.decoding = decodes ? MOCRA_DECODING_POSSIBLE : MOCRA_DECODING_NEVER
         unsafe options.total_to_head = timesOnlyHead
         unsafe options.keeps_trailers = true
         unsafe options.tells_refusal = true
+        unsafe options.fresh = wantsFreshConnection
+        unsafe options.finishes_upload = true
+        unsafe options.unpools_events = true
     }
 }
 

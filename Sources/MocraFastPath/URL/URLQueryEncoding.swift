@@ -178,3 +178,14 @@ extension URLQueryEncoding {
         x-user-defined - x-user-defined
         """
 }
+
+extension URLQueryEncoding {
+    /// The name under which iconv decodes it. Where browsers decode with a superset, this names the superset.
+    package var decodingCharset: String {
+        switch kind {
+        case .eucJP: "EUC-JP-MS"
+        case .utf8, .iso2022JP, .xUserDefined: name
+        default: kind.charset
+        }
+    }
+}
