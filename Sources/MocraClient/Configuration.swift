@@ -18,6 +18,8 @@ extension FetchClient {
             preset.network.addressPolicy = .any
             preset.network.usesSearchDomains = true
             preset.network.poolPerHost = 256
+            preset.network.spreadsConnections = true
+            preset.network.dnsNegativeCacheMs = 2_000
             preset.network.maxDecompressionRatio = 1_000_000
             return preset
         }
@@ -33,6 +35,10 @@ extension FetchClient {
         /// The deadline of a call that sets none, including its redirects and retries. For a stream it ends
         /// with the response's head.
         public var timeout = Duration.seconds(30)
+        /// The default of ``Request/firstByteTimeout``. Nil leaves each attempt the rest of the deadline.
+        public var firstByteTimeout: Duration?
+        /// Runs around each attempt, the first one outermost.
+        public var middleware: [any FetchMiddleware] = []
         /// The longest pause in the body of a stream that has no timeout of its own. Nil waits forever.
         public var streamIdleTimeout: Duration?
         /// The largest body that ``FetchClient/send(_:)`` accepts, after decoding. It does not limit streams.
@@ -54,12 +60,16 @@ extension FetchClient {
         private init(bodyBytesMax: Int, streamIdleTimeout: Duration) {
             self.bodyBytesMax = bodyBytesMax
             self.streamIdleTimeout = streamIdleTimeout
+            network.tcpKeepAliveMs = 15_000
         }
 
         package func check() throws(FetchError) {
             guard timeout > .zero else { throw .invalid("timeout is \(timeout), but must be positive") }
             guard streamIdleTimeout.map({ $0 > .zero }) ?? true else {
                 throw .invalid("streamIdleTimeout must be positive, or nil for none")
+            }
+            guard firstByteTimeout.map({ $0 > .zero }) ?? true else {
+                throw .invalid("firstByteTimeout must be positive, or nil for none")
             }
             guard bodyBytesMax > 0 else {
                 throw .invalid("bodyBytesMax is \(bodyBytesMax), but must be positive")
@@ -102,7 +112,8 @@ extension FetchClient {
     public struct RetryPolicy: Sendable, Equatable {
         /// The most retries of one call.
         public var retriesMax: Int
-        /// Whether POST, PATCH and other methods that are not idempotent are retried too.
+        /// Whether POST, PATCH and other methods that are not idempotent are retried too. If not, they are
+        /// retried only when no connection could be made.
         public var includesAnyMethod = false
         /// Whether errors are retried too. A server may have processed a request that ended with one.
         public var includesErrors = true

@@ -28,6 +28,11 @@ extension FetchError {
         .final(.tooLarge, "TOO_LARGE", "the body is larger than the limit of \(bytesMax) bytes")
     }
 
+    /// Whether no connection was made, so that nothing of the request can have been sent.
+    var precedesRequest: Bool {
+        kind == .dns || kind == .connect || kind == .timeoutConnect || code == "PROXY_CONNECT"
+    }
+
     /// This error with the request's method and URL before its message.
     func describing(_ method: String, _ url: WebURL) -> FetchError {
         var error = self

@@ -57,9 +57,13 @@ public final class FetchClient: Sendable {
         while true {
             do throws(FetchError) {
                 var attempt = call.nextAttempt()
-                if call.hasBody { try await call.addBody(to: &attempt) }
+                if call.hasBody, !call.usesMiddleware { try await call.addBody(to: &attempt) }
                 let (fetched, ending) =
-                    if let fetcher { try await fetcher.transfer(attempt) } else {
+                    if call.usesMiddleware {
+                        try await call.middlewareChain(for: attempt).load()
+                    } else if let fetcher {
+                        try await fetcher.transfer(attempt)
+                    } else {
                         try await transport.load(attempt)
                     }
                 if !call.accepts(fetched), try await call.continues(after: fetched) { continue }
@@ -88,8 +92,13 @@ public final class FetchClient: Sendable {
         while true {
             do throws(FetchError) {
                 var attempt = call.nextAttempt()
-                if call.hasBody { try await call.addBody(to: &attempt) }
-                let opened = try await transport.open(attempt)
+                if call.hasBody, !call.usesMiddleware { try await call.addBody(to: &attempt) }
+                let opened =
+                    if call.usesMiddleware {
+                        try await call.middlewareChain(for: attempt).open()
+                    } else {
+                        try await transport.open(attempt)
+                    }
                 if !call.accepts(opened.head),
                     try await call.continues(after: opened.head, closing: opened.source)
                 {
@@ -127,7 +136,7 @@ extension FetchClient {
         try await send(Request(url, method: "HEAD", headers: headers, timeout: timeout))
     }
 
-    /// Sends a POST request, which the default policy does not retry. Errors are as for ``send(_:)``.
+    /// Sends a POST request, which the default policy never repeats. Errors are as for ``send(_:)``.
     public func post(
         _ url: some FetchURLConvertible, headers: [HeaderField] = [], body: Body = .empty,
         retry: RetryPolicy? = nil, timeout: Duration? = nil
@@ -145,7 +154,7 @@ extension FetchClient {
             Request(url, method: "PUT", headers: headers, body: body, retry: retry, timeout: timeout))
     }
 
-    /// Sends a PATCH request, which the default policy does not retry. Errors are as for ``send(_:)``.
+    /// Sends a PATCH request, which the default policy never repeats. Errors are as for ``send(_:)``.
     public func patch(
         _ url: some FetchURLConvertible, headers: [HeaderField] = [], body: Body = .empty,
         retry: RetryPolicy? = nil, timeout: Duration? = nil

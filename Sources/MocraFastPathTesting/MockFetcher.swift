@@ -145,6 +145,10 @@ public final class MockFetcher: HTTPFetching {
                 kind: .config, code: "MOCK_UNEXPECTED",
                 message: "MockFetcher has no response left for \(key): \(left)", isRetryable: false)
         }
+        if let ms = request.transfer?.firstByteMs, answer.delay > .milliseconds(ms) {
+            try await wait(.milliseconds(ms), timeoutMs: request.timeoutMs)
+            throw FetchError(scripted: .timeoutFirstByte)
+        }
         try await wait(answer.delay, timeoutMs: request.timeoutMs)
         return try await respond(answer, to: request)
     }

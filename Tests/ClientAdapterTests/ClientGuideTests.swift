@@ -50,10 +50,11 @@ struct ClientGuideTests {
         #expect(mock.requests.count == 3)
     }
 
-    @Test("the examples match the code above, or the example service")
+    @Test("the examples match the code above, the middleware tests or the example service")
     func isCompiled() throws {
         let service = TestData.packageRoot + "/examples/link-service/Sources/link-service/Main.swift"
-        let code = try (readText(#filePath) + readText(service)).filter { !$0.isWhitespace }
+        let middleware = TestData.packageRoot + "/Tests/ClientTests/ClientMiddlewareTests.swift"
+        let code = try [#filePath, service, middleware].map(readText).joined().filter { !$0.isWhitespace }
         let text = try readText(TestData.packageRoot + "/docs/http-client.md")
         let blocks = text.components(separatedBy: "```swift\n").dropFirst()
         try #require(!blocks.isEmpty)

@@ -20,4 +20,70 @@ struct ClientHTTP2Tests {
         #expect(error.code == "FLOOD")
         withExtendedLifetime(origin) {}
     }
+
+    @Test("an upload continues after an early success")
+    func earlySuccess() async throws {
+        let origin = try await serve("early", "early-size", "ok")
+        let client = try await makeTLSClient()
+        let body = FetchClient.Body.bytes(noise(100_000))
+        #expect(try await client.post(origin.url("early"), body: body).text == "hello")
+        #expect(try await client.get(origin.url("early-size")).text == "100000")
+        var unread = try FetchClient.Request(origin.url("ok"), method: "POST", body: body)
+        unread.idleTimeout = .seconds(2)
+        #expect(try await failure { try await client.send(unread) }.code == "UPLOAD_UNFINISHED")
+        withExtendedLifetime(origin) {}
+    }
+
+    @Test("a download needs far fewer than the 64 round trips of its first window")
+    func windowGrows() async throws {
+        let origin = try await serve("far")
+        let whole = try await makeTLSClient().get(origin.url("far"))
+        #expect(whole.body.count == 16 << 20)
+        #expect(try #require(whole.trailers.first.flatMap { Int($0.value) }) < 32)
+        let stream = try await makeTLSClient().stream(origin.url("far"))
+        #expect(try await stream.body.reduce(0) { $0 + $1.count } == 16 << 20)
+        #expect(try #require(stream.trailers?.first.flatMap { Int($0.value) }) < 32)
+        withExtendedLifetime(origin) {}
+    }
+
+    @Test("calls share the connection that follows a GOAWAY", arguments: [(1_000, 15, 3), (1, 1, 91)])
+    func sharesPending(requestsMax: Int, calls: Int, connectionsMax: Int) async throws {
+        let nginx = try await http2Front(
+            of: ScriptedOrigin([:]), directives: "keepalive_requests \(requestsMax); return 204;")
+        let client = try await makeTLSClient { $0.retry = .never }
+        _ = try await client.get(nginx.url())
+        try await withThrowingDiscardingTaskGroup { group in
+            for _ in 0..<90 {
+                group.addTask { for _ in 0..<calls { _ = try await client.get(nginx.url()) } }
+            }
+        }
+        let log = try await settled(90 * calls + 1) { try nginx.accessLog() }
+        #expect(Set(log.map(\.connection)).count <= connectionsMax)
+        try await onThread { nginx.stop() }
+        try await withThrowingDiscardingTaskGroup { group in
+            for _ in 0..<20 {
+                group.addTask {
+                    let error = try await failure { try await client.get(nginx.url()) }
+                    #expect(error.code == "CONNECT_REFUSED")
+                }
+            }
+        }
+    }
+
+    @Test("an unanswered PING moves a GET to a new connection before its deadline")
+    func unansweredPing() async throws {
+        // This origin serves one request on each connection, and then says nothing.
+        let origin = try await serve("ok")
+        let client = try await makeTLSClient { $0.retry = .never }
+        for _ in 0..<2 { #expect(try await client.get(origin.url("ok")).text == "hello") }
+        withExtendedLifetime(origin) {}
+    }
+
+    @Test("white space around a header's value is not sent")
+    func trimsValues() async throws {
+        let nginx = try await http2Front(of: ScriptedOrigin([:]), directives: "return 200 [$http_x_a];")
+        let response = try await makeTLSClient().get(nginx.url(), headers: [HeaderField("X-A", "\ta b \t")])
+        #expect(response.text == "[a b]")
+        withExtendedLifetime(nginx) {}
+    }
 }

@@ -177,4 +177,26 @@ struct ClientResponseTests {
             try await stream.body.collect(upTo: 5) == bytes("hello") && stream.trailers == response.trailers)
         #expect(try await failure { try await client.get(nginx.url() + "/long") }.code == "TRAILER_TOO_LARGE")
     }
+
+    @Test("decoded text follows the byte order mark, or else the charset")
+    func charsets() async throws {
+        let rows: [(charset: String, body: [UInt8], text: String?)] = [
+            ("", [0xC3, 0xA9], "é"), ("\"ISO-8859-1\"; a=b", [0xE9, 0x80], "é€"), ("latin1", [], ""),
+            ("shift_jis", [0x82, 0xA0, 0xFF, 0x61, 0x82], "あ\u{FFFD}a\u{FFFD}"),
+            ("euc-jp", [0xA4, 0xA2], "あ"),
+            ("windows-1258", [0x61], "a"), ("latin1", [0xFE, 0xFF, 0, 0xE9, 0], "é\u{FFFD}"),
+            ("utf-16", [0xE9, 0], "é"), ("latin1", [0xEF, 0xBB, 0xBF], ""), ("nothing", [0x61], nil),
+            ("latin1", Array(repeating: 0x80, count: 9_000), String(repeating: "€", count: 9_000)),
+        ]
+        let origin = try ScriptedOrigin {
+            let row = rows[$0.index]
+            return .response(
+                headers: [("Content-Type", "text/plain; Charset=" + row.charset)], body: row.body)
+        }
+        let client = try makeClient()
+        for row in rows {
+            let response = try await client.get(origin.url())
+            #expect((try? response.decodedText()) == row.text, "\(row.charset)")
+        }
+    }
 }

@@ -63,6 +63,19 @@ struct ClientRetryTests {
         #expect(mock.requests.count == 12)
     }
 
+    @Test("a POST is retried while no connection can be made, but not after a slow response")
+    func unsent() async throws {
+        let late = MockAnswer.response(201).after(.seconds(5))
+        try mock.on(url, method: "POST", .failure(.connect), .failure(.timeoutConnect), .response(201), late)
+        #expect(try await client.post(url).retries == 2)
+        var request = try FetchClient.Request(url, method: "POST")
+        request.firstByteTimeout = .seconds(1)
+        let task = Task { [request] in try await client.send(request) }
+        try await clock.sleepers(1)
+        clock.advance(by: .seconds(1))
+        #expect(try await failure { try await task.value }.kind == .timeoutFirstByte)
+    }
+
     @Test("a POST can be retried after chosen statuses, and never after an error")
     func onlyStatuses() async throws {
         try mock.on(url, method: "POST", .response(503), .response(201), .response(502), .failure(.reset))

@@ -5,11 +5,12 @@ import Testing
 @Suite("Client: request bodies", .timeLimit(.minutes(5)))
 struct ClientUploadTests {
     @Test(
-        "a 2xx before the end of the upload is an error, and a refusal is a response",
+        "a 2xx from a server that ends the upload is an error, and a refusal is a response",
         arguments: [false, true])
     func unfinished(http2: Bool) async throws {
         let origin = try ScriptedOrigin(
-            onConnect: { [.awaitBytes] + .response($0 < 2 ? 200 : 413) + [.hold] }, answer: { _ in [.close] })
+            onConnect: { [.awaitBytes] + .response($0 < 2 ? 200 : 413) + [$0 < 2 ? .shutdownWrite : .hold] },
+            answer: { _ in [.close] })
         let nginx =
             http2
             ? try await http2Front(
@@ -31,7 +32,7 @@ struct ClientUploadTests {
     @Test("a stream reports an unfinished upload before its response looks complete", arguments: ["", "ok"])
     func unfinishedStream(text: String) async throws {
         let origin = try ScriptedOrigin(
-            onConnect: { _ in [.awaitBytes] + .response(body: bytes(text)) + [.hold] },
+            onConnect: { _ in [.awaitBytes] + .response(body: bytes(text)) + [.shutdownWrite] },
             answer: { _ in [.close] })
         let stalled = FetchClient.Body.stream(length: 10_000) { AsyncStream<[UInt8]> { _ in } }
         let error = try await failure {
@@ -40,6 +41,71 @@ struct ClientUploadTests {
         }
         #expect(error.code == "UPLOAD_UNFINISHED")
         withExtendedLifetime(origin) {}
+    }
+
+    @Test("an upload continues after an early success", arguments: [false, true])
+    func earlySuccess(streams: Bool) async throws {
+        let origin = try ScriptedOrigin(
+            onConnect: { _ in [.awaitBytes] + .response(202, body: bytes("ok")) }, answer: { _ in [.hold] })
+        let body = FetchClient.Body.stream(length: 4) {
+            sequence([bytes("ab"), bytes("cd")]).map { chunk in
+                // tidy: allow sleep because the server must have time to respond before the sequence ends.
+                try await Task.sleep(for: .milliseconds(100))
+                return chunk
+            }
+        }
+        let request = try FetchClient.Request(origin.url(), method: "POST", body: body)
+        let client = try makeClient()
+        let text =
+            try await streams ? client.stream(request).body.collect(upTo: 9) : client.send(request).body
+        #expect(text == bytes("ok"))
+        #expect(try await eventually { origin.requests.map(\.body) == [bytes("abcd")] })
+    }
+
+    @Test("a small file is sent before the server can respond", arguments: [false, true])
+    func smallFile(http2: Bool) async throws {
+        let nginx = try await http2Front(of: ScriptedOrigin([:]), directives: "return 200;")
+        let directory = try TemporaryDirectory()
+        let path = try directory.write("small", noise(1_000))
+        let client = try await makeTLSClient { $0.network.http2 = http2 }
+        for _ in 0..<50 { #expect(try await client.post(nginx.url(), body: .file(path)).status == 200) }
+        withExtendedLifetime((nginx, directory)) {}
+    }
+
+    @Test("the usual framing headers are accepted, and conflicting ones are refused")
+    func framingHeaders() async throws {
+        let origin = try ScriptedOrigin { .response(body: $0.body) }
+        let nginx = try await http2Front(of: origin)
+        let client = try await makeTLSClient { $0.network.http2 = false }
+        func post(_ lines: [String]) async throws -> String {
+            let headers = try lines.map { try HeaderField(line: $0) }
+            return try await client.post(nginx.url(), headers: headers, body: .stream { sequence([[97]]) })
+                .text
+        }
+        for line in ["Expect: 100-Continue", "Transfer-Encoding: chunked", "Content-Length: 1"] {
+            #expect(try await post([line]) == "a")
+        }
+        let conflicts = [
+            ["Transfer-Encoding: chunked", "Content-Length: 1"], ["Transfer-Encoding: gzip, chunked"],
+            ["Content-Length: 1", "Content-Length: 1"], ["Content-Length: +1"], ["Content-Length: -1"],
+        ]
+        for lines in conflicts { #expect(try await failure { try await post(lines) }.kind == .config) }
+        #expect(try await failure { try await post(["Content-Length: 2"]) }.code == "CONTENT")
+        #expect(origin.requests.count == 3)
+    }
+
+    @Test("a raw target is sent unchanged, until a redirect")
+    func rawTarget() async throws {
+        let origin = try ScriptedOrigin { $0.index == 0 ? .redirect(to: "/next") : .response() }
+        let client = try makeClient()
+        var request = try FetchClient.Request(origin.url())
+        request.rawTarget = "/b/%2E%2E/k"
+        _ = try await client.send(request)
+        for target in ["", "@b.test/", "/a b", "/a\r\nB:c", "/é", "/#"] {
+            request.rawTarget = target
+            #expect(try await failure { try await client.send(request) }.kind == .config)
+        }
+        #expect(origin.requests.map(\.target) == ["/b/%2E%2E/k", "/next"])
     }
 
     @Test("an upload whose sequence ends late is complete")

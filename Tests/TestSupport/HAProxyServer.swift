@@ -8,6 +8,8 @@ public struct HAProxySite: Sendable {
     public var server: UInt16
     /// Directives of the frontend, such as `http-request reject if …`.
     public var directives: [String]
+    /// Options of the port, such as `ssl crt FILE`.
+    public var bindOptions = ""
 
     /// Describes a site; its port is chosen when HAProxy starts.
     public init(server: UInt16, directives: [String] = []) {
@@ -53,7 +55,8 @@ private func configuration(_ sites: [HAProxySite], _ ports: [UInt16]) -> String 
         "timeout client 60s", "timeout server 60s", "timeout http-request 30s", "retries 0",
     ]
     let blocks = sites.indices.flatMap { index in
-        ["frontend f\(index)", "bind 127.0.0.1:\(ports[index])"] + sites[index].directives
+        ["frontend f\(index)", "bind 127.0.0.1:\(ports[index]) \(sites[index].bindOptions)"]
+            + sites[index].directives
             + ["default_backend b\(index)", "backend b\(index)", "http-reuse always"]
             + ["server s 127.0.0.1:\(sites[index].server)"]
     }

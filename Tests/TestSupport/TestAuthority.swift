@@ -16,6 +16,9 @@ public final class TestAuthority: Sendable {
     /// The root's certificate, for `caFile`.
     public var rootPath: String { directory.file("root.pem") }
 
+    /// The certificate of the authority below it.
+    public var intermediatePath: String { directory.file("intermediate.pem") }
+
     /// Makes both authorities.
     public init() throws {
         directory = try TemporaryDirectory(prefix: "mocra-authority")

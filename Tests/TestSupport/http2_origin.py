@@ -6,6 +6,7 @@ Prints its port, then serves until it is ended. What it does on a connection is 
 that the client asks for by SNI: `ping-flood.test` floods with pings.
 """
 
+import queue
 import socket
 import ssl
 import struct
@@ -121,6 +122,35 @@ def upload(connection, stream):
     hold(connection)
 
 
+EARLY_SIZES = queue.Queue()
+
+
+def early(connection, stream):
+    """Responds and says goodbye before it reads the body. `early-size` then tells how much came."""
+    connection.sendall(whole(stream) + goaway(stream))
+    EARLY_SIZES.put(read_upload(connection, stream))
+    hold(connection)
+
+
+def far(connection, stream):
+    """Sends 16 MiB, and waits 100 ms whenever the window is used up. A trailer counts the round trips."""
+    left, window, trips = 16 << 20, 256 << 10, 0
+    connection.sendall(headers(stream))
+    while left:
+        trips += window > 0
+        while count := min(16384, window, left):
+            connection.sendall(frame(DATA, 0, stream, bytes(count)))
+            window -= count
+            left -= count
+        time.sleep(0.1)
+        connection.sendall(frame(PING, 0, 0, bytes(8)))
+        while (received := read_frame(connection))[0] != PING:
+            if received[:3] == (WINDOW_UPDATE, 0, stream):
+                window += int.from_bytes(received[3], "big")
+    connection.sendall(headers(stream, literal(b"trips", b"%d" % trips), END_HEADERS | END_STREAM))
+    hold(connection)
+
+
 def send(*pieces):
     def play(connection, stream):
         for piece in pieces:
@@ -151,6 +181,9 @@ BEHAVIOURS = {
     "interim": send(lambda s: headers(s, b"\x08\x03103"), whole),
     "drip": drip,
     "upload": upload,
+    "early": early,
+    "early-size": send(lambda s: whole(s, b"%d" % EARLY_SIZES.get())),
+    "far": far,
     "upload-flood": lambda c, s: (read_upload(c, s), flood(c, credit(0, 1))),
     "mid-goaway": mid_goaway,
     "settings-flood": flooding(frame(SETTINGS, 0, 0)),

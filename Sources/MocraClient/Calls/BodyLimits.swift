@@ -18,7 +18,7 @@ struct BodyLimits: Sendable {
         if ending.isEarly, hasUpload, 200...299 ~= status {
             throw .final(
                 .protocol, "UPLOAD_UNFINISHED",
-                "the server completed its response with status \(status) before the request's body was sent")
+                "the server responded with status \(status), but the request's body was not sent in full")
         }
     }
 }

@@ -19,6 +19,10 @@ struct Call: ~Copyable {
     private var refusals = 0
     /// When to stop waiting for a Unix socket whose backlog is full.
     private var busyDeadline: LoopInstant?
+    /// Whether the last attempt got no response in time. The pool's connections may lead to the same server.
+    private var wasUnanswered = false
+    /// False once a redirect has left the origin, so that a middleware's credentials stay there.
+    private(set) var usesMiddleware: Bool
     private(set) var hasBody: Bool
     private(set) var history = History()
     /// Set for a body that can be read only once.
@@ -36,6 +40,7 @@ struct Call: ~Copyable {
         }
         client.budgets.began(request.url, at: now)
         hasBody = !request.body.isEmpty
+        usesMiddleware = !client.defaults.middleware.isEmpty
         self.request = consume request
         self.client = client
         self.streams = streams
@@ -71,6 +76,9 @@ struct Call: ~Copyable {
         transfer.timesOnlyHead = streams && request.timeout == nil
         let idle = transfer.timesOnlyHead ? client.configuration.streamIdleTimeout : nil
         transfer.idleMs = (request.idleTimeout ?? idle)?.roundedUpMs
+        transfer.firstByteMs = request.firstByteTimeout?.roundedUpMs ?? client.defaults.firstByteMs
+        transfer.wantsFreshConnection = wasUnanswered
+        transfer.rawTarget = request.rawTarget
         attempt.transfer = transfer
         attempt.timeoutMs = remainingMs
         // A stream's reader applies its limit, after decoding.
@@ -85,6 +93,14 @@ struct Call: ~Copyable {
         attempt.expectsContinue = request.expectsContinue && attempt.hasBody
     }
 
+    func middlewareChain(for attempt: FetchRequest) -> MiddlewareChain {
+        var attempt = attempt
+        attempt.expectsContinue = request.expectsContinue && hasBody
+        return MiddlewareChain(
+            attempt, body: request.body, upload: hasBody ? upload : nil, client: client, streams: streams,
+            deadline: client.defaults.hasWindow ? nil : deadline)
+    }
+
     /// Stores a response's cookies. Returns false if `continues` must decide whether it is the final one.
     func accepts(_ response: borrowing FetchedResponse) -> Bool {
         cookies?.store(from: response)
@@ -95,6 +111,7 @@ struct Call: ~Copyable {
     mutating func continues(
         after response: FetchedResponse, closing source: (any BodySource)? = nil
     ) async throws(FetchError) -> Bool {
+        wasUnanswered = false
         if Redirects.statuses.contains(response.status) { return try follow(response) }
         guard retryPolicy.statuses.contains(response.status) else { return false }
         let askedMs = response.header("retry-after").flatMap { RetryAfter.waitMs($0, now: .now()) }
@@ -112,9 +129,10 @@ struct Call: ~Copyable {
             return
         }
         var error = error
+        wasUnanswered = error.kind == .timeoutFirstByte
         if error.isRetryable, error.kind != .timeoutTotal,
             let waitMs = busyWaitMs(after: error)
-                ?? (retryPolicy.includesErrors ? takeRetry(askedMs: 0) : nil)
+                ?? (retryPolicy.includesErrors ? takeRetry(askedMs: 0, isUnsent: error.precedesRequest) : nil)
         {
             do {
                 return try await wait(ms: waitMs)
@@ -147,10 +165,10 @@ struct Call: ~Copyable {
     private var retryPolicy: FetchClient.RetryPolicy { request.retry ?? client.configuration.retry }
 
     /// Charges a retry to the budget and returns its wait, or nil if there is to be none.
-    private mutating func takeRetry(askedMs: Int) -> Int? {
+    private mutating func takeRetry(askedMs: Int, isUnsent: Bool = false) -> Int? {
         let policy = retryPolicy
         let isIdempotent = FetchRequest(request.url, method: request.method).isIdempotent
-        guard history.retries < policy.retriesMax, isIdempotent || policy.includesAnyMethod else {
+        guard history.retries < policy.retriesMax, isIdempotent || isUnsent || policy.includesAnyMethod else {
             return nil
         }
         // Longer Retry-After values are clamped to this maximum, so the real wait is unknown: do not retry.
@@ -210,12 +228,14 @@ struct Call: ~Copyable {
                 "the redirect to \(target.shown) needs the body again, which can be read only once")
         }
         if leavesOrigin {
+            usesMiddleware = false
             request.headers.removeAll { field in
                 Redirects.isBoundToOrigin(field.name) || policy.privateHeaders.contains(where: field.isNamed)
             }
         }
         history.redirects.append(request.url)
         request.url = target
+        request.rawTarget = nil
         if leavesOrigin { client.budgets.began(target, at: client.transport.now) }
         return true
     }

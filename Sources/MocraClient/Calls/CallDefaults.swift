@@ -6,6 +6,8 @@ final class CallDefaults: Sendable {
     let cookies: FetchCookieJar?
     let unixSocket: String?
     let hasWindow: Bool
+    let firstByteMs: Int?
+    let middleware: [any FetchMiddleware]
 
     init(_ configuration: FetchClient.Configuration) {
         timeoutMs = configuration.timeout.roundedUpMs
@@ -13,6 +15,8 @@ final class CallDefaults: Sendable {
         headers = configuration.headers
         cookies = configuration.cookies
         unixSocket = configuration.unixSocket
+        firstByteMs = configuration.firstByteTimeout?.roundedUpMs
+        middleware = configuration.middleware
         hasWindow = configuration.network.window != nil
     }
 }

@@ -92,6 +92,11 @@ extension FetchClient {
             return Body(storage: .once(length: length, source), contentType: type)
         }
 
+        /// The content, if it is in memory.
+        var inMemory: [UInt8]? {
+            if case .bytes(let bytes) = storage { bytes } else { nil }
+        }
+
         var isEmpty: Bool {
             if case .bytes(let bytes) = storage { bytes.isEmpty } else { false }
         }
@@ -108,7 +113,7 @@ extension FetchClient {
             case .bytes(let bytes):
                 request.body = bytes
             case .segments(let segments):
-                request.content = try await SegmentReader.open(segments)
+                try await SegmentReader.open(segments, into: &request)
             case .once(let length, _):
                 request.content = upload.map { FetchContent(length: length, next: $0.reader()) }
             case .replayable(let length, let make):
@@ -121,6 +126,10 @@ extension FetchClient {
                     try Task.checkCancellation()
                     return chunk
                 }
+            }
+            if let content = request.content, content.length == nil {
+                let declared = request.headers.first { $0.isNamed("content-length") }
+                request.content?.length = declared.flatMap { Int($0.value) }
             }
         }
     }

@@ -45,6 +45,12 @@ extension FetchClient {
         /// The deadline of the whole call: redirects, retries, and the last byte of the body, even a
         /// stream's.
         public var timeout: Duration?
+        /// How long each attempt may wait for its response to begin. A retry then opens a new connection.
+        /// The time includes sending a body from memory, but starts after a streamed one.
+        public var firstByteTimeout: Duration?
+        /// A path and query to send byte for byte instead of the URL's, whose parser resolves `..` and
+        /// `%2E`. Cookies and redirects still go by the URL.
+        public var rawTarget: String?
         /// The longest pause within the response, once it has begun.
         public var idleTimeout: Duration?
         /// The largest response body, after decoding. A larger one is an error. For a stream, nil is no
@@ -117,11 +123,33 @@ extension FetchClient {
             guard idleTimeout.map({ $0 > .zero }) ?? true else {
                 throw .invalid("idleTimeout must be positive")
             }
+            guard firstByteTimeout.map({ $0 > .zero }) ?? true else {
+                throw .invalid("firstByteTimeout must be positive")
+            }
+            if let target = rawTarget?.utf8,
+                target.first != UInt8(ascii: "/") || target.contains(UInt8(ascii: "#"))
+                    || !target.allSatisfy({ 0x21...0x7E ~= $0 })
+            {
+                throw .invalid("rawTarget must start with / and have only visible ASCII characters except #")
+            }
+            if !headers.isEmpty { adoptFramingHeaders() }
             unixSocket = unixSocket ?? defaults.unixSocket
             let most = TransferOptions.unixSocketBytesMax
             if let path = unixSocket?.utf8, path.isEmpty || path.count > most || path.contains(0) {
                 throw .invalid("unixSocket must be a path of 1 to \(most) bytes")
             }
+        }
+
+        /// Removes headers that ask for what the fetcher writes itself. It refuses any others of their kind.
+        private mutating func adoptFramingHeaders() {
+            if removeHeader("expect", value: "100-continue") { expectsContinue = true }
+            if !headers.has("content-length") { _ = removeHeader("transfer-encoding", value: "chunked") }
+        }
+
+        private mutating func removeHeader(_ name: String, value: String) -> Bool {
+            let index = headers.firstIndex { $0.isNamed(name) && $0.value.lowercased() == value }
+            if let index { headers.remove(at: index) }
+            return index != nil
         }
     }
 }

@@ -23,6 +23,8 @@ extension [UploadSegment] {
 /// Guard of `@unchecked Sendable`: touched only on `queue`.
 final class SegmentReader: @unchecked Sendable {
     private static let chunkBytes = 128 << 10
+    /// A body of up to this size goes out with its head, before a server can respond and stop reading.
+    private static let smallBytesMax = 32 << 10
 
     private let queue = DispatchQueue(label: "mocra.client.files")
     /// What is left to read, each with its length at the start.
@@ -30,10 +32,14 @@ final class SegmentReader: @unchecked Sendable {
     private var offset = 0
     private var descriptor: Int32?
 
-    static func open(_ segments: [UploadSegment]) async throws(FetchError) -> FetchContent {
+    static func open(_ segments: [UploadSegment], into request: inout FetchRequest) async throws(FetchError) {
         let reader = SegmentReader()
         let length = try await reader.run { () throws(FetchError) in try reader.measure(segments) }
-        return FetchContent(length: length) {
+        if length <= smallBytesMax {
+            request.body = try await reader.run { () throws(FetchError) in try reader.rest() }
+            return
+        }
+        request.content = FetchContent(length: length) {
             try await reader.run { () throws(FetchError) in try reader.next() }
         }
     }
@@ -59,6 +65,12 @@ final class SegmentReader: @unchecked Sendable {
             }
         }
         return segments.reduce(0) { $0 + $1.length }
+    }
+
+    private func rest() throws(FetchError) -> [UInt8] {
+        var bytes: [UInt8] = []
+        while let chunk = try next() { bytes += chunk }
+        return bytes
     }
 
     private func next() throws(FetchError) -> [UInt8]? {

@@ -1,0 +1,98 @@
+internal import Synchronization
+
+/// Takes one attempt of a call through the middleware to the transport.
+final class MiddlewareChain: Sendable {
+    private struct State {
+        var isOpen = true
+        var isSending = false
+        var hasSent = false
+        var failure: FetchError?
+    }
+
+    /// The attempt without its body, which each send opens anew.
+    let request: FetchRequest
+    let body: FetchClient.Body
+    private let upload: RecordedUpload?
+    private let client: FetchClient
+    private let streams: Bool
+    /// Nil if each send gets the request's whole timeout.
+    private let deadline: LoopInstant?
+    private let state = Mutex(State())
+
+    init(
+        _ request: FetchRequest, body: FetchClient.Body, upload: RecordedUpload?, client: FetchClient,
+        streams: Bool, deadline: LoopInstant?
+    ) {
+        self.request = request
+        self.body = body
+        self.upload = upload
+        self.client = client
+        self.streams = streams
+        self.deadline = deadline
+    }
+
+    func load() async throws(FetchError) -> (FetchedResponse, TransferEnding) {
+        let reply = try await run()
+        guard reply.chain === self, case .whole(let ending) = reply.rest else { throw Self.foreignReply }
+        return (reply.fetched, ending)
+    }
+
+    func open() async throws(FetchError) -> OpenedResponse {
+        let reply = try await run()
+        guard reply.chain === self, case .streamed(let opened) = reply.rest else { throw Self.foreignReply }
+        return opened
+    }
+
+    func pass(_ attempt: FetchClient.Attempt) async throws -> FetchClient.Reply {
+        let middleware = client.defaults.middleware
+        guard attempt.position < middleware.count else { return try await send(attempt.headers) }
+        let next = FetchClient.Attempt(headers: attempt.headers, chain: self, position: attempt.position + 1)
+        return try await middleware[attempt.position].intercept(next)
+    }
+
+    private static var foreignReply: FetchError { .invalid("a middleware returned another attempt's reply") }
+
+    private func run() async throws(FetchError) -> FetchClient.Reply {
+        defer { state.withLock { $0.isOpen = false } }
+        do {
+            return try await pass(FetchClient.Attempt(headers: request.headers, chain: self, position: 0))
+        } catch {
+            // The error of another request, such as one for a token, must not cause a retry of this one.
+            if let failure = state.withLock({ $0.failure }), failure == error as? FetchError { throw failure }
+            if Task.isCancelled { throw .cancelled }
+            throw .final(.internal, "MIDDLEWARE", "a middleware failed: \(error)")
+        }
+    }
+
+    private func send(_ headers: [HeaderField]) async throws(FetchError) -> FetchClient.Reply {
+        try begin()
+        defer { state.withLock { $0.isSending = false } }
+        var request = request
+        request.headers = headers
+        do throws(FetchError) {
+            try await body.open(into: &request, upload: upload)
+            if let deadline { request.timeoutMs = client.transport.now.milliseconds(to: deadline) }
+            if streams {
+                let opened = try await client.transport.open(request)
+                return FetchClient.Reply(fetched: opened.head, rest: .streamed(opened), chain: self)
+            }
+            let (fetched, ending) = try await client.transport.load(request)
+            return FetchClient.Reply(fetched: fetched, rest: .whole(ending), chain: self)
+        } catch {
+            state.withLock { $0.failure = error }
+            throw error
+        }
+    }
+
+    private func begin() throws(FetchError) {
+        try state.withLock { state throws(FetchError) in
+            guard state.isOpen, !state.isSending else {
+                throw .invalid("an attempt can be sent only once at a time, and only while it is intercepted")
+            }
+            guard !state.hasSent || upload?.rewind() ?? true else {
+                throw .invalid("the body can be read only once, and is too large to be sent again")
+            }
+            state = State(isSending: true, hasSent: true)
+        }
+    }
+}
