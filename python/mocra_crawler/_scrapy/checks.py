@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import scrapy
 from scrapy import Spider
 from scrapy.settings import BaseSettings
 
@@ -16,6 +17,17 @@ from .components import is_built_in, name_of, path_of
 from .crawler import Engine
 
 _PARALLEL = "MOCRA_PARALLEL_PIPELINES"
+_NEWEST_TESTED = (2, 20)
+
+
+def version_warnings() -> list[str]:
+    if scrapy.version_info[:2] <= _NEWEST_TESTED:
+        return []
+    tested = ".".join(map(str, _NEWEST_TESTED))
+    return [
+        f"mocra is tested with Scrapy up to {tested}, and found {scrapy.__version__}: compare the items with"
+        f" those of scrapy crawl, or install 'Scrapy=={tested}.*'"
+    ]
 
 
 def refuse_unsupported(settings: BaseSettings, pipelines: list[Any], workers: int) -> None:

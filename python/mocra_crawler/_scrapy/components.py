@@ -20,17 +20,29 @@ Method = Callable[..., Any]
 # Later versions pass the spider only to the methods that require it.
 PASSES_SPIDER = scrapy.version_info < (2, 14)
 KINDS = ("EXTENSIONS", "DOWNLOADER_MIDDLEWARES", "SPIDER_MIDDLEWARES", "ITEM_PIPELINES")
-# Of the components that Scrapy enables itself, these run. mocra does the work of the others.
-_KEPT = {
-    "CloseSpider",
-    "CoreStats",
-    "DepthMiddleware",
-    "HttpAuthMiddleware",
-    "HttpErrorMiddleware",
-    "OffsiteMiddleware",
-    "RefererMiddleware",
-    "StartSpiderMiddleware",
-    "UrlLengthMiddleware",
+# mocra does the work of these components of Scrapy. All others run, including those of later versions.
+_REPLACED = {
+    "AjaxCrawlMiddleware",
+    "AutoThrottle",
+    "CookiesMiddleware",
+    "DefaultHeadersMiddleware",
+    "DownloadTimeoutMiddleware",
+    "DownloaderStats",
+    "EventLoopLagMonitor",
+    "FeedExporter",
+    "HttpCacheMiddleware",
+    "HttpCompressionMiddleware",
+    "HttpProxyMiddleware",
+    "LogStats",
+    "MemoryUsage",
+    "MetaRefreshMiddleware",
+    "RedirectMiddleware",
+    "RemoteControl",
+    "RetryMiddleware",
+    "RobotsTxtMiddleware",
+    "SpiderState",
+    "TelnetConsole",
+    "UserAgentMiddleware",
 }
 
 
@@ -60,7 +72,7 @@ def enabled(settings: BaseSettings, kind: str) -> list[Any]:
 
 
 def _is_replaced(path: str) -> bool:
-    return path.startswith("scrapy.") and path.rpartition(".")[2] not in _KEPT
+    return path.startswith("scrapy.") and path.rpartition(".")[2] in _REPLACED
 
 
 def disabled(settings: BaseSettings, kind: str) -> set[str]:
@@ -102,4 +114,5 @@ async def resolved(value: Any) -> Any:
     """The result of a method that may be async or return a Deferred."""
     if isinstance(value, Deferred):
         return await value.asFuture(asyncio.get_running_loop())
-    return await value if hasattr(value, "__await__") else value
+    # Awaiting a request would download it.
+    return await value if hasattr(value, "__await__") and not isinstance(value, scrapy.Request) else value

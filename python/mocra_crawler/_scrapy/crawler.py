@@ -88,7 +88,7 @@ class Engine:
         self._output.stop(reason)
         return succeed(None)
 
-    async def close_spider_async(self, *, reason: str = "cancelled") -> None:
+    async def close_spider_async(self, *, reason: str = "cancelled", **options: object) -> None:
         self._output.stop(reason)
 
     def __getattr__(self, name: str) -> Any:

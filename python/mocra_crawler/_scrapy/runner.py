@@ -16,7 +16,7 @@ from typing import Any
 from scrapy import Request, Spider, signals
 from scrapy.exceptions import CloseSpider
 from scrapy.utils.log import configure_logging
-from scrapy.utils.reactor import is_asyncio_reactor_installed
+from twisted.internet.asyncioreactor import AsyncioSelectorReactor
 
 from .._description import describe
 from .._frames import Message
@@ -85,6 +85,7 @@ class ScrapyRunner:
             return description | {"warnings": []}
         feeds, warnings = feeds_of(self._spider, self._crawler.settings)
         warnings += self._warnings + checks.code_warnings(self._spider, sum(self._classes.values(), []))
+        warnings += checks.version_warnings()
         if ignored := ignored_settings(self._own):
             warnings.append(f"these Scrapy settings have no effect in mocra: {', '.join(ignored)}")
         headers = {"User-Agent": self._crawler.settings["USER_AGENT"]} | self._default_headers()
@@ -100,7 +101,7 @@ class ScrapyRunner:
         crawler, spider = self._crawler, self._spider
         logging.getLogger().handlers.clear()
         configure_logging(crawler.settings)
-        if is_asyncio_reactor_installed():
+        if isinstance(_reactor(), AsyncioSelectorReactor):
             # Starts Twisted's thread pool. The reactor's events run on this loop, during mocra's calls.
             _reactor().startRunning(installSignalHandlers=False)
         is_restart = bool(self._hello["resumed"] or self._hello.get("restarted"))
@@ -197,7 +198,7 @@ class ScrapyRunner:
         try:
             self._loop.run_until_complete(self._close(reason))
         finally:
-            if is_asyncio_reactor_installed():
+            if isinstance(_reactor(), AsyncioSelectorReactor):
                 # Twisted's threads would keep the process alive. The reactor stops the loop after them.
                 _reactor().stop()
                 self._loop.run_forever()

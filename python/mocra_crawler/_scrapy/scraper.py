@@ -59,10 +59,11 @@ class Scraper:
             except Exception as error:
                 return await self._failed(request, error, is_reported=False)
             if replacement is None:
+                is_retry = request.meta.pop("skip_dupefilter_once", False)
                 fields = self._codec.encode(request)
                 if self._downloads.sees_failures:
                     fields.setdefault("errback", NO_ERRBACK)
-                if not self._filters:
+                if is_retry or not self._filters:
                     fields["dont_filter"] = True
                 return self._output.add_request(fields)
             request = replacement
