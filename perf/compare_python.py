@@ -23,8 +23,9 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 SPIDERS = HERE / "peers/python_spiders.py"
 PROJECT = HERE / "peers/scrapy_project.py"
-# The row "project" runs one Scrapy project, unchanged, under both engines.
-TARGETS = {"json": 0.15, "shop": 0.4, "project": 0.6}
+# The row "project" runs one Scrapy project, unchanged, under both engines. "plain" is the same without its
+# downloader middleware.
+TARGETS = {"json": 0.15, "shop": 0.4, "plain": 0.52, "project": 0.7}
 CONCURRENCY = 16
 # How much memory may grow from the second quarter of a slow crawl to its last.
 GROWTH_MAX = 1.15
@@ -87,8 +88,8 @@ class Bench:
 
     def spider(self, name: str, library: str) -> str:
         """Writes a file with only this spider."""
-        if name == "project":
-            return self.project()
+        if name in ("plain", "project"):
+            return self.project("DOWNLOADER_MIDDLEWARES = {}\n" if name == "plain" else "")
         text = SPIDERS.read_text().replace("from mocra_crawler", f"from {library}")
         (self.folder / f"all_{library}.py").write_text(text)
         base = {"json": "Rows", "shop": "Shop", "slow": "Slow"}[name]
@@ -99,12 +100,12 @@ class Bench:
         )
         return str(path)
 
-    def project(self) -> str:
+    def project(self, settings: str) -> str:
         """Writes a Scrapy project, and returns the file of its spider."""
         folder = self.folder / "project"
         folder.mkdir(exist_ok=True)
         (folder / "scrapy.cfg").write_text("[settings]\ndefault = shop\n")
-        (folder / "shop.py").write_text(PROJECT.read_text())
+        (folder / "shop.py").write_text(PROJECT.read_text() + settings)
         path = folder / "run.py"
         path.write_text(f"import shop\nclass Run(shop.Shop):\n    start_urls = ['{self.url}/0.html']\n")
         return str(path)

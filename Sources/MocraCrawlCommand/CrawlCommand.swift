@@ -150,6 +150,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             throw Ending(error.exitCode, error.description)
         }
         try state?.begin(plan)
+        if !goesOn { try state?.removeSpiderFiles() }
         return (engine, options, plan, state)
     }
 
@@ -178,7 +179,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         plan.files = fileOptions.plan
         (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
-        (plan.module, plan.spider) = (seeds.module ?? spiderOptions.common.spider, spiderOptions.plan)
+        plan.module = seeds.module ?? spiderOptions.common.spider
+        spiderOptions.apply(to: &plan)
         plan.warcBodies = items.warcBodies
         return plan
     }
@@ -247,6 +249,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             try plan.checkResuming(earlier)
             try plan.checkResumingList(earlier)
             plan = plan.merged(over: earlier)
+            try spiderOptions.prepareResume(of: &plan, state: path)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
             if let wider = plan.wider(than: earlier), !reporting.quiet {
                 let effect =
@@ -388,6 +391,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 more += " --from - --list"
             }
             Terminal.printError("resume with: mocra crawl --resume \(path)\(more)")
+            CrawlState.printSpiderNote(of: path)
         } else if summary.requests == 0, summary.ledger.dead == 0 {
             Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")
         }

@@ -28,6 +28,8 @@ package struct SpiderOptions: ParsableArguments {
             "Pass this environment variable to the spider, which gets few others. Repeatable.",
             valueName: "name"))
     var spiderEnv: [String] = []
+    @Flag(help: "Pass all environment variables to the spider, including any secrets of mocra.")
+    var spiderEnvAll: Bool = false
     @Option(
         help: ArgumentHelp(
             """
@@ -43,7 +45,8 @@ package struct SpiderOptions: ParsableArguments {
 
     package func validate() throws {
         let hasDetails =
-            spiderName != nil || python != nil || !(spiderArg + spiderSetting + spiderEnv).isEmpty
+            spiderName != nil || python != nil || spiderEnvAll
+            || !(spiderArg + spiderSetting + spiderEnv).isEmpty
         guard spider != nil || !hasDetails else { throw Self.missingSpider }
         for (flag, values) in [("-a", spiderArg), ("-s", spiderSetting)]
         where !values.allSatisfy({ $0.contains("=") && !$0.hasPrefix("=") }) {
@@ -59,6 +62,7 @@ package struct SpiderOptions: ParsableArguments {
         guard let spider else { return nil }
         var command = SpiderCommand(fileOrName: spider, name: spiderName, python: python)
         (command.arguments, command.variables) = (Self.values(spiderArg), spiderEnv)
+        command.getsAllVariables = spiderEnvAll ? true : nil
         command.settings = spiderSetting.isEmpty ? nil : Self.values(spiderSetting)
         return command
     }
@@ -76,18 +80,64 @@ struct CrawlSpiderOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp("Number of processes that run the callbacks (default: 1).", valueName: "count"))
     var spiderWorkers: Int?
+    @Option(
+        help: ArgumentHelp(
+            """
+            What to do if a resume or a new worker endangers a Scrapy project's own data: replay the earlier \
+            items to its pipelines, continue without them, or stop (the default).
+            """, valueName: "choice"))
+    var spiderResume: String?
+
+    private static let resumeSetting: String = "MOCRA_RESUME"
 
     func validate() throws {
+        guard ["replay", "continue", "stop"].contains(spiderResume ?? "stop") else {
+            throw ValidationError("--spider-resume: accepted: replay, continue or stop")
+        }
         guard common.spider != nil || spiderWorkers == nil else { throw SpiderOptions.missingSpider }
         guard (1...SpiderCommand.workersMax).contains(spiderWorkers ?? 1) else {
             throw ValidationError("--spider-workers: accepted: 1 to \(SpiderCommand.workersMax)")
         }
     }
 
-    var plan: SpiderCommand? {
+    /// Call it once the plan has its outputs.
+    func apply(to plan: inout CrawlPlan) {
         var command = common.command
         command?.workers = spiderWorkers
-        return command
+        command?.exportsFeeds = plan.leavesFeedsToSpider
+        plan.spider = withResumeChoice(command)
+    }
+
+    /// Refuses a dangerous resume, before any of the spider's code has run.
+    func prepareResume(of plan: inout CrawlPlan, state: String) throws {
+        plan.spider = withResumeChoice(plan.spider)
+        guard let spider = plan.spider, spider.settings?[Self.resumeSetting] ?? "stop" == "stop",
+            let refusal = SpiderFolder(state: state).refusal
+        else { return }
+        throw Ending(Ending.wrongUse, refusal)
+    }
+
+    private func withResumeChoice(_ command: SpiderCommand?) -> SpiderCommand? {
+        guard var chosen = command, let spiderResume else { return command }
+        chosen.settings = (chosen.settings ?? [:]).merging([Self.resumeSetting: spiderResume]) { _, own in own
+        }
+        return chosen
+    }
+}
+
+extension CrawlState {
+    /// Names the components of the crawl's spider that a resume starts anew.
+    static func printSpiderNote(of path: String) {
+        if let note = SpiderFolder(state: path).note { Terminal.printError(note) }
+    }
+
+    /// Removes what the spider of an earlier crawl has left.
+    func removeSpiderFiles() throws {
+        do {
+            try SpiderFolder(state: path).remove()
+        } catch {
+            throw Ending(Ending.disk, "\(path)/\(ExternalRun.folderName) cannot be removed: \(error)")
+        }
     }
 }
 
@@ -100,6 +150,13 @@ extension CrawlPlan {
 
     /// The file with the settings. A spider's file has none.
     var settingsFile: String? { config ?? (spider == nil ? module : nil) }
+
+    /// Whether no option needs mocra to write the feeds. A worker cannot keep items in an encrypted state.
+    fileprivate var leavesFeedsToSpider: Bool {
+        guard output == nil, fields == nil, rotate == nil, changes == nil else { return false }
+        return !ConfigurationLayers(file: config).configuration.encryption.isEnabled
+            && !(self.set ?? []).contains { $0.hasPrefix("encryption.") }
+    }
 
     /// The flag that named `module`.
     var moduleFlag: String { spider == nil ? "--module" : "--spider" }

@@ -30,7 +30,7 @@ struct DispatchMachine {
 
         var phase: Phase = .absent
         var calls: [Call] = []
-        /// When it was spawned, or began its oldest call.
+        /// When it was spawned, began its oldest call, or last made progress.
         var sinceMs: Int = 0
         var failedStarts: Int = 0
     }
@@ -77,6 +77,9 @@ struct DispatchMachine {
         workers[worker].sinceMs = now
         return dispatch(atMs: now)
     }
+
+    /// Restarts the worker's deadline.
+    mutating func progressed(_ worker: Int, atMs now: Int) { workers[worker].sinceMs = now }
 
     mutating func exited(_ worker: Int, _ exit: Exit, atMs now: Int) -> [Action] {
         var (calls, actions) = (workers[worker].calls, [Action]())

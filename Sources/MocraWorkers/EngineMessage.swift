@@ -3,6 +3,11 @@ import MocraFastPath
 
 /// The frames that mocra sends to a worker. `docs/worker-protocol.md` describes the fields.
 enum EngineMessage {
+    private struct Reading {
+        let encoding: URLQueryEncoding
+        let text: [UInt8]?
+    }
+
     static func hello(_ command: SpiderCommand, for purpose: WorkerProcess.Purpose) -> [UInt8] {
         func pairs(_ values: [String: String]) -> MessagePackValue {
             .array(values.sorted { $0.key < $1.key }.flatMap { [.string($0.key), .string($0.value)] })
@@ -13,6 +18,7 @@ enum EngineMessage {
         case .run(let own, let restarts): (run, isRestart) = (own, restarts)
         case .trial(let runsPipelines): trialRunsPipelines = runsPipelines
         }
+        let withheld = MessagePackValue.array(command.withheldVariables.map { .string($0) })
         return Frame.encoded(
             .fields([
                 "type": .string("hello"), "version": MessagePackValue(WorkerMessage.version),
@@ -23,6 +29,11 @@ enum EngineMessage {
                 "restarted": .boolean(isRestart), "workers": MessagePackValue(command.workerCount),
                 "trial": .boolean(trialRunsPipelines != nil),
                 "pipelines": trialRunsPipelines.map { .boolean($0) },
+                "withheld": withheld, "node": .boolean(command.choosesProxies != nil),
+                "feeds": .boolean(command.exportsFeeds == true),
+                "standalone": .boolean(run?.isStandalone ?? true),
+                "changes": .boolean(run?.tracksChanges ?? false), "directory": text(run?.directory),
+                "user_agent": text(run?.userAgent),
             ]))
     }
 
@@ -42,7 +53,45 @@ enum EngineMessage {
             .fields(["type": .string("start"), "id": MessagePackValue(call), "first": .boolean(isFirst)]))
     }
 
-    static func response(call: Int, _ response: borrowing Response) -> [UInt8] {
+    /// A call without fields: `idle` or `open`.
+    static func event(_ type: String, call: Int) -> [UInt8] {
+        Frame.encoded(.fields(["type": .string(type), "id": MessagePackValue(call)]))
+    }
+
+    static func attempt(call: Int, _ request: Request, _ context: ParseContext) -> [UInt8] {
+        Frame.encoded(
+            .fields([
+                "type": .string("attempt"), "id": MessagePackValue(call),
+                "request": fields(of: request, depth: context.depth, redirects: context.redirectChain),
+            ]))
+    }
+
+    static func fetched(id: Int, _ answer: OwnedAnswer) -> [UInt8] {
+        let headers: [MessagePackValue] = answer.headers.flatMap { [.string($0.name), .string($0.value)] }
+        return Frame.encoded(
+            .fields([
+                "type": .string("fetched"), "id": MessagePackValue(id),
+                "status": MessagePackValue(answer.status), "headers": .array(headers),
+                "body": .binary(answer.body), "truncated": .boolean(answer.isTruncated),
+                "latency_ms": MessagePackValue(answer.timing.totalUs / 1_000),
+            ]), sizeHint: answer.body.count)
+    }
+
+    static func fetched(id: Int, _ failure: FetchFailure) -> [UInt8] {
+        Frame.encoded(
+            .fields([
+                "type": .string("fetched"), "id": MessagePackValue(id),
+                "kind": .string(failure.kind.rawValue),
+                "message": .string(failure.message),
+            ]))
+    }
+
+    static func response(call: Int, _ response: borrowing Response, fetchMs: Int = 0) -> [UInt8] {
+        let reading = reading(of: response)
+        let isDeclared = response.contentType?.charset != nil
+        let legacy = isDeclared || reading?.encoding == .utf8 ? nil : reading?.encoding.name
+        let decoded: MessagePackValue? = reading?.text.map { .binary($0) }
+        let truncated: MessagePackValue? = response.isTruncated ? .boolean(true) : nil
         var headers: [MessagePackValue] = []
         response.forEachHeader { headers += [.string($0), .string($1)] }
         let body = response.withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
@@ -51,8 +100,9 @@ enum EngineMessage {
             .fields([
                 "type": .string("response"), "id": MessagePackValue(call), "request": request,
                 "status": MessagePackValue(response.status), "headers": .array(headers),
-                "body": .binary(body), "encoding": legacyEncoding(of: response).map { .string($0) },
-            ]), sizeHint: body.count)
+                "body": .binary(body), "encoding": text(legacy), "charset": text(reading?.encoding.name),
+                "text": decoded, "truncated": truncated, "latency_ms": MessagePackValue(fetchMs),
+            ]), sizeHint: body.count + (reading?.text?.count ?? 0))
     }
 
     static func failure(call: Int, _ failure: FetchFailure, of request: Request, _ context: ParseContext)
@@ -70,20 +120,25 @@ enum EngineMessage {
         Frame.encoded(.fields(["type": .string("close"), "reason": .string(ending.rawValue)]))
     }
 
-    /// The encoding of a text that is not UTF-8, unless its `Content-Type` names one.
-    private static func legacyEncoding(of response: borrowing Response) -> String? {
+    /// How the engine reads a text. `text` is in UTF-8, and nil if that is the body itself.
+    private static func reading(of response: borrowing Response) -> Reading? {
         let type = response.contentType
-        guard type?.charset == nil, type?.isText ?? response.isHTML else { return nil }
+        guard type?.isText ?? response.isHTML else { return nil }
         let isMarkup = type.map { $0.isHTML || $0.isXML } ?? true
-        let encoding = response.withBody { body in
-            unsafe HTMLText.with(body, charset: nil, isMarkup: isMarkup) { _, encoding in encoding }
+        return response.withBody { body -> Reading in
+            let start = unsafe body.withUnsafeBytes { Int(bitPattern: $0.baseAddress) }
+            return unsafe HTMLText.with(body, charset: type?.charset, isMarkup: isMarkup) { text, encoding in
+                let isBody = Int(bitPattern: text.baseAddress) == start
+                return unsafe Reading(encoding: encoding, text: isBody ? nil : Array(text))
+            }
         }
-        return encoding == .utf8 ? nil : encoding.name
     }
+
+    private static func text(_ text: String?) -> MessagePackValue? { text.map { .string($0) } }
 
     private static func fields(of request: Request, depth: Int, redirects: [WebURL]) -> MessagePackValue {
         let (meta, task) = (request.meta, TaskTag(request))
-        func text(_ text: String?) -> MessagePackValue? { text.map { .string($0) } }
+        let retries: Int? = meta[ExternalAttempt.retriesKey].flatMap { Int($0) }
         func array(_ texts: [String]) -> MessagePackValue? {
             texts.isEmpty ? nil : .array(texts.map { .string($0) })
         }
@@ -95,6 +150,8 @@ enum EngineMessage {
             "context": text(meta[MetaKey.context]), "priority": MessagePackValue(request.priority),
             "depth": MessagePackValue(depth), "redirects": array(redirects.map(\.href)),
             "task_id": text(task?.id), "task_meta": text(task?.metaJSON),
+            "retries": retries.map { MessagePackValue($0) }, "key": text(meta[ExternalAttempt.pageKey]),
+            "sent_cookies": text(meta[ExternalAttempt.sentCookiesKey]),
         ])
     }
 }

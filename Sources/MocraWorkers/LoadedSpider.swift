@@ -27,7 +27,7 @@ package struct LoadedSpider: Sendable {
         }
         settings = description.settings.map { ($0.name, $0.value) }
         (feeds, warnings) = (description.feeds, description.warnings)
-        code = ExternalCode(name: description.name, step: SpiderStep(command))
+        code = ExternalCode(name: description.name, step: SpiderStep(command, description))
         (code.digest, code.usesCookies) = (description.digest, description.usesCookies)
         code.headers = try description.headers.headerFields()
         code.itemKey = description.itemKey.isEmpty ? nil : description.itemKey

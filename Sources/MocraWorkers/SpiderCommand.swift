@@ -23,6 +23,14 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
     package var workers: Int?
     /// The names of further environment variables to pass on.
     package var variables: [String] = []
+    /// The following options are nil in the plans of older versions.
+    package var getsAllVariables: Bool?
+    /// Whether the spider's feeds are the crawl's only outputs, so that the worker may write some itself.
+    package var exportsFeeds: Bool?
+    /// What a node's operator has decided. Nil for a command, whose spider may choose.
+    var choosesProxies: Bool?
+    /// `SCRAPY_SETTINGS_MODULE` as it was when the crawl began, since a resume needs the same project.
+    private var settingsModule: String?
     /// An absolute path, or a name to look up in `PATH`. Nil for the default.
     package private(set) var python: String?
 
@@ -41,6 +49,7 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
     package init(fileOrName text: String, name: String?, python: String?) {
         self.init(file: text, python: python)
         self.name = name
+        settingsModule = ProcessInfo.processInfo.environment["SCRAPY_SETTINGS_MODULE"]
         var status = stat()
         let isFile = unsafe stat(file, &status) == 0 && status.st_mode & S_IFMT != S_IFDIR
         guard name == nil, !isFile, !text.contains("/"), !text.hasSuffix(".py"), ![".", ".."].contains(text),
@@ -53,6 +62,9 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
             (file, self.name) = (path, text)
             return
         }
+        guard settingsModule != nil else { return }
+        file = FileManager.default.currentDirectoryPath
+        self.name = text
     }
 
     /// Returns this command with its unset options taken from `earlier`, with which the crawl began.
@@ -63,6 +75,9 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
         command.arguments.merge(earlier.arguments) { own, _ in own }
         command.settings = earlier.settings?.merging(settings ?? [:]) { _, own in own } ?? settings
         command.variables += earlier.variables.filter { !variables.contains($0) }
+        command.getsAllVariables = getsAllVariables ?? earlier.getsAllVariables
+        command.exportsFeeds = earlier.exportsFeeds
+        command.settingsModule = settingsModule ?? earlier.settingsModule
         return command
     }
 
@@ -89,11 +104,20 @@ package struct SpiderCommand: Sendable, Hashable, Codable {
         if let missing = variables.first(where: { all[$0] == nil }) {
             throw WorkerError("the environment variable \(missing), which the spider should get, is not set")
         }
-        let passed = all.filter { name, _ in
-            Self.inherited.contains(name) || name.hasPrefix("LC_") || variables.contains(name)
-        }
+        var passed = all.filter { passes($0.key) }
+        if let settingsModule { passed["SCRAPY_SETTINGS_MODULE"] = settingsModule }
         // Without the safe path, a file in the working directory could replace a module of the library.
-        return passed.map { "\($0)=\($1)" } + ["PYTHONSAFEPATH=1", "PYTHONUNBUFFERED=1"]
+        passed["PYTHONSAFEPATH"] = "1"
+        passed["PYTHONUNBUFFERED"] = "1"
+        return passed.map { "\($0)=\($1)" }
+    }
+
+    /// The names of the variables that mocra has, and the worker does not get.
+    var withheldVariables: [String] { ProcessInfo.processInfo.environment.keys.filter { !passes($0) } }
+
+    private func passes(_ name: String) -> Bool {
+        getsAllVariables == true || Self.inherited.contains(name) || name.hasPrefix("LC_")
+            || variables.contains(name)
     }
 }
 

@@ -26,6 +26,7 @@ package struct SpiderKeys {
         }
         command.arguments = Self.texts("args", in: &table) ?? [:]
         command.settings = Self.texts("settings", in: &table)
+        command.choosesProxies = table.flag("choose_proxies") ?? false
         guard path != nil else { return nil }
         do throws(WorkerError) {
             if isEnabled { try LoadedSpider.checkFile(of: command) }

@@ -19,11 +19,22 @@ final class SpiderStep: ExternalNode {
     static let key: NodeKey = "spider"
     /// The most times in a row that the seeds may restart in a new worker without making progress.
     private static let seedRestartsMax: Int = 5
+    /// The time between idle events that give no request, as in Scrapy. A stop is noticed after each step.
+    private static let idlePause: (steps: Int, stepMs: Int) = (10, 500)
 
+    let toleratesExceptions: Bool
+    let credentials: ExternalCredentials
+    private let preparesAllAttempts: Bool
     private let command: SpiderCommand
     private let runs = Mutex<[RunIdentifier: OpenRun]>([:])
 
-    init(_ command: SpiderCommand) { self.command = command }
+    init(_ command: SpiderCommand, _ description: SpiderDescription? = nil) {
+        self.command = command
+        toleratesExceptions = description?.toleratesExceptions ?? false
+        preparesAllAttempts = description?.preparesAttempts ?? false
+        credentials = ExternalCredentials(
+            headers: (try? description?.headers.headerFields()) ?? [], domains: description?.domains ?? [])
+    }
 
     var source: String { command.file }
     var capacity: Int { 4 * DispatchMachine.depth * command.workerCount }
@@ -32,6 +43,7 @@ final class SpiderStep: ExternalNode {
 
     func open(_ run: ExternalRun) {
         runs.withLock { $0[run.id, default: OpenRun(workers: WorkerGroup(command, run))].users += 1 }
+        runs.withLock { $0[run.id]?.workers }?.add(run.services)
     }
 
     func close(_ run: RunIdentifier, _ ending: ExternalRun.Ending) async -> [CrawlWarning] {
@@ -47,10 +59,24 @@ final class SpiderStep: ExternalNode {
         let seeds = last.seedFailure.map {
             warning("spider_start_failed", "start", $0, "fix it, and requeue its dead letter")
         }
-        let closing = await last.workers.close(ending).map {
+        var failures = ending == .finished ? await Self.reopenIfUnclosed(last.workers) : []
+        failures += await last.workers.close(ending)
+        let closing = failures.map {
             warning("spider_not_closed", "closing", $0, "what it writes at the end may be missing")
         }
         return [seeds].compactMap(\.self) + closing
+    }
+
+    /// Starts a worker only to close it, if the previous one died after the last page. Returns the errors.
+    private static func reopenIfUnclosed(_ workers: WorkerGroup) async -> [String] {
+        guard !workers.hasWorker, SpiderFolder.isUnclosed(workers.run) else { return [] }
+        let id = workers.nextCallID()
+        do {
+            let reply = try await workers.call(id, EngineMessage.event("open", call: id))
+            return reply.failure.map { [$0] } ?? []
+        } catch {
+            return [workers.haltReason ?? "\(error)"]
+        }
     }
 
     func takeWarnings(of run: RunIdentifier) -> [CrawlWarning] {
@@ -92,6 +118,21 @@ final class SpiderStep: ExternalNode {
 
     func cookies(of request: Request) -> [Cookie] { request.givenCookies }
 
+    func preparesAttempts(of request: Request) -> Bool {
+        preparesAllAttempts || request.meta[MetaKey.attempts] != nil
+    }
+
+    func prepare(_ request: Request, _ context: ParseContext) async throws -> ExternalAttempt {
+        let workers = try workers(of: context.run)
+        let id = workers.nextCallID()
+        let reply = try await workers.call(id, EngineMessage.attempt(call: id, request, context))
+        guard reply.sends, reply.failure == nil, let given = reply.requests.first else {
+            let output = try PageOutput(reply, for: request).finish(keepsParts: !workers.run.tracksChanges)
+            return .end(output, status: reply.status)
+        }
+        return .send(try given.applied(to: request), proxy: try given.chosenProxy(command))
+    }
+
     func generate(_ input: NoInput, _ context: GenerateContext, into outlet: RequestOutlet) async throws {
         let workers = try workers(of: context.run)
         var (position, furthest, restarts, isFirst) = (0, 0, 0, true)
@@ -110,20 +151,59 @@ final class SpiderStep: ExternalNode {
                 throw WorkerError("the spider's worker keeps crashing after \(furthest) start requests")
             }
             (position, isFirst) = (reply.position, false)
-            for warning in reply.warnings { keep(CrawlWarning(warning), for: context.run) }
-            for given in reply.requests {
-                guard let request = try given.request(on: nil) else {
-                    keep(.invalidURL(given.url), for: context.run)
-                    continue
-                }
-                try await outlet.send(Self.seed(request, &occurrences))
-            }
-            if let failure = reply.failure {
-                try await outlet.finish()
-                throw WorkerError(failure)
-            }
-            guard reply.hasMore else { return }
+            try await pass(reply, of: context.run, to: outlet) { Self.seed($0, &occurrences) }
+            if reply.hasMore { continue }
+            if reply.awaitsIdle, workers.run.isStandalone { try await serveIdleEvents(workers, outlet) }
+            return
         }
+    }
+
+    /// Asks the spider for more requests whenever the run is idle. The seeds' input stays open meanwhile, so
+    /// that a resume gets here again.
+    private func serveIdleEvents(_ workers: WorkerGroup, _ outlet: RequestOutlet) async throws {
+        var known: Set<UInt64> = []
+        try await outlet.waitUntilIdle()
+        while true {
+            var hasNew = false
+            let id = workers.nextCallID()
+            let reply = try await workers.call(id, EngineMessage.event("idle", call: id), isForSeeds: true)
+            runs.withLock { $0[workers.run.id]?.seedFailure = reply.failure }
+            try await pass(reply, of: workers.run.id, to: outlet) { request in
+                // Its position would not keep it apart from an equal request before a resume.
+                var request = request
+                if request.dontFilter { request.work = RequestWork(salt: UInt64.random(in: 1...UInt64.max)) }
+                if request.dontFilter || known.insert(request.identity(namespace: 0).high).inserted {
+                    hasNew = true
+                }
+                return request
+            }
+            try await outlet.waitUntilIdle()
+            guard reply.awaitsIdle else { return }
+            if hasNew { continue }
+            guard reply.hasMore else { return }
+            for _ in 0..<Self.idlePause.steps {
+                try await Task.sleep(for: .milliseconds(Self.idlePause.stepMs))
+                try await outlet.waitUntilIdle()
+            }
+        }
+    }
+
+    /// Queues the requests of a reply that belongs to no page, and then throws its exception.
+    private func pass(
+        _ reply: WorkerOutput, of run: RunIdentifier, to outlet: RequestOutlet,
+        as queued: (Request) -> Request
+    ) async throws {
+        for warning in reply.warnings { keep(CrawlWarning(warning), for: run) }
+        for given in reply.requests {
+            guard let request = try given.request(on: nil) else {
+                keep(.invalidURL(given.url), for: run)
+                continue
+            }
+            try await outlet.send(queued(request))
+        }
+        guard let failure = reply.failure else { return }
+        try await outlet.finish()
+        throw WorkerError(failure)
     }
 
     /// Returns the request as a seed. The seeds restart after a crash, so none may bypass deduplication. A
@@ -146,7 +226,7 @@ final class SpiderStep: ExternalNode {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         let (workers, request) = (try workers(of: context.run), response.request)
         let id = workers.nextCallID()
-        let frame = EngineMessage.response(call: id, response)
+        let frame = EngineMessage.response(call: id, response, fetchMs: context.fetchMs)
         return try PageOutput(try await workers.call(id, frame), for: request)
             .finish(keepsParts: !workers.run.tracksChanges)
     }

@@ -78,7 +78,9 @@ package final class SpiderTrial {
     /// Closes the spider and its pipelines.
     package func close() throws(WorkerError) {
         process.send(EngineMessage.close(.finished))
-        if case .error(_, let rest)? = try next() { throw WorkerError(rest.failure ?? "") }
+        while let message = try next() {
+            if case .error(_, let rest) = message { throw WorkerError(rest.failure ?? "") }
+        }
     }
 
     private func call(_ frame: (Int) -> [UInt8]) throws(WorkerError) -> WorkerOutput {
@@ -91,6 +93,8 @@ package final class SpiderTrial {
             case .done(_, let rest), .error(_, let rest):
                 output.append(rest)
                 return output
+            case .progress: break
+            case .fetch, .halt: throw WorkerError(ProtocolError("a message that needs a crawl"))
             case .describe: throw WorkerError(ProtocolError("a second describe"))
             }
         }

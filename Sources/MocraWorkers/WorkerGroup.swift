@@ -22,6 +22,11 @@ final class WorkerGroup: Sendable {
         var closer: Awaiter<Void>?
         /// Why workers that were sent `close` did not close their spider.
         var closeFailures: [String] = []
+        var isCancelled: Bool = false
+        /// Set when a worker has refused to open its spider. No call is accepted afterwards.
+        var haltReason: String?
+        /// One for each of this node's shards.
+        var services: [any ExternalServices] = []
     }
 
     /// Why a worker's thread stops reading.
@@ -47,6 +52,13 @@ final class WorkerGroup: Sendable {
         state = Mutex(State(machine: DispatchMachine(workers: command.workerCount, timeoutMs: run.timeoutMs)))
     }
 
+    var hasWorker: Bool { state.withLock { $0.threadCount > 0 } }
+    var haltReason: String? { state.withLock { $0.haltReason } }
+
+    func add(_ services: any ExternalServices) {
+        state.withLock { $0.services = $0.services.filter(\.isOpen) + [services] }
+    }
+
     func nextCallID() -> Int { lastCall.add(1, ordering: .relaxed).newValue }
 
     /// Sends a frame to a worker and returns its output. An exception in the spider is not thrown, but
@@ -57,7 +69,9 @@ final class WorkerGroup: Sendable {
         let reply = await withTaskCancellationHandler {
             await Awaiter<Reply>.wait { awaiter in
                 let isQueued = state.withLock { state in
-                    guard state.closing == nil, !Task.isCancelled else { return false }
+                    guard state.closing == nil, state.haltReason == nil, !Task.isCancelled else {
+                        return false
+                    }
                     state.calls[id] = (frame, awaiter)
                     let actions = state.machine.submit(id, isForSeeds: isForSeeds, atMs: nowMs)
                     perform(actions, &state)
@@ -87,6 +101,7 @@ final class WorkerGroup: Sendable {
                 for process in idle.values { process.send(EngineMessage.close(ending)) }
                 for call in state.calls.keys { state.machine.cancel(call) }
                 state.closing = (Set(idle.keys), deadline)
+                state.isCancelled = ending == .cancelled
                 if state.threadCount > 0 { state.closer = awaiter }
                 return (exchange(&state.calls, with: [:]), state.threadCount == 0)
             }
@@ -163,10 +178,19 @@ final class WorkerGroup: Sendable {
     private func receive(from process: WorkerProcess, _ worker: Int) throws(ProtocolError) -> End {
         var inbox = WorkerInbox(process)
         var (output, outputBytes, isReady) = (WorkerOutput(), 0, false)
+        let fetches = WorkerFetches(command) { frame in self.state.withLock { _ in process.send(frame) } }
+        defer { fetches.cancel() }
         while true {
             switch try inbox.next() {
             case .ended: return .exited
             case .nothing: break
+            case .message(.progress, _): progressed(worker)
+            case .message(.fetch(let id, let request), _):
+                try fetches.begin(id, request, using: state.withLock { $0.services.first(where: \.isOpen) })
+                progressed(worker)
+            case .message(.halt(let reason), _):
+                halt(reason)
+                return .killed(.failed, reason: reason)
             case .message(.describe, _):
                 guard !exchange(&isReady, with: true) else { throw ProtocolError("a second describe") }
                 state.withLock { state in
@@ -186,10 +210,14 @@ final class WorkerGroup: Sendable {
                 }
             case .message(.done(let call, let part), _), .message(.error(let call?, let part), _):
                 output.append(part)
-                try answer(call, of: worker, output)
+                let reply: Reply =
+                    fetches.takeInterruption() ? .failure(CancellationError()) : .success(output)
+                try answer(call, of: worker, reply)
                 (output, outputBytes) = (WorkerOutput(), 0)
             case .message(.error(nil, let rest), _): return .killed(.failed, reason: rest.failure ?? "")
             }
+            // A fetch has its own timeout.
+            if fetches.isWaiting { progressed(worker) }
             if isOverdue(worker) {
                 return .killed(
                     .failed,
@@ -199,7 +227,27 @@ final class WorkerGroup: Sendable {
         }
     }
 
-    private func answer(_ call: Int, of worker: Int, _ output: WorkerOutput) throws(ProtocolError) {
+    private func progressed(_ worker: Int) {
+        state.withLock { state in
+            state.machine.progressed(worker, atMs: nowMs)
+            if !state.isCancelled {
+                state.closing?.deadline = LoopInstant.now().advanced(byMs: run.timeoutMs)
+            }
+        }
+    }
+
+    /// Ends the run first, so that the pages of the cancelled calls stay queued.
+    private func halt(_ reason: String) {
+        for services in state.withLock({ $0.services }) { services.halt(reason) }
+        let calls = state.withLock { state in
+            state.haltReason = reason
+            for call in state.calls.keys { state.machine.cancel(call) }
+            return exchange(&state.calls, with: [:])
+        }
+        for call in calls.values { call.awaiter.resume(.failure(CancellationError())) }
+    }
+
+    private func answer(_ call: Int, of worker: Int, _ reply: Reply) throws(ProtocolError) {
         let (isExpected, awaiter) = state.withLock { state -> (Bool, Awaiter<Reply>?) in
             guard state.machine.currentCall(of: worker) == call else { return (false, nil) }
             let actions = state.machine.answered(worker, atMs: nowMs)
@@ -207,7 +255,7 @@ final class WorkerGroup: Sendable {
             return (true, state.calls.removeValue(forKey: call)?.awaiter)
         }
         guard isExpected else { throw ProtocolError("the answer to call \(call) is out of order") }
-        awaiter?.resume(.success(output))
+        awaiter?.resume(reply)
     }
 
     private func isOverdue(_ worker: Int) -> Bool {

@@ -9,6 +9,8 @@ enum MetaKey {
     static let context: String = "context"
     /// See `WorkerRequest.statuses`.
     static let statuses: String = "statuses"
+    /// Present if the worker prepares each attempt.
+    static let attempts: String = "attempts"
     /// As in a `Cookie` header.
     static let cookies: String = "cookies"
     /// In a dead letter: digests of the output that the page has committed, separated by spaces.
@@ -44,12 +46,47 @@ extension WorkerRequest {
             guard let mode = RenderMode(rawValue: render) else { throw invalid("render mode") }
             request.render = RenderOptions(mode)
         }
+        if let fingerprint, !dontFilter {
+            // Another method would send the key as a header.
+            if request.isSafe {
+                request.idempotencyKey = fingerprint
+            } else {
+                request.work = RequestWork(salt: URLFingerprint(Array(fingerprint.utf8).span).low, .proposed)
+            }
+        }
         var meta: [String: String] = [:]
         (meta[MetaKey.callback], meta[MetaKey.errback], meta[MetaKey.context]) = (callback, errback, context)
         meta[MetaKey.statuses] = statuses
+        if preparesAttempts { meta[MetaKey.attempts] = "1" }
         if !cookies.isEmpty { meta[MetaKey.cookies] = try cookieLine(host: String(url.host)) }
         if !meta.isEmpty { request.meta = meta }
         return request
+    }
+
+    /// Returns a queued request with the changes for one attempt. Its identity stays the same.
+    func applied(to queued: Request) throws(WorkerError) -> Request {
+        guard let own = try request(on: nil) else { throw invalid("URL") }
+        var request = queued
+        request.headers = own.headers
+        request.timeoutMs = own.timeoutMs
+        request.maxRetries = own.maxRetries
+        request.session = own.session ?? queued.session
+        for key in [MetaKey.callback, MetaKey.errback, MetaKey.context, MetaKey.statuses, MetaKey.cookies] {
+            request.meta[key] = own.meta[key]
+        }
+        return request
+    }
+
+    func chosenProxy(_ command: SpiderCommand) throws(WorkerError) -> FetchProxy? {
+        guard let proxy else { return nil }
+        guard command.choosesProxies != false else {
+            throw WorkerError("the spider chose a proxy: allow that with choose_proxies = true in its module")
+        }
+        do throws(FetchError) {
+            return try FetchProxy(proxy)
+        } catch {
+            throw WorkerError("meta['proxy']: \(error.message)")
+        }
     }
 
     private func cookieLine(host: String) throws(WorkerError) -> String {

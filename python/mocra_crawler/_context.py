@@ -110,9 +110,9 @@ class ContextCodec:
         ]
         self._decoder = json.JSONDecoder(object_hook=self._read)
 
-    def encode(self, value: object) -> str:
+    def encode(self, value: object, is_limited: bool = True) -> str:
         text = json.dumps(self._plain(value), separators=(",", ":"))
-        if len(text) > CONTEXT_BYTES_MAX:
+        if is_limited and len(text) > CONTEXT_BYTES_MAX:
             raise ValueError(f"cb_kwargs and meta have {len(text):,} bytes, accepted: {CONTEXT_BYTES_MAX:,}")
         return text
 

@@ -6,8 +6,9 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 
@@ -56,16 +57,18 @@ def item_value(value: object) -> object:
     raise unsupported(value, "an item")
 
 
-_ITEMS = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=item_value)
+@functools.cache
+def _encoder(convert: Callable[[object], object]) -> json.JSONEncoder:
+    return json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=convert)
 
 
-def encode_item(item: object) -> str:
+def encode_item(item: object, convert: Callable[[object], object] = item_value) -> str:
     """One line of JSON. NaN and infinity become null, and half a surrogate pair becomes U+FFFD."""
     try:
-        text = _ITEMS.encode(item)
+        text = _encoder(convert).encode(item)
     except ValueError:
-        lenient = json.dumps(item, default=item_value)
-        text = _ITEMS.encode(json.loads(lenient, parse_constant=lambda _: None))
+        lenient = json.dumps(item, default=convert)
+        text = _encoder(convert).encode(json.loads(lenient, parse_constant=lambda _: None))
     if not text.isascii():
         try:
             text.encode()

@@ -42,9 +42,12 @@ def describe(spider: Any, settings: Mapping[str, Any], keys: Keys) -> Message:
     headers.pop("Accept-Encoding", None)
     if agent := headers.pop("User-Agent", None):
         settings = {**settings, "USER_AGENT": agent.decode()}
+    domains = getattr(spider, "allowed_domains", None)
+    domains = listed(domains) if isinstance(domains, list | tuple | set | str) else ()
     return {
         "name": module_name(name),
         "seeds": list(islice(_origins(spider), _ORIGINS_MAX)),
+        "domains": [str(one).lstrip(".") for one in islice(domains, _ORIGINS_MAX) if one],
         "headers": headers.flattened(),
         "cookies": is_on(settings.get("COOKIES_ENABLED", True)),
         "item_key": list(listed(getattr(spider, "item_key", ()))),

@@ -6,6 +6,7 @@ import hashlib
 import importlib
 import importlib.machinery
 import importlib.util
+import os
 import sys
 from pathlib import Path
 from types import ModuleType
@@ -18,7 +19,15 @@ from .spider import Spider
 
 def project_of(path: Path) -> Path | None:
     """The folder of the Scrapy project that contains `path`."""
-    return next((folder for folder in (path, *path.parents) if (folder / "scrapy.cfg").is_file()), None)
+    folders = (path, *path.parents)
+    found = next((folder for folder in folders if (folder / "scrapy.cfg").is_file()), None)
+    if found or not (module := os.environ.get("SCRAPY_SETTINGS_MODULE")):
+        return found
+    name = module.replace(".", "/")
+    holders = (
+        one for one in (*folders, Path.cwd()) if (one / f"{name}.py").is_file() or (one / name).is_dir()
+    )
+    return next(holders, path if path.is_dir() else path.parent)
 
 
 def is_scrapy(kind: type) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import sys
+import time
 
 from ._frames import FRAME_BYTES_MAX, Channel, Message
 from ._tracebacks import explain
@@ -13,6 +14,7 @@ _CHUNK_COUNT = 1000
 _CHUNK_BYTES = 1 << 20
 # A call's warnings must fit into its last frame. Beyond this number, only new ones are added.
 _WARNINGS_COUNT = 10_000
+_PROGRESS_SECONDS = 1
 
 
 class Output:
@@ -21,8 +23,9 @@ class Output:
     What is added between two calls belongs to the second.
     """
 
-    def __init__(self, channel: Channel) -> None:
-        self._channel = channel
+    def __init__(self, channel: Channel, reports_progress: bool = False) -> None:
+        self._progress_due = 0.0 if reports_progress else float("inf")
+        self.channel = channel
         self._items: list[str] = []
         self._requests: list[Message] = []
         self._warnings: list[CrawlWarning] = []
@@ -41,11 +44,19 @@ class Output:
         self._reserve(len(text) if text.isascii() else len(text.encode()))
         self._items.append(text)
         self.has_items = True
+        self.progress()
 
     def add_request(self, fields: Message) -> None:
         self._reserve(len(fields["url"]) + len(fields.get("context", "")) + len(fields.get("body", b"")))
         self._requests.append(fields)
         self.request_count += 1
+        self.progress()
+
+    def progress(self) -> None:
+        """Restarts mocra's deadline for the current call."""
+        if (now := time.monotonic()) >= self._progress_due:
+            self._progress_due = now + _PROGRESS_SECONDS
+            self.channel.send({"type": "progress"})
 
     def warn(self, warning: CrawlWarning) -> None:
         kind = (warning.code, warning.subject)
@@ -67,6 +78,9 @@ class Output:
 
     def finish(self, fields: Message) -> None:
         """Answers the call."""
+        if fields.get("send"):
+            # Nothing is committed before the fetch, so other output waits for the next call.
+            return self.channel.send(fields | {"type": "done", "id": self.call})
         reply = self._take() | fields | {"type": "done"}
         if self._warnings:
             reply["warnings"] = [dataclasses.asdict(warning) for warning in self._warnings]
@@ -76,7 +90,7 @@ class Output:
             reply |= {"type": "error", "message": self.failure}
         self._warnings, self.failure, self.has_items, self.request_count = [], None, False, 0
         self._warned.clear()
-        self._channel.send(reply)
+        self.channel.send(reply)
 
     def _reserve(self, size: int) -> None:
         if size > FRAME_BYTES_MAX - _CHUNK_BYTES:
@@ -85,7 +99,7 @@ class Output:
             )
         size += _CHUNK_BYTES // _CHUNK_COUNT
         if self._bytes + size > _CHUNK_BYTES and self._bytes and self.call is not None:
-            self._channel.send(self._take() | {"type": "output"})
+            self.channel.send(self._take() | {"type": "output"})
         self._bytes += size
 
     def _take(self) -> Message:

@@ -100,8 +100,6 @@ class BaseCodec:
 
     def _options(self, meta: dict[str, Any]) -> Message:
         """What the keys of `meta` that Scrapy interprets mean for the fetch."""
-        if meta.get("proxy"):
-            raise ValueError("meta['proxy'] is not supported: use --proxy")
         for key in _IGNORED.keys() & meta.keys():
             if meta[key]:
                 self._warn(CrawlWarning("spider_meta_ignored", "the key has no effect", _IGNORED[key], key))
@@ -125,6 +123,13 @@ class BaseCodec:
                     self._names.setdefault(function, name)
         if function in self._names and (is_bound or self._find(self._names[function]) is callback):
             return self._names[function]
+        if isinstance(callback, MethodType):
+            for name, value in (*vars(self._spider).items(), *self._members()):
+                if (
+                    value is callback.__self__
+                    and self._find(path := f"{name}.{callback.__name__}") == callback
+                ):
+                    return path
         raise TypeError(
             f"the callback {getattr(callback, '__name__', callback)!r} is not a method of the spider, so it"
             " cannot be stored: use a method, and pass its data in cb_kwargs"
@@ -134,6 +139,12 @@ class BaseCodec:
         return (member for kind in type(self._spider).__mro__ for member in vars(kind).items())
 
     def _find(self, name: str) -> Callback | None:
+        attribute, _, member = name.partition(".")
+        if member:
+            # A method of a helper object that the spider holds.
+            is_public = not (attribute.startswith("__") or member.startswith("__") or attribute == "crawler")
+            found = getattr(getattr(self._spider, attribute, None), member, None) if is_public else None
+            return found if isinstance(found, MethodType) else None
         method = None if name.startswith("__") else getattr(self._spider, name, None)
         if isinstance(method, MethodType) and method.__self__ is self._spider:
             return method
@@ -150,6 +161,8 @@ class BaseCodec:
 
 class RequestCodec(BaseCodec):
     def encode(self, request: Request, page_url: str | None = None) -> Message:
+        if request.meta.get("proxy"):
+            raise ValueError("meta['proxy'] is not supported: use --proxy")
         fields = self._encode(request, {})
         fields["url"] = request.link
         if request.base is not None and request.base != page_url:

@@ -59,6 +59,7 @@ class SpiderRunner:
     """`create` returns a new instance of the spider, a digest of its code, and warnings."""
 
     retries_start = True
+    awaits_idle = False
 
     def __init__(self, create: Callable[[], tuple[Spider, str, list[str]]], hello: Message, output: Output):
         self._create, self._output = create, output
@@ -134,6 +135,8 @@ class SpiderRunner:
         else:
             fields = (message["status"], paired(message["headers"]), message["body"], request)
             response = Response(request.link, *fields, encoding=message.get("encoding"))
+            if "charset" in message:
+                response._reading = (message["charset"], message.get("text", response.body))
             if self._codec.statuses.is_handled(request.meta, response.status):
                 return (request.callback or self._spider.parse)(response, **request.cb_kwargs)
             error = HttpError(response)

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol
 
-from ._frames import REVISION, VERSION, Channel, Disconnected, Message
+from ._frames import REVISION, VERSION, Channel, Disconnected, Halt, Message
 from ._output import Output
 from ._tracebacks import explain
 from .errors import CrawlWarning, SpiderError
@@ -26,6 +26,8 @@ class Runner(Protocol):
 
     #: Whether `start` can have a second attempt, on a spider that does not remember the first.
     retries_start: bool
+    #: Whether the spider wants an `idle` call after its seeds.
+    awaits_idle: bool
 
     def describe(self) -> Message: ...
 
@@ -35,8 +37,8 @@ class Runner(Protocol):
     def request(self, url: str, callback: str | None, keywords: dict[str, Any], meta: dict[str, Any]) -> None:
         """Adds this request as if the spider had yielded it."""
 
-    def page(self, message: Message) -> None:
-        """Passes a `response` or a `failure` to the spider."""
+    def page(self, message: Message) -> Message | None:
+        """Handles any other call, such as a `response`. Returns further fields for the answer."""
 
     def finish_call(self) -> None:
         """Adds the warnings about the call."""
@@ -50,7 +52,7 @@ Factory = Callable[[Message, Output], Runner]
 
 def serve(channel: Channel, hello: Message, factory: Factory) -> None:
     """Returns when mocra has closed the spider or has gone, or if the spider cannot be loaded."""
-    output = Output(channel)
+    output = Output(channel, reports_progress=hello.get("revision", 0) >= 2 and "run" in hello)
     try:
         try:
             if hello.get("version") != VERSION:
@@ -59,9 +61,11 @@ def serve(channel: Channel, hello: Message, factory: Factory) -> None:
                 )
             runner = factory(hello, output)
             description = runner.describe()
+        except Halt as reason:
+            return channel.send({"type": "halt", "message": str(reason)})
         except (Exception, SystemExit) as error:
             return channel.send({"type": "error", "message": explain(error)})
-        if hello.get("revision", 0) < REVISION:
+        if hello.get("revision", 0) < 1:
             description["warnings"].append(_OLDER_MOCRA)
         channel.send(description | {"type": "describe", "version": VERSION, "revision": REVISION})
         Session(channel, runner, output).run()
@@ -88,7 +92,7 @@ class Session:
                     keywords, meta = _json_object(message, "cb_kwargs"), _json_object(message, "meta")
                     self._runner.request(message["url"], message.get("callback"), keywords, meta)
                 else:
-                    self._runner.page(message)
+                    fields = self._runner.page(message) or {}
             except (Exception, SystemExit) as error:
                 output.fail(error)
             self._runner.finish_call()
@@ -119,6 +123,8 @@ class Session:
         self._position += output.request_count
         self._seed_failure = self._seed_failure or output.failure
         output.failure = None if has_more else self._seed_failure
+        if not has_more and self._runner.awaits_idle:
+            return {"position": self._position, "more": False, "idle": True}
         if not has_more and self._position == 0 and output.failure is None:
             output.warn(CrawlWarning("spider_no_seeds", "it has no start request", "set start_urls"))
         return {"position": self._position, "more": has_more}

@@ -106,7 +106,7 @@ class StatusRules:
         takes_all = meta.get("dont_redirect") or meta.get("handle_httpstatus_all") or not self._redirects
         listed = meta.get("handle_httpstatus_list", ())
         taken: list[object] = [one for one in _REDIRECTS if takes_all or one in listed or one in self._own]
-        taken += [status for status in OVERLOADED if self.is_handled(meta, status)]
+        taken += [status for status in (403, *OVERLOADED) if self.is_handled(meta, status)]
         if meta.get("dont_redirect") or not self._refreshes:
             taken.append("refresh")
         return " ".join(map(str, taken))

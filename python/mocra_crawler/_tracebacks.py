@@ -26,6 +26,10 @@ def _runs_spider(path: str) -> bool:
     return path.startswith(_STANDARD_LIBRARY)
 
 
+def is_project_file(path: str) -> bool:
+    return not (_is_installed(path) or _runs_spider(path))
+
+
 def explain(error: BaseException) -> str:
     """One line with the error and its place, and then the traceback from the spider's first frame on."""
     if isinstance(error, SpiderError):

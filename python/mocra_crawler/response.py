@@ -38,6 +38,8 @@ class Response:
         self.url, self.status, self.body = url, status, body
         self.request = request or Request(url)
         self._fields, self._detected = headers, encoding
+        # The encoding that mocra has found, and its text in UTF-8.
+        self._reading: tuple[str, bytes] | None = None
 
     def __repr__(self) -> str:
         return f"<{self.status} {self.url}>"
@@ -70,6 +72,8 @@ class Response:
     def _decoded(self) -> tuple[str, str]:
         from w3lib import encoding
 
+        if self._reading is not None:
+            return encoding.resolve_encoding(self._reading[0]) or "utf-8", self._reading[1].decode()
         marked, mark = encoding.read_bom(self.body)
         name = (
             marked

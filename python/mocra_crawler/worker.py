@@ -8,6 +8,7 @@ import os
 import sys
 from pathlib import Path
 
+from ._environment import watch_environment
 from ._frames import Channel, Disconnected, Message
 from ._loader import is_scrapy, load
 from ._output import Output
@@ -22,6 +23,7 @@ INCOMING, OUTGOING = 3, 4
 def _create(hello: Message, output: Output) -> Runner:
     path, name = Path(hello["spider"]), hello.get("name")
     logging.basicConfig(level=logging.INFO, format="%(name)s: %(levelname)s: %(message)s")
+    watch_environment(hello, output.warn)
     first = [load(path, name)]
     if is_scrapy(first[0][0]):
         from ._scrapy.runner import ScrapyRunner

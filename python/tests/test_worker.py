@@ -237,7 +237,7 @@ def test_requests_name_the_statuses_that_their_callback_takes():
     for attributes, expected in [
         ({}, None),
         ({"handle_httpstatus_list": [404, 503]}, "503"),
-        ({"custom_settings": {"HTTPERROR_ALLOW_ALL": True}}, "429 503"),
+        ({"custom_settings": {"HTTPERROR_ALLOW_ALL": True}}, "403 429 503"),
         ({"handle_httpstatus_list": [302]}, "302"),
     ]:
         with worker(Shop(start_urls=[URL], **attributes)) as (channel, _):

@@ -9,6 +9,9 @@ package protocol ExternalNode: StreamingNode where Input == NoInput {
     var source: String { get }
     /// A lane starts no more fetches while this many of its responses wait for the step.
     var capacity: Int { get }
+    /// Whether the run continues however many pages in a row raise an exception.
+    var toleratesExceptions: Bool { get }
+    var credentials: ExternalCredentials { get }
 
     /// Called before the run's first call. Each shard on a node calls it, and later `close`.
     func open(_ run: ExternalRun)
@@ -19,12 +22,52 @@ package protocol ExternalNode: StreamingNode where Input == NoInput {
 
     /// Whether the step wants an exhausted 429 or 503 response, which is otherwise a dead letter.
     func handlesFailure(of request: Request) -> Bool
-    /// Whether the step takes a redirect, or a 429 or 503 after its retries, as the request's response.
+    /// Whether the step takes a redirect, a 403, or a 429 or 503 after its retries, as the response.
     func takes(status: Int, of request: Request) -> Bool
     /// Whether the step takes a page that refreshes to another one.
     func takesRefresh(of request: Request) -> Bool
     /// The cookies to put into the session's jar before the request is sent.
     func cookies(of request: Request) -> [Cookie]
+
+    /// Whether `prepare` must precede each attempt at the request, and at its redirects.
+    func preparesAttempts(of request: Request) -> Bool
+    func prepare(_ request: Request, _ context: ParseContext) async throws -> ExternalAttempt
+}
+
+/// What an `ExternalNode` makes of an attempt.
+package enum ExternalAttempt: Sendable {
+    /// The request has the same URL, method and body as before.
+    case send(Request, proxy: FetchProxy?)
+    /// The page ends without a fetch. `status` is that of a response that the step has made itself.
+    case end(NodeOutput, status: Int?)
+
+    /// The keys of `meta` that tell the step about an attempt: its retries so far, and the cookies it sent.
+    package static let retriesKey: String = "retries"
+    package static let sentCookiesKey: String = "sent_cookies"
+    /// Its value is the same when a page is repeated after a crash.
+    package static let pageKey: String = "page"
+}
+
+/// The credentials among an `ExternalNode`'s default headers, and the domains that its code has listed.
+package struct ExternalCredentials: Sendable {
+    let fields: [HeaderField]
+    let domains: [WebURL]
+
+    package init(headers: [HeaderField], domains: [String]) {
+        fields = headers.filter { Redirects.isBoundToOrigin($0.name) && $0.name.lowercased() != "host" }
+        self.domains = fields.isEmpty ? [] : domains.compactMap { try? WebURL("http://\($0)/") }
+    }
+}
+
+/// What an `ExternalNode` may ask of its run, or of one shard of it.
+package protocol ExternalServices: Sendable {
+    /// False once the run has ended.
+    var isOpen: Bool { get }
+
+    /// Fails the run, and leaves its pages queued.
+    func halt(_ reason: String)
+    /// Sends one request in its session, under its host's robots.txt, delay and concurrency.
+    func fetch(_ request: Request, proxy: FetchProxy?) async throws(FetchError) -> OwnedAnswer
 }
 
 /// What an `ExternalNode` knows about a run.
@@ -43,6 +86,15 @@ package struct ExternalRun: Sendable {
     /// Whether the module tracks changes. A page then commits all of its output or none, because a missing
     /// item would count as removed.
     package let tracksChanges: Bool
+    /// False for a shard or a stream, which is never idle.
+    package let isStandalone: Bool
+    /// Where the step may keep files. Nil unless the run is standalone, persistent and not encrypted.
+    package let directory: String?
+    package let userAgent: String
+    package let services: any ExternalServices
+
+    /// The folder in a run's directory that holds a folder for each module.
+    package static let folderName: String = "spider-resume"
 }
 
 /// An `ExternalNode`, and what its code says about the module.

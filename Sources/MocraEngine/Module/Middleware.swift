@@ -116,6 +116,7 @@ struct MiddlewareChain: Sendable {
                     var skips = 0
                     for request in try await kept(requests, place, &skips) { try await outlet.send(request) }
                 }
+                inner.awaitIdle = { try await outlet.waitUntilIdle() }
                 try await stream(input, context, inner)
                 try await inner.finish()
             }

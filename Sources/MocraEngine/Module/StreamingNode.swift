@@ -43,6 +43,9 @@ public final class RequestOutlet {
     private var passedAt = LoopInstant.now()
     private let pass: ([Request]) async throws -> Void
 
+    /// Returns when the run has no other work. Nil outside a run.
+    var awaitIdle: (() async throws -> Void)?
+
     init(_ pass: @escaping ([Request]) async throws -> Void) { self.pass = pass }
 
     /// Adds a request. Suspends while the crawl has a large backlog of queued requests.
@@ -58,6 +61,15 @@ public final class RequestOutlet {
 
     /// Passes on the buffered requests.
     package func finish() async throws { try await pass(takeRest()) }
+
+    /// Passes on the buffered requests, and waits until the run has no other work. The origins of later
+    /// requests get no credentials, since their URLs may come from pages.
+    ///
+    /// Errors: `CancellationError` when the run ends.
+    package func waitUntilIdle() async throws {
+        try await finish()
+        try await awaitIdle?()
+    }
 
     /// Removes and returns the buffered requests.
     func takeRest() -> [Request] {

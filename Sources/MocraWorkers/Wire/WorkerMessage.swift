@@ -6,7 +6,7 @@ import MocraFastPath
 enum WorkerMessage: Sendable, Equatable {
     static let version: Int = 1
     /// Counts the compatible additions to this version. A peer that sends none has revision 0.
-    static let revision: Int = 1
+    static let revision: Int = 2
 
     case describe(SpiderDescription)
     /// A part of a call's output.
@@ -15,6 +15,12 @@ enum WorkerMessage: Sendable, Equatable {
     case done(call: Int, WorkerOutput)
     /// The last part, with its `failure`. If `call` is nil, the worker could not load or close its spider.
     case error(call: Int?, WorkerOutput)
+    /// The worker has advanced, so its deadline starts again.
+    case progress
+    /// A request whose response the worker awaits.
+    case fetch(id: Int, WorkerRequest)
+    /// The worker will not open its spider, and the run must end.
+    case halt(reason: String)
 
     init(_ value: MessagePackValue) throws(ProtocolError) {
         let fields = try Fields(value)
@@ -27,6 +33,9 @@ enum WorkerMessage: Sendable, Equatable {
             var rest = try WorkerOutput(fields)
             rest.failure = try fields.required("message", fields.text("message"))
             self = .error(call: call, rest)
+        case "progress": self = .progress
+        case "fetch": self = .fetch(id: try fields.required("id", call), try WorkerRequest(fields))
+        case "halt": self = .halt(reason: try fields.required("message", fields.text("message")))
         case let type: throw ProtocolError("unknown message type \(type.prefix(40).debugDescription)")
         }
     }
@@ -53,6 +62,10 @@ struct SpiderDescription: Sendable, Equatable {
     var settings: [NamedText]
     var feeds: [SpiderFeed] = []
     var warnings: [String]
+    /// The domains that get the credentials in `headers`.
+    var domains: [String]
+    var preparesAttempts: Bool
+    var toleratesExceptions: Bool
 
     init(_ fields: Fields) throws(ProtocolError) {
         let version = try fields.required("version", fields.integer("version"))
@@ -71,6 +84,9 @@ struct SpiderDescription: Sendable, Equatable {
         itemKey = try fields.texts("item_key")
         settings = try fields.namedTexts("settings")
         warnings = try fields.texts("warnings")
+        domains = try fields.texts("domains")
+        preparesAttempts = try fields.flag("attempts") ?? false
+        toleratesExceptions = try fields.flag("tolerant") ?? false
         for feed in try fields.maps("feeds") {
             feeds.append(
                 SpiderFeed(
@@ -98,6 +114,12 @@ struct WorkerOutput: Sendable, Equatable {
     /// In the reply to `start`: how many seed requests the worker has produced so far.
     var position: Int = 0
     var hasMore: Bool = false
+    /// In the reply to `start` or `idle`: whether the worker wants to know when the run is next idle.
+    var awaitsIdle: Bool = false
+    /// In the reply to `attempt`: whether its only request is the one to send.
+    var sends: Bool = false
+    /// In the reply to `attempt`: the status of a response that the spider has made itself.
+    var status: Int?
 
     init() {}
 
@@ -114,6 +136,9 @@ struct WorkerOutput: Sendable, Equatable {
         stopsRun = try fields.flag("stop") ?? false
         position = try fields.integer("position") ?? 0
         hasMore = try fields.flag("more") ?? false
+        awaitsIdle = try fields.flag("idle") ?? false
+        sends = try fields.flag("send") ?? false
+        status = try fields.integer("status").map { min(max($0, 100), 599) }
         guard position >= 0 else { throw ProtocolError("position is negative") }
     }
 
@@ -122,6 +147,9 @@ struct WorkerOutput: Sendable, Equatable {
         requests += later.requests
         warnings += later.warnings
         failure = later.failure
+        awaitsIdle = later.awaitsIdle
+        sends = later.sends
+        status = later.status
         (stopsRun, position, hasMore) = (stopsRun || later.stopsRun, later.position, later.hasMore)
     }
 }
@@ -139,7 +167,7 @@ struct WorkerRequest: Sendable, Equatable {
     /// Opaque text, which the worker gets back with the response.
     var context: String?
     /// The responses that go to the callback instead of being handled by mocra, separated by spaces: redirect
-    /// statuses, 429, 503, and `refresh` for a page that refreshes to another one.
+    /// statuses, 403, 429, 503, and `refresh` for a page that refreshes to another one.
     var statuses: String?
     var priority: Int
     var dontFilter: Bool
@@ -147,6 +175,11 @@ struct WorkerRequest: Sendable, Equatable {
     var maxRetries: Int?
     var session: String?
     var render: String?
+    var preparesAttempts: Bool
+    /// Only for a request that is sent at once.
+    var proxy: String?
+    /// Identifies the request for the duplicate filter.
+    var fingerprint: String?
 
     init(_ fields: Fields) throws(ProtocolError) {
         url = try fields.required("url", fields.text("url"))
@@ -165,5 +198,8 @@ struct WorkerRequest: Sendable, Equatable {
         maxRetries = try fields.integer("max_retries")
         session = try fields.text("session")
         render = try fields.text("render")
+        preparesAttempts = try fields.flag("attempts") ?? false
+        proxy = try fields.text("proxy")
+        fingerprint = try fields.text("fingerprint")
     }
 }

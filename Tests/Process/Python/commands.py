@@ -93,7 +93,7 @@ def closed(self, reason):
         "-a=b",
     )
     assert {request.headers["User-Agent"] for request in server.seen} == {"teapot/1"}
-    assert run.warnings == ["spider_invalid_url", "spider_state"], run.log
+    assert run.warnings == ["spider_env_withheld", "spider_invalid_url", "spider_state"], run.log
     for text in ("a stray print", "closed: finished", "pages = 3", "self.seen", "FEEDS has no effect"):
         assert text in run.log, run.log
 

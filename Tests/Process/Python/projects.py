@@ -134,6 +134,7 @@ def both_engines(lab, server, name):
 def test_a_project_under_both_engines(lab):
     log, items = both_engines(lab, shop(lab), "teashop")
     assert items == ordered(teas(10)), items
+    assert "'stock': 0" in log, "the log lacks the item that an async pipeline has dropped"
     assert "less polite than the defaults: --delay 0\n" in log and log.count("mocra: warning") == 1, log
 
 
@@ -160,7 +161,8 @@ def test_feeds_are_appended_to_unless_an_output_is_named(lab):
         "Sencha",
     ]
     assert "breaks its JSON" in run(lab, *arguments, "-s", 'FEEDS={"a.json": {"format": "json"}}').log
-    assert "Sencha" in (table := take(lab, "b.csv")) and "source" not in table and "c.xml" in log, log
+    assert "Sencha" in (table := take(lab, "b.csv")) and "source" not in table, log
+    assert "<name>Assam</name>" in take(lab, "c.xml")
 
 
 @pytest.mark.slow
@@ -305,7 +307,9 @@ def parse(self, response):
     names = ["FEED_EXPORT_INDENT", "RANDOMIZE_DOWNLOAD_DELAY", "COOKIES_DEBUG", "DUPEFILTER_DEBUG"]
     settings = [f"{name}=1" for name in names] + ["FEED_EXPORT_ENCODING=utf-8-sig"]
     spider = lone_spider(lab, site(lab, lambda request: page("")).url, body)
-    done = run(lab, spider, "--delay", 0, *(part for one in settings for part in ("-s", one)))
+    done = run(
+        lab, spider, "--delay", 0, "--spider-workers", 2, *(part for one in settings for part in ("-s", one))
+    )
     for text in [*names, "FEED_EXPORT_ENCODING", "no effect: encoding", "User-Agent to None"]:
         assert text in done.log, (text, done.log)
     assert "spider_header_sent" in done.warnings, done.log
@@ -366,20 +370,10 @@ def item(response):
 @pytest.mark.slow
 def test_what_cannot_work_is_named_before_the_first_request(lab):
     server = site(lab, lambda request: page(""))
-    idle = """
-@classmethod
-def from_crawler(cls, crawler):
-    spider = super().from_crawler(crawler)
-    crawler.signals.connect(spider.more, scrapy.signals.spider_idle)
-    return spider
-def more(self): pass
-"""
-    files = 'ITEM_PIPELINES={"scrapy.pipelines.files.FilesPipeline": 1}'
     for body, arguments, message in [
         ("", ["-s", 'DOWNLOAD_HANDLERS={"https": "browser.Handler"}'], "has browser.Handler"),
-        ("", ["-s", files], "has FilesPipeline"),
         ("", ["-s", 'ITEM_PIPELINES={"collections.Counter": 1}', "--spider-workers", 2], "its own Counter"),
-        (idle, [], "Lone.more waits for the signal spider_idle"),
+        ("", ["-s", "MOCRA_RESUME=yes"], "accepted: replay, continue or stop"),
     ]:
         log = run(lab, lone_spider(lab, server.url, body), *arguments, code=2).log
         assert message in log and not server.seen, log

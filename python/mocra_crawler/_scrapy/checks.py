@@ -14,7 +14,7 @@ from scrapy.settings import BaseSettings
 
 from ..errors import SpiderError
 from .components import is_built_in, name_of, path_of
-from .crawler import Engine
+from .engine import Engine
 
 _PARALLEL = "MOCRA_PARALLEL_PIPELINES"
 _NEWEST_TESTED = (2, 20)
@@ -40,13 +40,6 @@ def refuse_unsupported(settings: BaseSettings, pipelines: list[Any], workers: in
             f"DOWNLOAD_HANDLERS has {', '.join(own)}, but mocra fetches every page itself: to run without"
             " it, add -s 'DOWNLOAD_HANDLERS={}', and --render always for a browser"
         )
-    # A project that has such a pipeline has imported the module.
-    media = getattr(sys.modules.get("scrapy.pipelines.media"), "MediaPipeline", ())
-    if names := [name_of(one) for one in pipelines if isinstance(one, type) and issubclass(one, media)]:
-        raise SpiderError(
-            f"ITEM_PIPELINES has {', '.join(names)}, but a pipeline cannot download files in mocra: remove"
-            " it, and request the files in a callback"
-        )
     if pipelines and workers > 1 and not settings.getbool(_PARALLEL):
         raise SpiderError(
             f"each of the {workers} workers would have its own {', '.join(map(name_of, pipelines))}, which"
@@ -54,18 +47,13 @@ def refuse_unsupported(settings: BaseSettings, pipelines: list[Any], workers: in
         )
 
 
-def unserved_signals(spider: Spider, unserved: list[tuple[Any, str]]) -> list[str]:
-    """Warnings about receivers that are never called. Raises if the spider relies on being idle."""
-    warnings = []
-    for receiver, signal in unserved:
-        name = getattr(receiver, "__qualname__", repr(receiver))
-        if signal == "spider_idle" and getattr(receiver, "__self__", None) is spider:
-            raise SpiderError(
-                f"{name} waits for the signal spider_idle, which mocra does not send: yield its requests"
-                " from a callback"
-            )
-        warnings.append(f"{name} is never called, because mocra does not send the signal {signal}")
-    return warnings
+def project_warnings(path: Path, project: Path | None) -> list[str]:
+    nearby = (folder / "settings.py" for folder in path.parents[:2] if project is None)
+    return [
+        f"{file} is not used, because there is no scrapy.cfg: name it in SCRAPY_SETTINGS_MODULE"
+        for file in nearby
+        if file.is_file()
+    ]
 
 
 def code_warnings(spider: Spider, components: list[Any]) -> list[str]:

@@ -21,11 +21,11 @@ Method = Callable[..., Any]
 PASSES_SPIDER = scrapy.version_info < (2, 14)
 KINDS = ("EXTENSIONS", "DOWNLOADER_MIDDLEWARES", "SPIDER_MIDDLEWARES", "ITEM_PIPELINES")
 # mocra does the work of these components of Scrapy. All others run, including those of later versions.
+# `downloader_middleware` decides about those for default headers, redirects and retries.
 _REPLACED = {
     "AjaxCrawlMiddleware",
     "AutoThrottle",
     "CookiesMiddleware",
-    "DefaultHeadersMiddleware",
     "DownloadTimeoutMiddleware",
     "DownloaderStats",
     "EventLoopLagMonitor",
@@ -36,13 +36,10 @@ _REPLACED = {
     "LogStats",
     "MemoryUsage",
     "MetaRefreshMiddleware",
-    "RedirectMiddleware",
     "RemoteControl",
-    "RetryMiddleware",
     "RobotsTxtMiddleware",
     "SpiderState",
     "TelnetConsole",
-    "UserAgentMiddleware",
 }
 
 
@@ -56,6 +53,11 @@ def name_of(component: object) -> str:
 
 def is_built_in(component: object) -> bool:
     return component.__module__.startswith("scrapy.")
+
+
+def is_standard(component: object, name: str) -> bool:
+    """Whether it is Scrapy's own class with this name, or an instance of it."""
+    return is_built_in(component) and name_of(component) == name
 
 
 def enabled(settings: BaseSettings, kind: str) -> list[Any]:
@@ -110,9 +112,13 @@ def methods_of(components: list[Any], name: str, count: int, spider: scrapy.Spid
     return [method for one in components if (method := method_of(one, name, count, spider))]
 
 
+def is_pending(value: object) -> bool:
+    # Awaiting a request would download it.
+    return hasattr(value, "__await__") and not isinstance(value, scrapy.Request)
+
+
 async def resolved(value: Any) -> Any:
     """The result of a method that may be async or return a Deferred."""
     if isinstance(value, Deferred):
         return await value.asFuture(asyncio.get_running_loop())
-    # Awaiting a request would download it.
-    return await value if hasattr(value, "__await__") and not isinstance(value, scrapy.Request) else value
+    return await value if is_pending(value) else value

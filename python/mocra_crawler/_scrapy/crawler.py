@@ -8,19 +8,19 @@ from collections.abc import Callable
 from typing import Any
 
 from pydispatch import dispatcher  # type: ignore[import-untyped]
-from scrapy import Request, Spider, signals
+from scrapy import Spider, signals
 from scrapy.crawler import Crawler
 from scrapy.settings import Settings
 from scrapy.signalmanager import SignalManager
 from scrapy.utils.misc import build_from_crawler, load_object
-from twisted.internet.defer import Deferred, succeed
 
-from .._output import Output
 from .components import resolved
 
 _SENT = {
     "engine_started",
     "engine_stopped",
+    "feed_exporter_closed",
+    "feed_slot_closed",
     "item_dropped",
     "item_error",
     "item_scraped",
@@ -28,11 +28,10 @@ _SENT = {
     "response_received",
     "spider_closed",
     "spider_error",
+    "spider_idle",
     "spider_opened",
 }
-_NEVER_SENT = {
-    signal: name for name, signal in vars(signals).items() if type(signal) is object and name not in _SENT
-}
+_NEVER_SENT = [name for name, signal in vars(signals).items() if type(signal) is object and name not in _SENT]
 
 
 @functools.lru_cache(1024)
@@ -47,19 +46,32 @@ class Signals(SignalManager):
 
     def __init__(self, sender: Crawler) -> None:
         super().__init__(sender)
-        #: Each receiver that will never be called, with the name of its signal.
-        self.unserved: list[tuple[Any, str]] = []
+        self._reported: set[str] = set()
 
-    def connect(self, receiver: Any, signal: Any, **kwargs: Any) -> None:
-        super().connect(receiver, signal, **kwargs)
-        if signal in _NEVER_SENT:
-            self.unserved.append((receiver, _NEVER_SENT[signal]))
+    def receivers(self, signal: object) -> list[Any]:
+        """Includes those that were connected through pydispatch."""
+        return list(dispatcher.liveReceivers(dispatcher.getAllReceivers(self.sender, signal)))
+
+    def unserved(self, *further: str) -> list[str]:
+        """New warnings about the receivers of signals that are never sent, and of `further` ones."""
+        texts = {
+            f"{getattr(one, '__qualname__', one)} is never called, because mocra does not send the"
+            f" signal {name}"
+            for name in (*_NEVER_SENT, *further)
+            for one in self.receivers(getattr(signals, name))
+        } - self._reported
+        self._reported |= texts
+        return sorted(texts)
 
     async def send(self, signal: object, **arguments: Any) -> None:
         """Calls every receiver, and then raises the first error."""
+        if errors := await self.errors_of(signal, arguments):
+            raise errors[0]
+
+    async def errors_of(self, signal: object, arguments: dict[str, Any]) -> list[Exception]:
         errors = []
         arguments.update(signal=signal, sender=self.sender)
-        for receiver in list(dispatcher.liveReceivers(dispatcher.getAllReceivers(self.sender, signal))):
+        for receiver in self.receivers(signal):
             try:
                 names = _parameters(getattr(receiver, "__func__", receiver))
                 result = receiver(
@@ -69,30 +81,7 @@ class Signals(SignalManager):
                     await resolved(result)
             except Exception as error:
                 errors.append(error)
-        if errors:
-            raise errors[0]
-
-
-class Engine:
-    """The part of `crawler.engine` that a worker can provide."""
-
-    running = True
-
-    def __init__(self, spider: Spider, schedule: Callable[[Request], None], output: Output) -> None:
-        self.spider, self._schedule, self._output = spider, schedule, output
-
-    def crawl(self, request: Request) -> None:
-        self._schedule(request)
-
-    def close_spider(self, spider: Spider | None = None, reason: str = "cancelled") -> Deferred[None]:
-        self._output.stop(reason)
-        return succeed(None)
-
-    async def close_spider_async(self, *, reason: str = "cancelled", **options: object) -> None:
-        self._output.stop(reason)
-
-    def __getattr__(self, name: str) -> Any:
-        raise AttributeError(f"crawler.engine.{name} is not available in mocra")
+        return errors
 
 
 def create_crawler(kind: type[Spider], settings: Settings, arguments: dict[str, str]) -> Crawler:

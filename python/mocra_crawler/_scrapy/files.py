@@ -32,7 +32,11 @@ def keep_overwritten_files(warn: Callable[[CrawlWarning], None]) -> None:
             names = (f"{path}.{number}" for number in itertools.count(1))
             os.rename(path, kept := next(name for name in names if not os.path.lexists(name)))
             cause = f"a restarted worker would have overwritten files, which were renamed, as to {kept}"
-            warn(CrawlWarning("spider_file_kept", cause, "join the parts, or open the file for appending"))
+            warn(
+                CrawlWarning(
+                    "spider_file_kept", cause, "join the parts unless the items were replayed, or append"
+                )
+            )
 
     sys.addaudithook(inspect)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import datetime
 import functools
 import json
 from collections.abc import Callable, Iterator, Mapping
@@ -12,13 +13,16 @@ from itemadapter import ItemAdapter
 from scrapy import Request, exceptions
 from scrapy.http import Headers, Response, TextResponse
 from scrapy.responsetypes import responsetypes
+from scrapy.utils.serialize import ScrapyJSONEncoder
 from twisted.internet import error as twisted_errors
 from w3lib.encoding import resolve_encoding
 
 from .._data import encode_item, item_value
 from .._frames import Message
 from .._requests import BaseCodec, paired
-from ..errors import CrawlWarning
+from ..errors import CrawlWarning, SpiderError
+from .implied_headers import Implied
+from .proxies import take_proxy
 
 # Stands in for an errback, so that mocra passes a request's failure to the downloader middleware.
 NO_ERRBACK = "-"
@@ -26,10 +30,15 @@ NO_ERRBACK = "-"
 ALWAYS_SENT = ("Accept", "Accept-Encoding", "User-Agent")
 _SENT = "a request sets the header to None, but mocra sends its default value"
 _SENT_REMEDY = "give it a value, or remove it from DEFAULT_REQUEST_HEADERS if it is there"
+# The keys of `meta` that matter to a download that is not stored.
+_FETCH_KEYS = ("cookiejar", "download_timeout")
+_DATES = ScrapyJSONEncoder()
 
 
 class ScrapyCodec(BaseCodec):
-    provided = ("redirect_times", "redirect_urls")
+    provided = ("download_latency",)
+    #: Whether the project's middleware must find a request's cookies when it is sent.
+    keeps_cookies = False
     # The depth that mocra gives the requests of the current page.
     _next_depth: int | None = None
     #: The headers that mocra adds to a request that lacks them, in lower case.
@@ -50,6 +59,8 @@ class ScrapyCodec(BaseCodec):
         extras = {name: value for name in ("dont_filter", "flags") if (value := getattr(request, name))}
         if request.encoding != "utf-8":
             extras["encoding"] = request.encoding
+        if request.cookies and (self.keeps_cookies or request.meta.get("proxy")):
+            extras["cookies"] = request.cookies
         fields = self._encode(request, extras)
         fields["url"] = request.url
         if request.headers:
@@ -59,14 +70,27 @@ class ScrapyCodec(BaseCodec):
             pairs = ((name, value) for name, values in dict.items(request.headers) for value in values)
             # mocra offers the encodings that it can decode, and measures the body itself.
             kept = (pair for pair in pairs if pair[0] not in (b"Accept-Encoding", b"Content-Length"))
+            kept = (pair for pair in kept if type(pair[1]) is not Implied)
             fields["headers"] = [text.decode(errors="replace") for pair in kept for text in pair]
         return fields
+
+    def encode_awaited(self, request: Request) -> Message:
+        proxy = take_proxy(request)
+        meta = {key: request.meta[key] for key in _FETCH_KEYS if key in request.meta}
+        bare = Request(
+            request.url, None, request.method, request.headers, request.body, request.cookies, meta
+        )
+        return self.encode(bare) | {"proxy": proxy}
 
     def decode(self, fields: Message) -> Request:
         keywords, meta, extras = self._decode(fields)
         self._next_depth = fields.get("depth", 0) + 1
         if "redirects" in fields:
             meta["redirect_times"] = len(fields["redirects"])
+            self._provided += ("redirect_times", "redirect_urls")
+            extras.pop("cookies", None)
+        if "retries" in fields:
+            meta["retry_times"] = max(fields["retries"], meta.get("retry_times", 0))
         errback = fields.get("errback")
         return Request(
             fields["url"],
@@ -74,6 +98,7 @@ class ScrapyCodec(BaseCodec):
             fields.get("method", "GET"),
             _headers(fields["headers"]) if "headers" in fields else None,
             fields.get("body"),
+            cookies=extras.get("cookies"),
             meta=meta,
             encoding=extras.get("encoding", "utf-8"),
             priority=fields.get("priority", 0),
@@ -95,6 +120,11 @@ _class_of = functools.lru_cache(256)(responsetypes.from_content_type)
 
 
 def response_of(message: Message, request: Request) -> Response:
+    if message.get("truncated"):
+        raise SpiderError(
+            f"the response has more than {len(message['body']):,} bytes: raise DOWNLOAD_MAXSIZE"
+        )
+    request.meta["download_latency"] = message["latency_ms"] / 1000
     fields = _headers(message["headers"])
     # mocra has decoded the body.
     fields.pop("content-encoding", None)
@@ -102,10 +132,27 @@ def response_of(message: Message, request: Request) -> Response:
     if kind is Response:
         kind = responsetypes.from_args(headers=Headers(fields), url=request.url, body=body)
     options: dict[str, Any] = {}
-    # windows-1252 is also mocra's fallback, so Scrapy's own guess may be better.
-    if message.get("encoding") not in (None, "windows-1252") and issubclass(kind, TextResponse):
-        options["encoding"] = resolve_encoding(message["encoding"])
-    return kind(request.url, status=message["status"], headers=fields, body=body, request=request, **options)
+    # mocra names UTF-16 as UTF-8, which is what its links and forms use.
+    is_read = "charset" in message and issubclass(kind, TextResponse) and b"\0" not in body[:4]
+    if is_read:
+        options["encoding"] = resolve_encoding(message["charset"])
+    response = kind(
+        request.url, status=message["status"], headers=fields, body=body, request=request, **options
+    )
+    if is_read and "text" in message and isinstance(response, TextResponse):
+        # Python's codecs lack some characters of the web's encodings.
+        response._cached_ubody = message["text"].decode()
+    return response
+
+
+def count_download(stats: Any, message: Message) -> None:
+    """Adds a `response`, a `failure` or a `fetched` message to Scrapy's statistics."""
+    stats.inc_value("downloader/request_count")
+    if "status" in message:
+        stats.inc_value("downloader/response_count")
+        stats.inc_value(f"downloader/response_status_count/{message['status']}")
+    else:
+        stats.inc_value("downloader/exception_count")
 
 
 def download_error(kind: str, message: str) -> Exception:
@@ -136,9 +183,14 @@ def item_text(item: Any, exported: Mapping[str, str] | None, warn: Callable[[Cra
     return _encoded(fields, warn)
 
 
+def _value(value: object) -> object:
+    """The format of a date depends on Scrapy's version."""
+    return _DATES.default(value) if isinstance(value, datetime.date | datetime.time) else item_value(value)
+
+
 def _encoded(fields: dict[str, Any], warn: Callable[[CrawlWarning], None]) -> str:
     try:
-        return encode_item(fields)
+        return encode_item(fields, _value)
     except TypeError:
         return encode_item({name: _plain(name, value, warn) for name, value in fields.items()})
 
@@ -148,7 +200,7 @@ def _plain(name: str, field: object, warn: Callable[[CrawlWarning], None]) -> An
 
     def convert(value: object) -> object:
         try:
-            return value.decode() if isinstance(value, bytes | bytearray) else item_value(value)
+            return value.decode() if isinstance(value, bytes | bytearray) else _value(value)
         except UnicodeDecodeError as error:
             cause = "bytes that are not UTF-8 are written as Base64"
             text = base64.b64encode(error.object).decode()

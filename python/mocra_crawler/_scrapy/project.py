@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import sys
 from pathlib import Path
 
 from scrapy import Spider
@@ -25,6 +26,8 @@ def project_settings(folder: Path | None) -> Settings:
     install_reactor("twisted.internet.asyncioreactor.AsyncioSelectorReactor")
     if folder is None:
         return Settings()
+    # Scrapy does this only if SCRAPY_SETTINGS_MODULE is not set.
+    sys.path.append(str(folder))
     with contextlib.chdir(folder):
         return get_project_settings()
 

@@ -41,7 +41,6 @@ _REPLACED = (
     "MEMUSAGE_LIMIT",
     "METAREFRESH_",
     "REDIRECT_",
-    "REQUEST_FINGERPRINTER_CLASS",
     "RETRY_",
     "ROBOTSTXT_",
     "SCHEDULER",
@@ -54,6 +53,9 @@ _HANDLED = {
     "DOWNLOADER_MIDDLEWARES",
     "DOWNLOAD_HANDLERS",
     "DOWNLOAD_WARNSIZE",
+    "REDIRECT_HTTP_CODES",
+    "RETRY_EXCEPTIONS",
+    "RETRY_HTTP_CODES",
 }
 # Settings that some versions of Scrapy do not list among their defaults.
 _WITHOUT_DEFAULT = {"CONCURRENT_REQUESTS_PER_IP": 0, "DUPEFILTER_DEBUG": False}

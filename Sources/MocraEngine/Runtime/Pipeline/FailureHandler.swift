@@ -101,7 +101,12 @@ struct FailureHandler: Sendable {
         lane.statistics.countModuleError(
             .parse, context.modules[attempt.module], node: attempt.page.nodeIndex)
         let failure = FetchFailure(kind: .parse, message: "\(error)", isRetryable: false)
-        if error is CallbackFailure { attempt.page.request.maxRetries = 0 }
+        if error is CallbackFailure {
+            attempt.page.request.maxRetries = 0
+            if context.modules[attempt.module].external?.toleratesExceptions == true {
+                context.errorWatch.succeeded(module: attempt.module)
+            }
+        }
         let decision = decideOnModule(attempt, failure, on: lane)
         if decision.alert, decision.step != .end(.deadLetter) {
             lane.alert(attempt.url, .parse, failure.message)

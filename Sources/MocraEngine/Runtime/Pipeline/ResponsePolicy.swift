@@ -50,7 +50,12 @@ struct ResponsePolicy: Sendable {
             step = .retry(afterMs: min(afterMs, Self.rateLimitMs.backoffMax), blocksHost: false)
         default: break
         }
-        if let block = lane.blockedHosts.check(id, status: status, step, &lane.frontier, at: now) {
+        let isExpected =
+            status == 403
+            && context.modules[attempt.module].external?.takes(status: status, of: attempt.page.request)
+                == true
+        if !isExpected, let block = lane.blockedHosts.check(id, status: status, step, &lane.frontier, at: now)
+        {
             // The host returns 403 for everything.
             attempt.gaps.add(
                 .hostBlocked(attempt.url, count: block.pageCount, isPersistent: lane.keepsDeadLetter(id)))

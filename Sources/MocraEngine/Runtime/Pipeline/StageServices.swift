@@ -66,6 +66,10 @@ struct StageServices: Sendable {
 
     private func begin(_ call: ModuleCall) { lane.assumeIsolated { $0.deadlines.begin(call) } }
 
+    func prepare(_ attempt: Attempt, by step: any ExternalNode) async -> (Verdict?, FetchProxy?) {
+        await AttemptPreparation.ask(step, attempt, on: lane)
+    }
+
     // MARK: Requests
 
     /// A page's request with its current headers and cookies.

@@ -36,7 +36,9 @@ struct StepRunner: Sendable {
 
     /// Passes a page's final failure to the step's `handleFailure`.
     func handle(_ failure: FetchFailure, _ attempt: Attempt, on lane: isolated CrawlLane) async -> Verdict {
-        let (page, record) = (attempt.entry.payload, attempt.record)
+        // An external step gets back what it has made of the attempt.
+        let page = context.modules[attempt.module].external == nil ? attempt.entry.payload : attempt.page
+        let record = attempt.record
         let mark = await lane.mark(attempt.id)
         (attempt.hasStepSeenFailure, attempt.next) = (true, nil)
         lane.deadlines.begin(.page(attempt, mark: mark, turn: nil))
@@ -59,7 +61,7 @@ struct StepRunner: Sendable {
     }
 
     @inline(never)
-    private func commit(_ output: consuming NodeOutput, _ attempt: Attempt) -> Verdict {
+    func commit(_ output: consuming NodeOutput, _ attempt: Attempt) -> Verdict {
         if attempt.page.fallsBackFor > 0, !attempt.hasStepSeenFailure { output = output.dispatchesAlone }
         for warning in output.takeWarnings() { attempt.gaps.add(warning) }
         if let failure = output.failure {
@@ -74,6 +76,7 @@ struct StepRunner: Sendable {
     private func excuse(_ error: any Error, on lane: isolated CrawlLane) -> Verdict? {
         // The error may be the module's reaction to its cancellation.
         guard lane.endCall(), !lane.isClosing else { return .putBack() }
+        if error is CancellationError, context.coordinator.isRoomClosed { return .putBack() }
         return switch error as? OutputFailure {
         case .file(let error): .failRun(.sink(error))
         case .index(let error): .failRun(.store(error))

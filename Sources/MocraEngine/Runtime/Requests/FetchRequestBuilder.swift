@@ -33,7 +33,8 @@ final class FetchRequestBuilder {
             let name = field.name.lowercased()
             if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
             if Redirects.isBoundToOrigin(name),
-                !coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
+                !coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex),
+                modules[module].external?.credentials.allows(field, for: pending, coordinator) != true
             {
                 continue
             }

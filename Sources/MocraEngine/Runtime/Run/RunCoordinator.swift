@@ -136,6 +136,8 @@ final class RunCoordinator: Sendable {
         resumeForRoom()
     }
 
+    var isRoomClosed: Bool { gate.withLock { $0.isClosing } }
+
     private func resumeForRoom() {
         let waiting = gate.withLock { gate in
             let count = gate.isClosing ? 0 : waitedFor
@@ -293,6 +295,13 @@ final class RunCoordinator: Sendable {
     func isStartOrigin(_ origin: String, module: Int) -> Bool {
         seedIndexes[module]?.contains(origin: origin) == true
             || gate.withLock { $0.startOrigins[module].contains(origin) }
+    }
+
+    func startsOnlyOverHTTP(module: Int) -> Bool {
+        gate.withLock { gate in
+            !gate.startOrigins[module].isEmpty
+                && gate.startOrigins[module].allSatisfy { $0.hasPrefix("http:") }
+        }
     }
 
     /// True for the first caller only. A run that resumes with a list can have two start inputs.

@@ -64,10 +64,17 @@ final class RequestGenerator {
             var lineages = RequestLineages(parent: identity)
             if let stream = node.stream {
                 let sent = Atomic(0)
+                let hasIdled = Atomic(false)
                 let outlet = RequestOutlet { batch in
+                    var input = input
+                    input.hasIdled = hasIdled.load(ordering: .relaxed)
                     let offset = sent.add(batch.count, ordering: .relaxed).oldValue
                     try await Self.pass(
                         batch, of: input, RequestLineages(parent: identity, streamOffset: offset), on: lane)
+                }
+                outlet.awaitIdle = {
+                    hasIdled.store(true, ordering: .relaxed)
+                    try await Self.waitUntilIdle(input, on: lane)
                 }
                 try await stream(input.value, place, outlet)
                 requests = outlet.takeRest()
@@ -89,7 +96,7 @@ final class RequestGenerator {
         } catch {
             guard lane.endCall() else { return }
             // The error may be the step's reaction to its cancellation. A persistent run still has the input.
-            if lane.isClosing || lane.isStopping && error is CancellationError { return }
+            if lane.isClosing || error is CancellationError && context.coordinator.isRoomClosed { return }
             if error is CancellationError, node.stream != nil, !isWanted(input, on: lane) {
                 return context.coordinator.removeOutstanding(1)
             }
@@ -110,6 +117,16 @@ final class RequestGenerator {
         // The step's handling of the error needs a deadline too.
         await lane.generator.beginCall(input, on: lane)
         if !wantsMore { throw CancellationError() }
+    }
+
+    private static func waitUntilIdle(_ input: StepInput, on lane: isolated CrawlLane) async throws {
+        // Another worker takes this one's place.
+        lane.workers.streamingCount += 1
+        lane.pump()
+        await lane.context.coordinator.waitForRoom(outstandingMax: 0)
+        lane.workers.streamingCount -= 1
+        guard !lane.context.coordinator.isRoomClosed, lane.generator.isWanted(input, on: lane)
+        else { throw CancellationError() }
     }
 
     /// Queues a streamed batch and waits for frontier capacity. Returns whether more requests are wanted.
@@ -183,7 +200,7 @@ final class RequestGenerator {
 
     /// The seed origins among an input's requests, which may receive the module's credentials.
     private func startOrigins(of requests: [Request], _ input: StepInput) -> Set<String> {
-        guard isOwnStart(input) else { return [] }
+        guard isOwnStart(input), !input.hasIdled else { return [] }
         let module = context.modules[input.moduleIndex]
         // A pipe may never end. Without credentials, only the search domains depend on its origins.
         if module.taskRules.streamedSeeds?.pipe != nil, !module.hasCredentials {

@@ -17,6 +17,8 @@ struct StepInput: Sendable {
     var task: StoredStepInput.Place?
     /// How often a process died while the step had it.
     var deaths = 0
+    /// Whether its step has waited for the run to be idle.
+    var hasIdled: Bool = false
 }
 
 extension StepInput {

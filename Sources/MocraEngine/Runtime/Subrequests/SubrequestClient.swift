@@ -10,6 +10,12 @@ final class SubrequestClient {
         let turn: AsyncStream<Void>.Continuation
     }
 
+    /// The host slot of a leased page that is not ready to be sent.
+    struct Loan {
+        fileprivate let url: WebURL
+        fileprivate let navigations: Int
+    }
+
     /// A longer backoff fails the subrequest instead of holding up its page.
     private static let backoffMsMax = 10_000
 
@@ -20,6 +26,8 @@ final class SubrequestClient {
     private var lastWaiter = 0
     /// By host: the subrequests in flight, less the pages that lend their slot to a downloader's requests.
     private var used: [Substring: Int] = [:]
+    /// Changes when a navigation takes a slot, and when it ends.
+    private var navigations: Int = 0
 
     init(_ context: RunContext) { self.context = context }
 
@@ -66,7 +74,11 @@ final class SubrequestClient {
             lane.pump()
         }
         try await client.takeSlot(at: url, on: lane)
-        defer { client.use(-1, of: url.host) }
+        if subrequest.kind == .navigation { client.navigations += 1 }
+        defer {
+            client.use(-1, of: url.host)
+            if subrequest.kind == .navigation { client.navigations += 1 }
+        }
         try await client.waitForHost(of: url, keepsDelay: subrequest.kind == .navigation, on: lane)
         lane.statistics.counters.requests += 1
         // The task may have inherited the number of a worker, whose module deadline is not its own.
@@ -123,6 +135,30 @@ final class SubrequestClient {
     func use(_ count: Int, of host: Substring) {
         let total = used[host, default: 0] + count
         used[host] = total == 0 ? nil : total
+    }
+
+    /// Lets subrequests use a page's slot, until `end` or `reclaim`.
+    func lendSlot(at url: WebURL, on lane: isolated CrawlLane) -> Loan {
+        use(-1, of: url.host)
+        admitWaiters(on: lane)
+        return Loan(url: url, navigations: navigations)
+    }
+
+    func mayHaveUsed(_ loan: Loan) -> Bool { loan.navigations != navigations }
+
+    /// Ends the loan of a page that will not be sent.
+    func end(_ loan: Loan) { use(1, of: loan.url.host) }
+
+    /// Waits until the page may be sent. False if it must be queued again.
+    func reclaim(_ loan: Loan, on lane: isolated CrawlLane) async -> Bool {
+        guard (try? await takeSlot(at: loan.url, on: lane)) != nil else {
+            end(loan)
+            return false
+        }
+        guard (try? await waitForHost(of: loan.url, keepsDelay: mayHaveUsed(loan), on: lane)) != nil
+        else { return false }
+        lane.frontier.noteNavigation(to: loan.url, at: .now())
+        return true
     }
 
     private func takeSlot(at url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) {

@@ -6,6 +6,7 @@ final class ExternalSteps: Feature {
     private let context: RunContext
     private let steps: [any ExternalNode]
     private let warnings = Mutex<[CrawlWarning]>([])
+    private let services = Mutex<[ExternalRunServices]>([])
 
     init?(_ context: RunContext) {
         steps = context.modules.compactMap(\.external)
@@ -15,17 +16,28 @@ final class ExternalSteps: Feature {
 
     func addStages(to pipeline: Pipeline) {
         let stage = ExternalStage(context)
-        pipeline.beforeFetch.append(stage)
+        let attempts = ExternalAttemptStage(context)
+        pipeline.beforeFetch.append(attempts)
+        pipeline.send.append(attempts)
         pipeline.decision.append(stage)
         pipeline.verdict.append(stage)
     }
 
     func start(_ lanes: [CrawlLane], _ context: RunContext) {
-        for module in context.modules {
-            module.external?.open(
+        let configuration = context.plan.configuration
+        let isStandalone = !context.lifeCycle.isReplicated && !context.plan.isStanding
+        let folder = configuration.node.dataDirectory + "/" + ExternalRun.folderName
+        let keepsFiles = isStandalone && context.durable != nil && DataKeys.key(for: folder) == nil
+        for (index, module) in context.modules.enumerated() {
+            guard let step = module.external else { continue }
+            let own = ExternalRunServices(module: index, lane: lanes[0])
+            services.withLock { $0.append(own) }
+            step.open(
                 ExternalRun(
                     id: context.run, isResumed: context.politeness.restartedAt != nil,
-                    timeoutMs: context.limits.moduleTimeoutMs, tracksChanges: module.changes != nil))
+                    timeoutMs: context.limits.moduleTimeoutMs, tracksChanges: module.changes != nil,
+                    isStandalone: isStandalone, directory: keepsFiles ? "\(folder)/\(module.name)" : nil,
+                    userAgent: configuration.download.effectiveUserAgent, services: own))
         }
     }
 
@@ -36,6 +48,7 @@ final class ExternalSteps: Feature {
             case .drained: .shutdown
             case .cancelled, .failed: .cancelled
             }
+        for own in services.withLock({ $0 }) { own.close() }
         _ = collectWarnings()
         for step in steps {
             let added = await step.close(context.run, ending)
@@ -59,7 +72,7 @@ final class ExternalSteps: Feature {
 /// Prepares a response to wait for an external step, and slows the lane down while too many do.
 ///
 /// Isolation: the lane that owns it.
-private final class ExternalStage: FetchStage, ResponseStage, VerdictStage {
+private final class ExternalStage: ResponseStage, VerdictStage {
     /// A `meta` refresh counts only within this many bytes, which saves parsing every page.
     private static let headBytes: Int = 4_096
 
@@ -70,19 +83,6 @@ private final class ExternalStage: FetchStage, ResponseStage, VerdictStage {
     init(_ context: RunContext) {
         self.context = context
         capacity = context.modules.reduce(0) { $0 + ($1.external?.capacity ?? 0) }
-    }
-
-    func prepare(_ attempt: Attempt) -> StageResult {
-        guard let step = context.modules[attempt.module].external else { return .next }
-        if let failure = CallbackFailure(storedIn: attempt.page) {
-            return .end(.deadLetter(.parse, failure.description))
-        }
-        // A redirect has its request's `meta`, and must not replace what the response has just set.
-        guard attempt.page.redirectChain.isEmpty, case let cookies = step.cookies(of: attempt.page.request),
-            !cookies.isEmpty, let changes = context.sessions.store(cookies, of: attempt.page, after: nil)
-        else { return .next }
-        attempt.services.save(changes)
-        return .next
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
@@ -108,7 +108,13 @@ private final class ExternalStage: FetchStage, ResponseStage, VerdictStage {
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
         // The receive buffers are too few to hold while another process works.
         let answer = response.download.owned()
-        response = Response(answer, pending: attempt.page, replacing: response)
+        var page = attempt.page
+        let identity = context.modules[attempt.module].identity(of: attempt.entry.payload)
+        page.request.meta[ExternalAttempt.pageKey] = String(identity.high ^ identity.low, radix: 36)
+        if let cookies = attempt.sent?.headers.first(where: \.isCookie) {
+            page.request.meta[ExternalAttempt.sentCookiesKey] = cookies.value
+        }
+        response = Response(answer, pending: page, replacing: response)
         if waiting.insert(attempt.id).inserted, waiting.count == capacity {
             attempt.services.setSaturated(true)
         }

@@ -1,0 +1,82 @@
+import importlib.util
+import tempfile
+
+import pytest
+from mocra_crawler._scrapy.journal import Journal
+from mocra_crawler._scrapy.risks import risks_of
+
+SOURCE = """
+RESET = "TRUNCATE rows"
+class Database:
+    def reset(self):
+        self.run(RESET)
+class Other:
+    def open_spider(self):
+        self.rows.drop()
+class Subject:
+    def open_spider(self):
+        {}
+    def process_item(self, item):
+        {}
+    def close_spider(self):
+        {}
+"""
+HOLD = "self.rows.append(item)"
+
+
+@pytest.mark.parametrize(
+    ("opening", "working", "closing", "expected"),
+    [
+        ("self.db.execute(f'DELETE FROM {self.table}')", "", "", "erases"),
+        ("self.db.execute(f'DELETE FROM rows {self.where}')", "", "", None),
+        ("self.db.execute('delete from rows where old')", "", "", None),
+        ("'Drop table rows by hand.'", "", "", None),
+        ("self.db = Database(); self.db.reset()", "", "", "erases"),
+        ("self.db = Database()", "", "", None),
+        ("self.rows.delete_many({})", "", "", "erases"),
+        ("self.file = open('a', 'w')", "self.file.write(item)", "self.file.close()", None),
+        ("", HOLD, "json.dump(self.rows, open('a', 'w'))", "collects"),
+        ("", HOLD, "json.dump(self.rows, open('a', 'a'))", "holds"),
+        ("self.rows = json.load(file)", HOLD, "json.dump(self.rows, open('a', 'w'))", "holds"),
+        ("", "self.seen.add(item)", "print(len(self.seen))", None),
+        ("", "self.db.add(item)", "self.db.commit()", "commits"),
+        ("", "self.db.add(item); self.db.commit()", "self.db.commit()", None),
+        ("", "with self.db: self.db.execute(item)", "self.db.commit()", None),
+        ("", "self.page += 1; url = f'/{self.page}'; yield Request(url)", "", "builds"),
+        ("", "self.count += 1; print(self.count); yield Request(item)", "", None),
+    ],
+)
+def test_evidence_of_danger(tmp_path, opening, working, closing, expected):
+    path = tmp_path / "subject.py"
+    path.write_text(SOURCE.format(*(text or "pass" for text in (opening, working, closing))))
+    spec = importlib.util.spec_from_file_location("subject", path)
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    risks = risks_of(module.Subject, is_spider="Request" in working)
+    assert [risk.cause.split()[0] for risk in risks] == [expected] * bool(expected)
+
+
+def test_a_journal_that_is_cut_anywhere_keeps_its_whole_pages():
+    with tempfile.TemporaryFile() as file:
+        journal = Journal(file, object, {"Store"})
+        for n in range(3):
+            journal.add({"Store": journal.encode("Store", {"n": (n,)})}, f"text {n}")
+            journal.end_page(f"page {n}")
+        file.seek(0)
+        whole = file.read()
+    for size in range(len(whole) + 1):
+        with tempfile.TemporaryFile() as file:
+            file.write(whole[:size])
+            count = whole[:size].count(b"\n")
+            journal = Journal(file, object, {"Store"})
+            assert list(journal.items("Store")) == [{"n": (n,)} for n in range(count)]
+            assert journal.begin_page("page 1") == ["text 1"] * (count > 1)
+            assert journal.complete == {"Store"}
+
+
+def test_an_item_that_is_no_data_rules_out_a_replay():
+    with tempfile.TemporaryFile() as file:
+        journal = Journal(file, object, {"Store"})
+        journal.add({"Store": journal.encode("Store", {"id": object()})}, None)
+        journal.end_page("page")
+        assert not Journal(file, object, {"Store"}).complete
