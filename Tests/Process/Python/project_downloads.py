@@ -180,6 +180,23 @@ def parse(self, response):
     yield {"url": response.url, "size": len(response.body)}
 """,
 )
+SCENARIOS["a_dead_proxy_is_replaced"] = (
+    12,
+    """
+import socket
+closed = socket.socket()
+closed.bind(("127.0.0.1", 0))
+class Rotate:
+    def process_request(self, request, spider=None):
+        request.meta.setdefault("proxy", "http://127.0.0.1:%d" % closed.getsockname()[1])
+    def process_exception(self, request, exception, spider=None):
+        assert request.meta["proxy"] != SITE
+        return request.replace(meta={"proxy": SITE})
+SETTINGS = dict(DOWNLOADER_MIDDLEWARES={Rotate: 610})
+---
+start_urls = [f"{SITE}/{n}" for n in range(12)]
+""",
+)
 FIRST, *OTHERS = SCENARIOS
 
 

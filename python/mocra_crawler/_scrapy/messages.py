@@ -162,7 +162,7 @@ def download_error(kind: str, message: str) -> Exception:
         names = ("DownloadTimeoutError", "TimeoutError")
     elif kind == "dns":
         names = ("CannotResolveHostError", "DNSLookupError")
-    elif kind == "connect":
+    elif kind in ("connect", "proxy"):
         names = ("DownloadConnectionRefusedError", "ConnectionRefusedError")
     error: Exception = (getattr(exceptions, names[0], None) or getattr(twisted_errors, names[1]))(message)
     return error

@@ -77,7 +77,9 @@ class Scraper:
         if "sent_cookies" in fields:
             request.headers.setdefault("Cookie", Implied(fields["sent_cookies"].encode()))
         if message["type"] == "failure":
-            await self._failed(request, download_error(message["kind"], message["message"]))
+            error = download_error(message["kind"], message["message"])
+            # A proxy's failure stays a dead letter, unless the project handles it.
+            await self._failed(request, error, is_reported=message["kind"] != "proxy")
         # mocra has followed the redirects, which may have left `allowed_domains`.
         elif "redirects" not in fields or self._plan.prepares or await self._is_wanted(request):
             await self._received(request, response_of(message, request))

@@ -78,6 +78,12 @@ struct FailureHandler: Sendable {
                 return await steps.handle(refusal, attempt, on: lane)
             }
         }
+        // A step that has chosen the proxy may choose another.
+        if failure.kind == .proxy, let sent = attempt.sent, sent.proxy != .asConfigured,
+            context.modules[attempt.module].external?.handlesFailure(of: attempt.page.request) == true
+        {
+            return await passToStep(attempt, failure, on: lane)
+        }
         if isDeadLetter || lane.isRefetchForInputs(attempt.id), lane.keepsDeadLetter(attempt.id) {
             return .deadLetter(failure.kind, failure.message)
         }
