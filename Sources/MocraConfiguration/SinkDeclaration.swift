@@ -22,6 +22,7 @@ public struct SinkDeclaration: Sendable, Equatable {
     /// The output file's path. `{run}`, `{module}` and `{time}` are replaced with the run's values.
     public var path = ""
     public var rotateBytes: Int?
+    var rotateMs: Int?
     /// The URL of a server that receives items as POST requests.
     public var url: String?
     /// A file with the headers for those requests.
@@ -59,6 +60,7 @@ public struct SinkDeclaration: Sendable, Equatable {
         isEnabled = table.flag("enabled") ?? true
         rotateBytes = table.bytes(
             "rotate_bytes", 1_000...500_000_000_000, "1 kB to 500 GB, such as \"100MB\"")
+        rotateMs = table.count("rotate_ms", OutputFiles.partAgesMs)
         if let packing: OutputCompression = table.choice("compress") {
             // The path's suffix determines the compression, for mocra and for readers of the file.
             let named = OutputCompression(path: self.path)
@@ -103,6 +105,7 @@ public struct SinkDeclaration: Sendable, Equatable {
         let others: [(String, Bool, [Kind])] = [
             ("path", !path.isEmpty, [Kind.jsonl, .csv, .warc]),
             ("rotate_bytes", rotateBytes != nil, [.jsonl, .csv, .warc]),
+            ("rotate_ms", rotateMs != nil, [.jsonl, .csv, .warc]),
             ("url", url != nil, [.http]), ("header_file", headerFile != nil, [.http]),
             ("table", table != nil, [.postgres]), ("dsn_file", dsnFile != nil, [.postgres]),
             ("batch", batch != nil, [.http, .postgres]),

@@ -135,8 +135,10 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             // A resumed crawl truncates its files to their commit points and appends. One that has delivered
             // nothing yet creates them.
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
-            let appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
             let outputs = try CrawlOutputs(plan)
+            var appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
+            if plan.continuesArchives == true { appended += outputs.localArchives }
+            options.outputDirectories = [plan.content?.markdownDirectory].compactMap(\.self)
             options.replacedFiles = outputs.replacedFiles(appending: appended)
             let sinks = try outputs.sinks(
                 appending: appended, capacity: configuration.channel.capacity,
@@ -151,6 +153,12 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         try state?.begin(plan)
         if !goesOn { try state?.removeSpiderFiles() }
+        if let state, let directory = plan.files?.directory {
+            SavedFileLog.keep(for: directory, in: CrawlOverrides(state: state.path).directory)
+        }
+        if plan.cache != nil, plan.changes != nil {
+            Terminal.printError("mocra: warning: --cache has no effect on pages whose changes are tracked")
+        }
         return (engine, options, plan, state)
     }
 
@@ -163,7 +171,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             robots: politeness.robots, sitemap: seeds.sitemap,
             followRel: seeds.followRel.isEmpty ? nil : seeds.followRel, select: items.select,
             moreOutputs: items.output.count > 1 ? Array(items.output.dropFirst()) : nil, fields: items.fields,
-            rotate: items.rotate,
+            rotate: items.rotate, rotateTime: items.rotateTime,
             outputSecret: items.outputSecret, outputArray: items.outputArray ? true : nil)
         let bare = seeds.list ? [] : list.seeds.filter(\.isBareDomain).map(\.url.href)
         plan.bareStarts = bare.isEmpty ? nil : bare
@@ -210,7 +218,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         guard let path = try storage.state ?? storage.resume ?? plan.defaultState() else {
             throw Ending(
                 Ending.wrongUse,
-                seeds.from == nil
+                seeds.from.isEmpty
                     ? "no URL to crawl: pass a URL, a list with --from FILE, or --resume DIR" : noSeeds)
         }
         if storage.resume != nil, named.isEmpty, plan.module == nil, !CrawlState.exists(path) {
@@ -269,6 +277,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                         + " with --fresh, or choose another directory with --state DIR")
             }
             state.keepsHistory = true
+            plan.continuesArchives = true
         }
         guard earlier.isFinished || state.keepsHistory else {
             throw Ending(
@@ -469,7 +478,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         try plan.checkList()
         try CrawlOutputs(plan).checkInputsAreKept(
-            (seeds.from.map { [("--from", $0)] } ?? [])
+            seeds.from.map { ("--from", $0) }
                 + session.cookies.cookieFile.map { ("--cookie-file", $0) })
         try plan.checkIdentityAndPurposes(try plan.engineConfiguration(over: try plan.settings(), state: nil))
         _ = try plan.proxyPool()
@@ -486,7 +495,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
 
     var noSeeds: String {
         "no URL to crawl: "
-            + (seeds.from == nil ? "pass a URL, or a list with --from FILE" : "the list is empty")
+            + (seeds.from.isEmpty ? "pass a URL, or a list with --from FILE" : "the list is empty")
     }
 
     func maxTimeMs() throws -> Int? {

@@ -7,9 +7,9 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 """
                 Read seed URLs or domains from a file. It may be text, CSV, TSV, JSON or JSON Lines, also in \
-                gzip, zstd or ZIP. Use - for standard input, or an s3:// URL.
+                gzip, zstd or ZIP. Use - for standard input, or an s3:// URL. Repeatable.
                 """, valueName: "file"))
-        var from: String?
+        var from: [String] = []
         @Flag(
             help: """
                 Fetch exactly the inputs of --from, and write one row for each. Follows redirects to any \
@@ -120,6 +120,11 @@ extension CrawlCommand {
                 "Start a new file at this size: items-00001.jsonl, items-00002.jsonl and so on.",
                 valueName: "bytes"))
         var rotate: String?
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp(
+                "Finish a numbered file this long after its first item: 90s, 10m, 1h.", valueName: "time"))
+        var rotateTime: String?
         @Option(
             help: ArgumentHelp(
                 """

@@ -7,6 +7,7 @@ package struct CrawlOutputs {
     /// A list's own columns that its rows repeat as fields. None without a CSV or Parquet output.
     private(set) var listColumns = ListColumns()
     let outputs: [(path: String, sink: ConfiguredSink)]
+    let localArchives: [String]
     private let fields: [String]?
     private var columns = CSVColumns.ofFirstItems
     private var fieldTypes: [DeclaredFieldType] = []
@@ -24,6 +25,7 @@ package struct CrawlOutputs {
             throw Ending(Ending.wrongUse, "-o: two sinks write to \(target): give each its own key")
         }
         let archives = outputs.filter { $0.sink.isLocal && $0.sink.format == "warc" }.map(\.path)
+        localArchives = archives
         let indexes = archives.map(WARCFiles.indexPath)
         if let second = indexes.indices.first(where: { indexes[..<$0].contains(indexes[$0]) }) {
             throw Ending(
@@ -45,12 +47,13 @@ package struct CrawlOutputs {
                 Ending.wrongUse,
                 "--fields: found \(wrong.debugDescription), accepted: \(known.joined(separator: ", "))")
         }
-        if rotateBytes != nil,
+        if plan.rotates,
             outputs.contains(where: {
                 $0.path == "-" || ComponentRegistry.commandLine.isRemote($0.path) && !$0.sink.uploads
             })
         {
-            throw Ending(Ending.wrongUse, "--rotate applies only to files: use -o FILE")
+            let flag = plan.rotate == nil ? "--rotate-time" : "--rotate"
+            throw Ending(Ending.wrongUse, "\(flag) applies only to files: use -o FILE")
         }
         try checkServers()
         guard hasTable else { return }
@@ -119,17 +122,31 @@ package struct CrawlOutputs {
         return bytes
     }
 
+    private static func rotateMs(_ text: String) throws -> Int {
+        let ms = try TimeSpan.milliseconds(text, flag: "--rotate-time")
+        guard OutputFiles.partAgesMs.contains(ms) else {
+            throw Ending(
+                Ending.wrongUse, "--rotate-time: found \(text.debugDescription), accepted: 100ms to 24h")
+        }
+        return ms
+    }
+
     private static func sink(for output: String, _ plan: CrawlPlan, rotateBytes: Int?) throws
         -> ConfiguredSink
     {
         var destination = SinkDestination(output)
         (destination.rotateBytes, destination.sendsArray) = (rotateBytes, plan.outputArray == true)
         (destination.secretFile, destination.caFile) = (plan.outputSecret, plan.caFile)
+        destination.rotateMs = try plan.rotateTime.map(rotateMs)
         let registry = ComponentRegistry.commandLine
         do throws(RegistryError) {
             let sink = try registry.sink(for: destination)
-            guard sink.uploads, let rotateBytes else { return sink }
-            destination.text += "\(output.contains("?") ? "&" : "?")rotate_bytes=\(rotateBytes)"
+            guard sink.uploads, plan.rotates else { return sink }
+            let limits = [
+                rotateBytes.map { "rotate_bytes=\($0)" }, destination.rotateMs.map { "rotate_ms=\($0)" },
+            ]
+            destination.text +=
+                (output.contains("?") ? "&" : "?") + limits.compactMap(\.self).joined(separator: "&")
             return try registry.sink(for: destination)
         } catch {
             // The message omits a remote URL, which may hold credentials.

@@ -9,7 +9,8 @@ package import MocraEngine
 package struct CrawlOverrides: Sendable {
     private static let pollMs: Int = 200
 
-    private let directory: String
+    /// The state directory, or that of its schedule.
+    let directory: String
     private var path: String { directory + "/hosts.json" }
 
     package init(state: String) {

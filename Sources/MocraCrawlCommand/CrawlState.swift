@@ -49,6 +49,11 @@ package struct CrawlPlan: Codable, Equatable {
     var moreOutputs: [String]?
     var fields: String?
     var rotate: String?
+    var rotateTime: String?
+    /// The absolute path of the state directory when the plan was stored.
+    var home: String?
+    /// Whether earlier passes have archives, to whose records this one's refer.
+    var continuesArchives: Bool?
     var outputSecret: String?
     var outputArray: Bool?
     /// Nil without a response cache.
@@ -91,6 +96,23 @@ package struct CrawlPlan: Codable, Equatable {
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
+    var rotates: Bool { rotate != nil || rotateTime != nil }
+
+    /// Changes the local paths of its outputs and of the files that it reads.
+    mutating func changePaths(_ change: (String) -> String) {
+        func local(_ path: String) -> String {
+            path == "-" || ComponentRegistry.commandLine.isRemote(path) ? path : change(path)
+        }
+        output = output.map(local)
+        moreOutputs = moreOutputs?.map(local)
+        outputSecret = outputSecret.map(local)
+        module = module.map(local)
+        config = config.map(local)
+        caFile = caFile.map(local)
+        identity = identity.map(local)
+        blockLists = blockLists?.map(local)
+    }
+
     /// This plan, with its unset options taken from `earlier`. Seeds, hosts, headers and selected fields are
     /// combined, and a new header or field replaces an old one of the same name.
     func merged(over earlier: CrawlPlan) -> CrawlPlan {
@@ -108,6 +130,8 @@ package struct CrawlPlan: Codable, Equatable {
         if output == nil { (plan.output, plan.moreOutputs) = (earlier.output, earlier.moreOutputs) }
         plan.fields = fields ?? earlier.fields
         plan.rotate = rotate ?? earlier.rotate
+        plan.rotateTime = rotateTime ?? earlier.rotateTime
+        plan.continuesArchives = earlier.continuesArchives
         plan.outputSecret = outputSecret ?? earlier.outputSecret
         plan.outputArray = outputArray ?? earlier.outputArray
         (plan.module, plan.spider) = (module ?? earlier.module, spider(over: earlier))
@@ -279,7 +303,12 @@ package final class CrawlState {
     deinit { close(lock) }
 
     /// The stored plan; nil in a new directory.
-    package func plan() throws -> CrawlPlan? { try Self.plan(in: path) }
+    package func plan() throws -> CrawlPlan? {
+        guard let plan = try Self.plan(in: path) else { return nil }
+        // A restored crawl continues beside its original's files, under other names.
+        guard try incarnation() == nil else { return plan }
+        return MovedFolder(plan, state: path)?.apply(to: plan) ?? plan
+    }
 
     /// Nil unless the crawl here comes from a backup.
     func incarnation() throws(StoreError) -> Incarnation? {
@@ -321,18 +350,8 @@ package final class CrawlState {
     package func write(_ plan: CrawlPlan) throws {
         var plan = plan
         // Paths become absolute, because the crawl may resume from another directory.
-        let absolute = { (output: String) in
-            output == "-" || ComponentRegistry.commandLine.isRemote(output)
-                ? output : URL(fileURLWithPath: output).path
-        }
-        plan.output = plan.output.map(absolute)
-        plan.moreOutputs = plan.moreOutputs?.map(absolute)
-        plan.outputSecret = plan.outputSecret.map(absolute)
-        plan.module = plan.module.map(absolute)
-        plan.config = plan.config.map(absolute)
-        plan.caFile = plan.caFile.map(absolute)
-        plan.identity = plan.identity.map(absolute)
-        plan.blockLists = plan.blockLists?.map(absolute)
+        plan.changePaths { URL(fileURLWithPath: $0).path }
+        plan.home = URL(fileURLWithPath: path).path
         plan.checksum = nil
         do {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))
@@ -359,7 +378,7 @@ package final class CrawlState {
     /// Stores the plan of a starting crawl. With `isReplaced`, it first deletes the earlier crawl's state.
     func begin(_ plan: CrawlPlan) throws {
         if isReplaced {
-            try clear()
+            try clear(for: plan)
             try remove(path + "/" + Incarnation.crawlFileName)
         }
         (isReplaced, keepsHistory) = (false, false)
@@ -374,14 +393,18 @@ package final class CrawlState {
 
     /// Deletes an earlier crawl's state. The store is renamed first, so that a crash cannot leave a partial
     /// one that looks corrupt.
-    private func clear() throws {
+    private func clear(for plan: CrawlPlan) throws {
         if keepsHistory, Self.exists(path) {
             do throws(StoreError) {
                 try CrawlHistory.beginPass(in: path)
             } catch {
                 throw Ending(error.exitCode, error.description)
             }
-            return try remove(path + CrawlPlan.indexName)
+            // A pass with other options reads every page again, and so rebuilds the index of duplicates.
+            if try self.plan()?.siteDefinition != plan.siteDefinition {
+                try remove(path + CrawlPlan.indexName)
+            }
+            return
         }
         let (store, dropped) = (path + "/store", path + "/store.dropped")
         try remove(dropped)

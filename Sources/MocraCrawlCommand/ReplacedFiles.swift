@@ -62,7 +62,7 @@ extension CrawlOutputs {
     /// The paths to which an output writes, as far as they exist.
     private func files(of output: String) -> [String] {
         guard !ComponentRegistry.commandLine.isRemote(output) else { return [] }
-        guard plan.rotate != nil else { return [output] }
+        guard plan.rotates else { return [output] }
         let parts = NumberedFiles(output)
         return parts.numbers().map(parts.path)
     }

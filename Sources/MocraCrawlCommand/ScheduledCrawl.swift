@@ -47,6 +47,7 @@ actor ScheduledCrawl {
         }
         var runOptions = RunOptions(maxTimeMs: try command.maxTimeMs())
         runOptions.hostOrders = orders
+        runOptions.outputDirectories = [command.contentOptions.markdownDir].compactMap(\.self)
         do {
             try scheduler.add(Self.name, cron: cron, options: runOptions) { run in
                 var one = command
@@ -114,7 +115,7 @@ actor ScheduledCrawl {
         guard !command.fileOptions.checkLinks else {
             throw Ending(Ending.wrongUse, "--check-links reports through its exit code: omit --every")
         }
-        guard command.seeds.from != "-" else {
+        guard !command.seeds.from.contains("-") else {
             throw Ending(
                 Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
         }

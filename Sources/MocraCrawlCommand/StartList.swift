@@ -1,85 +1,72 @@
-// Collects seed URLs from the arguments and from `--from`.
-internal import Glibc
 internal import MocraEngine
 internal import MocraFastPath
 
-/// The seed URLs of a command line. The rest of a large list stays unread until there is a place for it.
+/// The seed URLs of a command line: its arguments, and then each list of `--from`.
 struct StartList {
-    /// A longer list is streamed.
-    private static let inMemoryCountMax = 10_000
-    private static let streamedBytesMax = 8 << 30
-
-    /// The arguments and the list, in their order and each once. Of a large list, only its first URL.
+    /// In their order and each once. Of a large list, only its first URL.
     private(set) var seeds: [Seed] = []
-    /// With `--list`, the names of a table's other columns.
+    /// With `--list`, the names of the tables' other columns.
     private(set) var columns: [String] = []
-    /// The URLs of a large list that follow, and its reader.
-    private var rest: (seeds: ArraySlice<Seed>, reader: SeedReader)?
-    /// With `--list`, the inputs that have been read, and the reader of the others.
-    private var inputs: (first: [ListInput], reader: SeedReader)?
-    /// With `--list`, standard input if it is no file.
-    private(set) var pipe: PipedInputs?
+    private var files: [ListFile] = []
     /// The domain ranks of the seeds that have been read so far.
     private var ranks: DomainRanks = DomainRanks()
-    private let name: String
 
     /// - Parameter isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
-    init(urls arguments: [String], from path: String?, isList: Bool, isPersistent: Bool) throws {
-        name =
-            path == "-"
-            ? "standard input"
-            : path.map { RemoteFiles.store(for: $0) == nil ? $0 : RemoteFiles.place(of: $0) } ?? ""
+    init(urls arguments: [String], from paths: [String], isList: Bool, isPersistent: Bool) throws {
         seeds = try arguments.map { try Seed(argument: $0) }
-        let bytesMax = isPersistent ? Self.streamedBytesMax : SeedList.bytesMax
         guard !isList || seeds.isEmpty else {
             throw Ending(
                 Ending.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
         }
-        if let path {
-            let text = try open(path, bytesMax: bytesMax)
-            // A compressed stream is checked to its end first, as a file is.
-            if isList, path == "-", Self.hasPipedInput, !text.isCompressed {
-                try readFirstPipedInputs(text)
-            } else {
-                try isList ? readFirstInputs(text) : read(text)
-            }
+        var known: Set<String> = []
+        for path in paths where known.insert(path).inserted {
+            let file = try ListFile(
+                path, isList: isList, isPersistent: isPersistent, isOnlySource: arguments.isEmpty,
+                countMax: max(0, ListFile.inMemoryCountMax + arguments.count - seeds.count))
+            if !isList || seeds.isEmpty { seeds += file.seeds }
+            columns += file.columns.filter { [columns] in !columns.contains($0) }
+            files.append(file)
         }
+        for seed in seeds { noteRank(of: seed) }
         var seen: Set<WebURL> = []
         seeds.removeAll { !seen.insert($0.url).inserted }
     }
 
-    /// Copies the rest of a large list to a state directory, or to memory without one. Nil for a small list.
+    /// With `--list`, standard input if it is no file and the only list.
+    var pipe: PipedInputs? { files.count == 1 ? files[0].pipe : nil }
+
+    /// Copies the rest of large lists to a state directory, or to memory without one. Nil for small lists.
     mutating func copyRest(to directory: String?) throws -> SeedFile? {
-        guard rest != nil || inputs != nil || pipe != nil else { return nil }
+        guard files.contains(where: \.hasRest) else { return nil }
         let writer = try SeedFileWriter(directory: directory)
         try readRest { try writer.append($0) }
-        try readInputs { try writer.append($0) }
-        do {
-            while let inputs = try pipe?.read(countMax: Self.inMemoryCountMax) {
-                for input in inputs { try writer.append(input) }
+        // An input's line identifies it, so each list continues the numbers of the one before.
+        var lastLine = 0
+        for index in files.indices {
+            let offset = lastLine
+            try files[index].readInputs { input in
+                var input = input
+                input.line += offset
+                lastLine = input.line
+                try writer.append(input)
             }
-        } catch let error as TextFileError {
-            throw Ending(Ending.wrongUse, "--from \(error)")
         }
         return try writer.finish()
     }
 
-    /// Reads the rest of a large list and reports its problems.
+    /// Reads the rest of large lists and reports their problems.
     mutating func readRest(_ body: (Seed) throws -> Void) throws {
-        guard var (seeds, reader) = rest.take() else { return }
-        while let seed = seeds.popFirst() { try body(seed) }
-        do {
-            while let seed = try reader.next() {
+        var unread = exchange(&files, with: [])
+        defer { files = unread }
+        for index in unread.indices {
+            try unread[index].readRest { seed in
                 noteRank(of: seed)
                 try body(seed)
             }
-        } catch let error as TextFileError {
-            throw Ending(Ending.wrongUse, "--from \(error)")
         }
-        report(reader)
     }
 
-    /// Nil if the list has no rank column. Call it after `copyRest`.
+    /// Nil if no list has a rank column. Call it after `copyRest`.
     mutating func takeRanks() -> DomainRanks? {
         ranks.sort()
         return ranks.isEmpty ? nil : exchange(&ranks, with: DomainRanks())
@@ -87,105 +74,5 @@ struct StartList {
 
     private mutating func noteRank(of seed: Seed) {
         if let rank = seed.rank { ranks.add(seed.url, rank: rank) }
-    }
-
-    private mutating func readInputs(_ body: (ListInput) throws -> Void) throws {
-        guard var (first, reader) = inputs.take() else { return }
-        while !first.isEmpty { try body(first.removeLast()) }
-        do {
-            while let input = try reader.nextInput() { try body(input) }
-        } catch let error as TextFileError {
-            throw Ending(Ending.wrongUse, "--from \(error)")
-        }
-        report(reader)
-    }
-
-    /// Reads up to the first valid input. A file that has none near its start is not a list of URLs.
-    private mutating func readFirstInputs(_ text: TextReader) throws {
-        var first: [ListInput] = []
-        do {
-            var reader = try SeedReader(text)
-            while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
-                let input = try reader.nextInput()
-            {
-                first.append(input)
-            }
-            if !first.isEmpty { inputs = (first.reversed(), reader) }
-        } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
-        }
-        try takeFirstURL(of: first)
-    }
-
-    private static var hasPipedInput: Bool {
-        var status = stat()
-        return unsafe fstat(STDIN_FILENO, &status) == 0 && status.st_mode & S_IFMT != S_IFREG
-    }
-
-    private mutating func readFirstPipedInputs(_ text: TextReader) throws {
-        var first: [ListInput] = []
-        do {
-            let pipe = try PipedInputs(text)
-            while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
-                let inputs = try pipe.read(countMax: 1)
-            {
-                first += inputs
-            }
-            pipe.putBack(first)
-            if !first.isEmpty { self.pipe = pipe }
-        } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
-        }
-        try takeFirstURL(of: first)
-    }
-
-    private mutating func takeFirstURL(of first: [ListInput]) throws {
-        guard let last = first.last else { return Terminal.printError("mocra: \(name) contains no URLs") }
-        guard last.isValid else {
-            throw Ending(Ending.wrongUse, "\(name), line \(first[0].line): \(first[0].problem)")
-        }
-        seeds = [last.seed]
-        columns = last.columnNames
-    }
-
-    private mutating func read(_ text: TextReader) throws {
-        var reader: SeedReader
-        var listed: [Seed] = []
-        do {
-            reader = try SeedReader(text)
-            while listed.count <= Self.inMemoryCountMax, let seed = try reader.next() { listed.append(seed) }
-        } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
-        }
-        for seed in listed { noteRank(of: seed) }
-        guard listed.count <= Self.inMemoryCountMax else {
-            seeds.append(listed[0])
-            rest = (listed.dropFirst(), reader)
-            return
-        }
-        seeds += listed
-        // Invalid lines are skipped, but a list without any valid line is a usage error.
-        if seeds.isEmpty, let first = reader.problems.first {
-            throw Ending(Ending.wrongUse, "\(name), \(first)")
-        }
-        report(reader)
-        if listed.isEmpty { Terminal.printError("mocra: \(name) contains no URLs") }
-    }
-
-    private func open(_ path: String, bytesMax: Int) throws -> TextReader {
-        do {
-            let file =
-                path == "-"
-                ? FileBytes(descriptor: STDIN_FILENO, name: name)
-                : try RemoteFiles.openList(at: path, orPath: path, bytesMax: bytesMax)
-            return try TextReader(list: file, bytesMax: bytesMax)
-        } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
-        }
-    }
-
-    private func report(_ reader: SeedReader) {
-        for warning in reader.warnings { Terminal.printError("mocra: \(name): \(warning)") }
-        for problem in reader.problems { Terminal.printError("mocra: \(name), \(problem); skipped") }
     }
 }

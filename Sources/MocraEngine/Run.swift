@@ -60,6 +60,9 @@ final class Run: Sendable {
             throw error
         }
         let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
+        if state == nil {
+            for case let sink as any FileSink in plan.sinks { sink.files.assign(to: "\(context.run)") }
+        }
         let features: [any Feature]
         do throws(EngineError) {
             try DescriptorLimit.check()
@@ -308,8 +311,8 @@ final class Run: Sendable {
         return (error, await limit.value && !end.isCancelled)
     }
 
-    /// Closes the sinks, unless they belong to a shard's node. Those that upload get to write their manifest
-    /// if the run has completed.
+    /// Closes the sinks, unless they belong to a shard's node. Their manifests say whether the run
+    /// has completed.
     ///
     /// - Parameter end: Nil if a sink has not taken all items.
     private func closeSinks(after end: RunCoordinator.End?) async -> EngineError? {
@@ -317,9 +320,12 @@ final class Run: Sendable {
         // Closing a file replaces it, even without items.
         guard !sinks.isEmpty, context.outputHold?.keepsFiles != true else { return nil }
         let uploading = sinks.compactMap { $0 as? any UploadingSink }
-        if !uploading.isEmpty, let end, reporter.summary(end, await reporter.progress()).outcome == .completed
+        let rotated = sinks.compactMap { ($0 as? any FileSink)?.files }.filter { $0.numbered != nil }
+        if !uploading.isEmpty || !rotated.isEmpty, let end,
+            reporter.summary(end, await reporter.progress()).outcome == .completed
         {
             for sink in uploading { sink.runHasCompleted() }
+            for files in rotated { files.setComplete(true) }
         }
         return await Self.close(sinks)
     }

@@ -10,7 +10,7 @@ public final class CSVSink: Sink {
     public let path: String
     private let writer: ItemWriter<ItemFile>
 
-    public var name: String { "csv:\(writer.file.place)" }
+    public var name: String { "csv:\(files.place)" }
     public var commitBytes: ClosedRange<Int> { writer.file.commitBytes }
 
     /// Whether text that a spreadsheet would run as a formula gets a leading apostrophe. True by default; set
@@ -48,4 +48,9 @@ public final class CSVSink: Sink {
 
 extension CSVSink: WarningSource {
     package var warnings: [CrawlWarning] { writer.file.headerWarning.withLock { $0.map { [$0] } ?? [] } }
+}
+
+extension CSVSink: FileSink {
+    package var files: OutputFiles { writer.file.files }
+    package func check(_ claim: OutputClaim) throws(SinkError) { try writer.file.check(claim) }
 }

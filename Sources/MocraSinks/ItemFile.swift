@@ -4,14 +4,7 @@ import Synchronization
 /// A sink's file output: plain or compressed, single or rotated, as JSON or CSV. `JSONLinesFile` does the
 /// I/O.
 ///
-/// A position from `commit` combines the current file's number and length:
-///
-/// ```
-/// number (24 bits, 0 without rotation) | length (40 bits)
-/// ```
-///
-/// A file is rotated once it reaches its size. If commits are used, rotation happens only at a commit, so a
-/// finished file never changes.
+/// A position from `commit` is that of a `FileEnd`. If commits are used, a part ends only at a commit.
 ///
 /// Isolation: as `JSONLinesFile`.
 final class ItemFile: Sendable {
@@ -26,9 +19,12 @@ final class ItemFile: Sendable {
     }
 
     private struct State {
-        var file: JSONLinesFile
+        /// Nil between two parts.
+        var file: JSONLinesFile?
         /// The current file's number; 0 without rotation.
-        var number: Int
+        var number: Int = 0
+        /// The items in the current file; nil if they are unknown.
+        var items: Int? = 0
         /// Nil without compression.
         var frames: FrameQueue?
         /// Uncompressed content for the next frame.
@@ -36,25 +32,22 @@ final class ItemFile: Sendable {
         var table: CSVTable?
         /// The current file has its header row.
         var hasHeader = false
-        /// An earlier crawl's numbered files remain, and the first write will delete them.
-        var hasOldFiles: Bool
+        /// Whether `number` and `file` reflect the disk. Until then, no file has changed.
+        var hasBegun: Bool = false
         /// The caller uses commits, so rotation must wait for one.
         var commits = false
-        /// All that was written is committed.
-        var isCommitted = false
+        var hasFailed: Bool = false
+
+        var length: Int { file?.length ?? 0 }
     }
 
     /// The maximum uncompressed size of a frame, unless a single write is larger.
     private static let frameBytes = 1 << 20
     /// gzip looks back only 32 KiB, so smaller frames cost little, and more cores share one commit.
     private static let gzipFrameBytes: Int = 256 << 10
-    private static let lengthBits: UInt64 = 40
 
-    let path: String
-    /// As `JSONLinesFile.place`.
-    let place: String
+    let files: OutputFiles
     private let options: Options
-    private let files: NumberedFiles?
     private let state: Mutex<State>
     /// Has its own lock, so that a progress report never waits for a write.
     let headerWarning = Mutex<CrawlWarning?>(nil)
@@ -63,20 +56,18 @@ final class ItemFile: Sendable {
     ///
     /// Errors: `SinkError.cannotOpen`.
     init(path: String, appending: Bool, _ options: Options = Options()) throws(SinkError) {
-        self.path = path
         self.options = options
-        let files = options.rotateBytes.map { _ in NumberedFiles(path) }
+        let format = options.columns != nil ? "csv" : options.isArray ? "json" : "jsonl"
+        let files = OutputFiles(
+            path: path, format: format, rotateBytes: options.rotateBytes, appending: appending)
         self.files = files
-        try files?.requireNoOtherWriter()
-        let number = files.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
-        let file = try Self.open(files?.path(number) ?? path, appending: appending, options)
-        place = files?.place ?? file.place
+        try files.numbered?.requireNoOtherWriter()
+        let file = files.canOpenLater ? nil : try Self.open(files.path(1), appending: appending, options)
         let frames = FramePackers.forItems(options.compression).map { FrameQueue($0, path: path) }
-        state = Mutex(
-            State(
-                file: file, number: number, frames: frames, table: options.columns.map(CSVTable.init),
-                hasOldFiles: files != nil && !appending))
+        state = Mutex(State(file: file, frames: frames, table: options.columns.map(CSVTable.init)))
     }
+
+    var path: String { files.path }
 
     private static func open(
         _ path: String, appending: Bool, _ options: Options
@@ -106,12 +97,14 @@ final class ItemFile: Sendable {
     // MARK: Writing
 
     /// Appends complete JSON lines.
-    func write(_ lines: [UInt8]) throws(SinkError) {
+    func write(_ lines: [UInt8], count: Int? = nil) throws(SinkError) {
         guard !lines.isEmpty else { return }
-        try state.withLock { state throws(SinkError) in
-            try dropOldFiles(&state)
-            if try isFull(&state) { try beginNext(&state) }
-            state.isCommitted = false
+        try change { state throws(SinkError) in
+            try begin(&state)
+            try rotateWithoutCommit(&state)
+            try openPart(&state)
+            files.noteContent()
+            state.items = state.items.flatMap { items in count.map { items + $0 } }
             if options.isArray { return try put(Self.elements(lines, opening: isEmpty(state)), &state) }
             guard options.columns != nil else { return try put(lines, &state) }
             try beginTable(&state)
@@ -121,100 +114,174 @@ final class ItemFile: Sendable {
 
     /// Writes buffered output. An unfinished frame stays buffered, because it would compress poorly.
     func flush() throws(SinkError) {
-        try state.withLock { state throws(SinkError) in
+        try change { state throws(SinkError) in
             try writeFrames(&state)
-            try state.file.flush()
+            try state.file?.flush()
+            try rotateWithoutCommit(&state)
         }
     }
 
     /// Like `JSONLinesFile.commit`. Returns a position for `rewind`.
     func commit() throws(SinkError) -> UInt64? {
-        try state.withLock { state throws(SinkError) in
-            try dropOldFiles(&state)
+        try change { state throws(SinkError) in
+            state.commits = true
+            try begin(&state)
             try putRows(&state) { table throws(CSVTable.Fault) in try table.decide() }
             if !state.content.isEmpty { try pack(&state) }
             try writeFrames(&state)
-            let length = try state.file.commit()
-            state.commits = true
-            state.isCommitted = true
-            return length.map { UInt64(state.number) << Self.lengthBits | $0 }
-        }
-    }
-
-    /// Discards everything after a position from `commit`. Call it before the first write.
-    func rewind(to position: UInt64) throws(SinkError) {
-        try state.withLock { state throws(SinkError) in
-            state.commits = true
-            state.isCommitted = true
-            if let files {
-                let number = Int(position >> Self.lengthBits)
-                let length = position & (1 << Self.lengthBits - 1)
-                guard files.numbers().contains(number) || number > 0 && length == 0 else {
-                    throw .changed(path: files.path(number), committed: length)
-                }
-                if number != state.number {
-                    // The file that was open can be dropped, since nothing was written to it.
-                    state.file = try Self.open(files.path(number), appending: true, options)
-                    state.number = number
-                }
-                try state.file.rewind(to: length)
-                state.hasOldFiles = false
-                try remove(files, after: number)
-            } else {
-                try state.file.rewind(to: position)
-            }
-            if state.file.length > 0 { try beginTable(&state) }
+            if files.isFull(bytes: state.length) { try finishPart(&state) }
+            if let file = state.file, try file.commit() == nil { return nil }
+            var end = FileEnd(number: state.number, length: state.length)
+            end.digest = try state.file?.endDigest() ?? 0
+            end.items = state.items
+            if files.numbered != nil { end.columns = state.table?.header ?? [] }
+            files.committed(end)
+            return end.position
         }
     }
 
     /// As `JSONLinesFile.close`.
     func close() throws(SinkError) {
-        try state.withLock { state throws(SinkError) in try finish(&state) }
+        try change { state throws(SinkError) in
+            guard !state.hasFailed else { return try finishFile(&state, isDurable: false) }
+            try begin(&state)
+            if !state.commits, files.endPart() { try rotateWithoutCommit(&state) }
+            try finishFile(&state, isDurable: false)
+            try files.close()
+        }
+    }
+
+    private func change<Value: Sendable>(_ body: (inout State) throws(SinkError) -> Value) throws(SinkError)
+        -> Value
+    {
+        try state.withLock { state throws(SinkError) in
+            do throws(SinkError) {
+                return try body(&state)
+            } catch {
+                state.hasFailed = true
+                throw error
+            }
+        }
+    }
+
+    // MARK: Resuming
+
+    /// As `FileSink.check`.
+    func check(_ claim: OutputClaim) throws(SinkError) {
+        let end = claim.end
+        try ExistingFile(files.path(end.number)).require(end)
+        guard !claim.mayBeAhead else { return }
+        for number in [end.number] + (files.numbered?.numbers().filter { $0 > end.number } ?? []) {
+            let file = try ExistingFile(files.path(number))
+            let start = number == end.number ? end.length : 0
+            guard file.size > start else { continue }
+            var table = state.withLock { $0.table }
+            if start > 0, table != nil { try adopt(header(of: file.path), &table) }
+            let tail = UncommittedTail(options: options, table: table, pending: claim.pending())
+            guard try tail.isOwn(file, from: start) else {
+                // Without a digest, even the file's start may be another crawl's.
+                throw .foreign(file.path, after: end.digest == 0 ? 0 : start)
+            }
+        }
+    }
+
+    /// Discards everything after a position from `commit`. Call it before the first write.
+    func rewind(to position: UInt64) throws(SinkError) {
+        var end = FileEnd(position: position, isRotated: files.numbered != nil)
+        if let stored = files.end, stored.position == position { end = stored }
+        let needsNoFile = end.length == 0 && (end.number > 0 || files.numbered == nil)
+        guard needsNoFile || OutputFiles.exists(files.path(end.number)) else {
+            throw .changed(path: files.path(end.number), committed: UInt64(end.length))
+        }
+        try state.withLock { state throws(SinkError) in
+            state.commits = true
+            if end.length > 0 || end.number <= 1 {
+                let file = try Self.open(files.path(end.number), appending: true, options)
+                try file.rewind(to: UInt64(end.length))
+                state.file = file
+            } else {
+                state.file = nil
+            }
+            state.number = end.number
+            state.items = end.items
+            state.hasBegun = true
+            try removeParts(after: state.file == nil ? end.number - 1 : end.number)
+            try files.begin(at: end.number)
+            if end.length > 0 {
+                files.noteContent()
+                try beginTable(&state)
+            } else if end.number > 1, !end.columns.isEmpty {
+                try adopt(CSVTable.fields(ofFirstRow: end.columns), &state.table)
+            }
+        }
     }
 
     // MARK: Files
 
-    private func isFull(_ state: inout State) throws(SinkError) -> Bool {
-        guard let limit = options.rotateBytes, !state.commits || state.isCommitted else { return false }
-        if state.file.length + (state.frames?.pendingBytes ?? 0) >= limit { try writeFrames(&state) }
-        return state.file.length >= limit
+    /// Takes over the files, unless `rewind` has. A new crawl deletes the earlier one's parts.
+    private func begin(_ state: inout State) throws(SinkError) {
+        guard !state.hasBegun else { return }
+        state.number = files.firstNumber()
+        if state.number > 1 { state.file = nil }
+        if state.number <= 1 || OutputFiles.exists(files.path(state.number)) { try openPart(&state) }
+        if state.length > 0 {
+            state.items = nil
+            files.noteContent()
+        }
+        try files.begin(at: state.number)
+        try removeParts(after: state.number)
+        state.hasBegun = true
     }
 
-    private func beginNext(_ state: inout State) throws(SinkError) {
-        guard let files else { preconditionFailure("a file without a number has no next one") }
-        try finish(&state)
-        state.file = try Self.open(files.path(state.number + 1), appending: false, options)
+    private func openPart(_ state: inout State) throws(SinkError) {
+        guard state.file == nil else { return }
+        let file = try Self.open(files.path(state.number), appending: true, options)
+        if state.hasBegun, file.length > 0 { throw .foreign(file.path) }
+        state.file = file
+    }
+
+    private func rotateWithoutCommit(_ state: inout State) throws(SinkError) {
+        guard !state.commits, files.isFull(bytes: state.length + (state.frames?.pendingBytes ?? 0)) else {
+            return
+        }
+        try writeFrames(&state)
+        guard files.isFull(bytes: state.length) else { return }
+        try finishPart(&state)
+        try files.announce()
+    }
+
+    private func finishPart(_ state: inout State) throws(SinkError) {
+        try finishFile(&state, isDurable: true)
+        files.finished(FinishedPart(number: state.number, items: state.items, bytes: state.length))
+        state.file = nil
         state.number += 1
+        state.items = 0
         state.hasHeader = false
     }
 
-    private func finish(_ state: inout State) throws(SinkError) {
+    private func finishFile(_ state: inout State, isDurable: Bool) throws(SinkError) {
+        guard let file = state.file else { return }
         do throws(SinkError) {
             try putRows(&state) { table throws(CSVTable.Fault) in try table.decide() }
             try writeFrames(&state)
-            if state.file.length == 0 { try beginTable(&state) }
-            if options.isArray { try put(Array((isEmpty(state) ? "[]\n" : "\n]\n").utf8), &state) }
+            if file.length == 0 { try beginTable(&state) }
+            if options.isArray { try put(Self.arrayEnd(isEmpty: isEmpty(state)), &state) }
             // An empty file is not valid gzip, so an output without items gets one empty frame.
             if options.compression != .none, !state.content.isEmpty || isEmpty(state) {
                 try pack(&state)
             }
             try writeFrames(&state)
+            if isDurable { _ = try file.commit() }
         } catch {
             // Close the descriptor anyway, but report the first error.
-            try? state.file.close()
+            try? file.close()
             throw error
         }
-        try state.file.close()
+        try file.close()
     }
 
-    private func dropOldFiles(_ state: inout State) throws(SinkError) {
-        guard state.hasOldFiles, let files else { return }
-        state.hasOldFiles = false
-        try remove(files, after: state.number)
-    }
-
-    private func remove(_ files: NumberedFiles, after number: Int) throws(SinkError) {
-        guard let failure = files.remove(after: number) else { return }
+    private func removeParts(after number: Int) throws(SinkError) {
+        guard let failure = files.numbered?.remove(after: number) else { return }
         throw .cannotWrite(
             path: path, reason: "cannot delete parts after \(number): \(JSONLinesFile.reason(failure))")
     }
@@ -222,11 +289,13 @@ final class ItemFile: Sendable {
     // MARK: Content
 
     private func isEmpty(_ state: State) -> Bool {
-        state.file.length == 0 && state.content.isEmpty && state.frames?.isEmpty != false
+        state.length == 0 && state.content.isEmpty && state.frames?.isEmpty != false
     }
 
+    static func arrayEnd(isEmpty: Bool) -> [UInt8] { Array((isEmpty ? "[]\n" : "\n]\n").utf8) }
+
     /// JSON Lines as elements of an array, one per line.
-    private static func elements(_ lines: [UInt8], opening: Bool) -> [UInt8] {
+    static func elements(_ lines: [UInt8], opening: Bool) -> [UInt8] {
         var bytes: [UInt8] = []
         for line in lines.split(separator: UInt8(ascii: "\n")) {
             bytes += (opening && bytes.isEmpty ? "[\n" : ",\n").utf8
@@ -236,20 +305,22 @@ final class ItemFile: Sendable {
     }
 
     private func put(_ bytes: [UInt8], _ state: inout State) throws(SinkError) {
-        guard options.compression != .none else { return try state.file.write(bytes) }
+        guard let file = state.file else { preconditionFailure("content needs an open part") }
+        guard options.compression != .none else { return try file.write(bytes) }
         state.content += bytes
         let frameBytes = options.compression == .gzip ? Self.gzipFrameBytes : Self.frameBytes
         if state.content.count >= frameBytes { try pack(&state) }
     }
 
     private func pack(_ state: inout State) throws(SinkError) {
-        let (content, file) = (exchange(&state.content, with: []), state.file)
+        guard let file = state.file else { preconditionFailure("content needs an open part") }
+        let content = exchange(&state.content, with: [])
         state.content.reserveCapacity(min(content.capacity, 2 * Self.frameBytes))
         try state.frames?.add(content, write: file.write)
     }
 
     private func writeFrames(_ state: inout State) throws(SinkError) {
-        let file = state.file
+        guard let file = state.file else { return }
         try state.frames?.drain(write: file.write)
     }
 
@@ -279,18 +350,20 @@ final class ItemFile: Sendable {
             // The header gets its own frame, so that it can be read by itself.
             if options.compression != .none { try pack(&state) }
         } else {
-            guard let header = header(of: state.file.path) else {
-                throw .unfit(path: path, reason: "its header row cannot be read")
-            }
-            do throws(CSVTable.Fault) {
-                try state.table?.adopt(header)
-            } catch {
-                throw .unfit(path: path, reason: error.reason)
-            }
+            try adopt(header(of: files.path(state.number)), &state.table)
         }
         state.hasHeader = true
         let warning = CrawlWarning.similarColumns(state.table?.names ?? [], in: path)
         headerWarning.withLock { $0 = warning }
+    }
+
+    private func adopt(_ header: [String]?, _ table: inout CSVTable?) throws(SinkError) {
+        guard let header else { throw .unfit(path: path, reason: "its header row cannot be read") }
+        do throws(CSVTable.Fault) {
+            try table?.adopt(header)
+        } catch {
+            throw .unfit(path: path, reason: error.reason)
+        }
     }
 
     private func header(of path: String) -> [String]? {

@@ -4,8 +4,8 @@ import Synchronization
 
 /// The file behind an `ItemWriter`. Its calls may block.
 package protocol ItemOutput: Sendable {
-    var path: String { get }
-    func write(_ lines: [UInt8]) throws(SinkError)
+    var files: OutputFiles { get }
+    func write(_ lines: [UInt8], count: Int?) throws(SinkError)
     /// Called whenever the queue is empty.
     func flush() throws(SinkError)
     func commit() throws(SinkError) -> UInt64?
@@ -22,7 +22,7 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
     private typealias Reply = AsyncStream<UInt64?>.Continuation
 
     private enum Order: Sendable {
-        case write([UInt8])
+        case write([UInt8], count: Int)
         /// Makes all earlier items durable, and replies with their position.
         case commit(Reply)
         case close
@@ -54,11 +54,13 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
     package init(_ file: File, capacity: Int) {
         precondition(capacity > 0, "a queue needs a capacity")
         (self.file, self.capacity) = (file, capacity)
+        // Without commits, the flush after this empty write ends the part. A closed file has none.
+        file.files.onDue.callback = { [weak self] in _ = try? self?.add(.write([], count: 0), limit: .max) }
     }
 
     package func write(_ items: ItemBatch) async throws(SinkError) {
         guard !items.isEmpty else { return }
-        while let space = try add(.write(items.lines), limit: capacity) {
+        while let space = try add(.write(items.lines, count: items.count), limit: capacity) {
             for await _ in space {}
             if Task.isCancelled { throw error }
         }
@@ -85,13 +87,13 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
     }
 
     /// The error for a call that was ended by a failed write, by `close` or by its own cancellation.
-    private var error: SinkError { state.withLock { $0.failure } ?? .closed(path: file.path) }
+    private var error: SinkError { state.withLock { $0.failure } ?? .closed(path: file.files.path) }
 
     /// Queues an order. If the queue has `limit` already, returns a stream that ends when it has space.
     private func add(_ order: Order, limit: Int) throws(SinkError) -> AsyncStream<UInt64?>? {
         var space: AsyncStream<UInt64?>?
         let schedules = try state.withLock { state throws(SinkError) in
-            guard !state.isClosing else { throw state.failure ?? .closed(path: file.path) }
+            guard !state.isClosing else { throw state.failure ?? .closed(path: file.files.path) }
             guard state.orders.count < limit else {
                 let (stream, writer) = AsyncStream.makeStream(of: UInt64?.self)
                 space = stream
@@ -117,7 +119,7 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
         do throws(SinkError) {
             for order in orders {
                 switch order {
-                case .write(let lines): try file.write(lines)
+                case .write(let lines, let count): try file.write(lines, count: count)
                 case .commit(let reply):
                     reply.yield(try file.commit())
                     reply.finish()
@@ -129,6 +131,7 @@ package final class ItemWriter<File: ItemOutput>: Sendable {
             }
             try flushIfIdle(mayGather: orders.allSatisfy { if case .write = $0 { true } else { false } })
         } catch {
+            file.files.setComplete(false)
             // The first failure is the one to report. Closing only frees the descriptor.
             try? file.close()
             end(error, dropping: orders)

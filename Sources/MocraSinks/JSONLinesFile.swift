@@ -30,12 +30,12 @@ public final class JSONLinesFile: Sendable {
         /// The file was empty when it was opened, and nothing has been written.
         var isUntouched: Bool
         var failure: SinkError?
+        /// The bytes that `endDigest` covers. Nil until it is first called.
+        var lastBytes: [UInt8]?
     }
 
-    /// The canonical path, so that each file has one name; `-` for standard output.
-    let place: String
     private let state: Mutex<State>
-    private let isRegular: Bool
+    let isRegular: Bool
     /// Nil unless the file is in an encrypted directory.
     private let sealed: SealedFile?
     /// Each write is a self-delimiting frame rather than lines.
@@ -85,7 +85,6 @@ public final class JSONLinesFile: Sendable {
         }
         if let sealed { status.st_size = sealed.size }
         self.path = path
-        place = path == "-" ? path : FilePaths.resolved(path) ?? path
         self.bufferBytes = bufferBytes
         self.stallTimeoutMs = stallTimeoutMs
         self.takesFrames = takesFrames
@@ -123,6 +122,17 @@ public final class JSONLinesFile: Sendable {
     /// How long the file will be once everything has been written; for a pipe, what went through it.
     var length: Int {
         state.withLock { ($0.isReplaced ? Int($0.wholeBytes) : 0) + $0.pending.count }
+    }
+
+    /// The `FileEnd.digest` of what has been written.
+    func endDigest() throws(SinkError) -> UInt64 {
+        try state.withLock { state throws(SinkError) in
+            if state.lastBytes == nil {
+                state.lastBytes =
+                    state.wholeBytes == 0 ? [] : try ExistingFile(path).lastBytes(before: state.wholeBytes)
+            }
+            return FileEnd.digest(of: state.lastBytes ?? [])
+        }
     }
 
     /// Writes the buffered lines.
@@ -166,6 +176,7 @@ public final class JSONLinesFile: Sendable {
             try WriterMark.requireNoOther(at: path)
             if let code = truncate(state, to: offset) { throw Self.error(code, path: path) }
             state.wholeBytes = offset
+            state.lastBytes = nil
             state.isReplaced = true
         }
     }
@@ -237,6 +248,10 @@ public final class JSONLinesFile: Sendable {
             throw error
         }
         state.wholeBytes += off_t(total)
+        if let last = state.lastBytes {
+            let added = state.pending.suffix(FileEnd.digestBytes)
+            state.lastBytes = Array(last.suffix(FileEnd.digestBytes - added.count)) + added
+        }
         state.pending.removeAll(keepingCapacity: true)
     }
 
@@ -322,7 +337,7 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    private static func error(_ code: Int32, path: String) -> SinkError {
+    static func error(_ code: Int32, path: String) -> SinkError {
         switch code {
         case EPIPE: .closedPipe(path: path)
         case ENOSPC, EDQUOT, EFBIG: .diskFull(path: path)

@@ -7,7 +7,7 @@ public final class JSONLinesSink: Sink {
     public let path: String
     private let writer: ItemWriter<ItemFile>
 
-    public var name: String { "jsonl:\(writer.file.place)" }
+    public var name: String { "jsonl:\(files.place)" }
     public var commitBytes: ClosedRange<Int> { writer.file.commitBytes }
 
     /// Opens the output. A file is created if it is missing; unless `appending`, the first item replaces what
@@ -53,4 +53,9 @@ public final class JSONLinesSink: Sink {
     public func commit() async throws(SinkError) -> UInt64? { try await writer.commit() }
     public func rewind(to position: UInt64) async throws(SinkError) { try writer.file.rewind(to: position) }
     public func close() async throws(SinkError) { try await writer.close() }
+}
+
+extension JSONLinesSink: FileSink {
+    package var files: OutputFiles { writer.file.files }
+    package func check(_ claim: OutputClaim) throws(SinkError) { try writer.file.check(claim) }
 }

@@ -26,6 +26,8 @@ package struct NumberedFiles: Sendable {
         return path(tag: String(repeating: "0", count: max(0, 5 - digits.count)) + digits)
     }
 
+    func name(_ number: Int) -> String { String(path(number).dropFirst(folder.count)) }
+
     /// The path with a text in place of the number.
     func path(tag: String) -> String { folder + stem + tag + suffix }
 
@@ -46,7 +48,7 @@ package struct NumberedFiles: Sendable {
     }
 
     /// The number in a file name, if `path` would produce exactly that name.
-    private func number(_ name: String) -> Int? {
+    func number(_ name: String) -> Int? {
         guard name.hasPrefix(stem), name.hasSuffix(suffix) else { return nil }
         let digits = name.dropFirst(stem.count).dropLast(suffix.count)
         guard digits.count >= 5, digits.utf8.allSatisfy({ 48...57 ~= $0 }), let number = Int(digits),

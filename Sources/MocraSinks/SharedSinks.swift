@@ -90,6 +90,10 @@ private actor SinkQueue {
 
     /// Drops what an earlier process wrote after its last commit. Returns a warning if the file is shorter.
     func resume() async throws(SinkError) -> String? {
+        // The next delivery reports a failure.
+        (sink as? any FileSink)?.files.onDue.callback = { [weak self] in
+            _ = Task { [self] in try? await self?.deliver([]) }
+        }
         let text: [UInt8]?
         do throws(StoreError) {
             text = try OwnedFile.read(positionPath)
@@ -156,6 +160,11 @@ private actor SinkQueue {
 
     private func commit() async throws(SinkError) {
         guard let position = try await sink.commit() else { return }
+        try store(position)
+        try await (sink as? any FileSink)?.commitIsRecorded()
+    }
+
+    private func store(_ position: UInt64) throws(SinkError) {
         let digits = Array("\(position)".utf8)
         let text = [UInt8](repeating: UInt8(ascii: "0"), count: 20 - digits.count) + digits
         do throws(StoreError) {

@@ -42,7 +42,7 @@ extension SinkError: CustomStringConvertible {
         case .changed(let path, let committed):
             "\(Self.name(path)) no longer contains the \(committed)"
                 + " \(path.lowercased().hasSuffix(".parquet") ? "rows" : "bytes") already written: restore"
-                + " it, or start a new crawl with another file"
+                + " it, resume with another output, or start a new crawl"
         case .unfit(let path, let reason):
             "\(Self.name(path)) cannot store these items: \(reason); use the same fields as before, write to"
                 + " another file, or write JSON Lines"

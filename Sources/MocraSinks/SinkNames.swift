@@ -30,10 +30,18 @@ package struct SinkNames: Sendable {
         return name
     }
 
+    /// A stored name as a warning shows it.
+    package static func subject(of name: String) -> String {
+        guard !name.contains("://"), let colon = name.firstIndex(of: ":") else { return Redaction.text(name) }
+        let place = name[colon...].dropFirst()
+        return place == "-" ? "standard output" : place.contains("/") ? String(place) : name
+    }
+
     package func names(of sinks: [any Sink]) -> [String] {
         var seen: [String: Int] = [:]
         return sinks.map { sink in
-            let name = name(sink.name)
+            // An archive's own name has its path as given.
+            let name = name((sink as? WARCSink).map { "warc:" + $0.files.place } ?? sink.name)
             let count = seen[name, default: 0] + 1
             seen[name] = count
             return count == 1 ? name : "\(name) \(count)"

@@ -1,20 +1,14 @@
-// Writes WARC files, with an index beside each file.
-
 import MocraFastPath
 
-/// Writes an archive as one file or as rotated files, each starting with a `warcinfo` record.
+/// Writes one WARC file, which starts with a `warcinfo` record, and its index.
 ///
 /// Isolation: one thread at a time.
 package struct WARCFiles: ~Copyable {
     package struct Options: Sendable {
-        /// The size at which to rotate; nil for a single, unnumbered file.
-        var rotateBytes: Int?
         /// Extra fields for each file's `warcinfo` record.
         package var facts: [(name: String, value: String)] = []
 
-        package init(rotateBytes: Int? = nil, facts: [(name: String, value: String)] = []) {
-            (self.rotateBytes, self.facts) = (rotateBytes, facts)
-        }
+        package init(facts: [(name: String, value: String)] = []) { self.facts = facts }
     }
 
     /// The longest torn tail that a crash can leave. Recovery never truncates more.
@@ -22,35 +16,26 @@ package struct WARCFiles: ~Copyable {
 
     private let path: String
     private var options: Options
-    private let numbered: NumberedFiles?
-    private var number: Int
-    private var file: JSONLinesFile
-    private var index: JSONLinesFile
-    private var indexedFile: WARCIndex.File
+    private let file: JSONLinesFile
+    private let index: JSONLinesFile
+    private let indexedFile: WARCIndex.File
     /// Length of the file.
     private var offset: Int
-    private var hasOldFiles: Bool
 
     /// Opens the archive. With `appending`, it is truncated after its last complete record. Otherwise the
     /// first page replaces it.
     ///
     /// Errors: `SinkError`; `unfit` if the file is not WARC or is corrupt before its tail.
     package init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
-        let numbered = options.rotateBytes.map { _ in NumberedFiles(path) }
-        try numbered?.requireNoOtherWriter()
-        let number = numbered.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
-        let place = numbered?.path(number) ?? path
-        let file = try Self.open(place, appending: appending)
-        let index = try JSONLinesFile(path: Self.indexPath(place), appending: appending)
-        let offset = appending ? try Self.recover(place, file, index) : 0
-        (self.path, self.options, self.numbered, self.number) = (path, options, numbered, number)
-        (self.file, self.index, self.offset) = (file, index, offset)
-        indexedFile = WARCIndex.File(name: Self.name(place))
-        hasOldFiles = numbered != nil && !appending
-    }
-
-    private static func open(_ path: String, appending: Bool) throws(SinkError) -> JSONLinesFile {
-        try JSONLinesFile(path: path, appending: appending, bufferBytes: 1 << 20, takesFrames: true)
+        let file = try JSONLinesFile(
+            path: path, appending: appending, bufferBytes: 1 << 20, takesFrames: true)
+        let index = try JSONLinesFile(path: Self.indexPath(path), appending: appending)
+        offset = appending ? try Self.recover(path, file, index) : 0
+        self.path = path
+        self.options = options
+        self.file = file
+        self.index = index
+        indexedFile = WARCIndex.File(name: Self.name(path))
     }
 
     /// `pages.cdxj` for `pages.warc.gz`.
@@ -68,21 +53,22 @@ package struct WARCFiles: ~Copyable {
         options.facts += facts
     }
 
+    /// False for a pipe.
+    var isRegular: Bool { file.isRegular }
+
+    /// The `FileEnd.digest` of the committed records.
+    func endDigest() throws(SinkError) -> UInt64 { try file.endDigest() }
+
     // MARK: Writing
+
+    /// Appends the `warcinfo` record to an empty file.
+    mutating func start(with encoder: ArchiveEncoder) throws(SinkError) {
+        if offset == 0 { try write(encoder.bytes(of: info(id: encoder.nextID()))) }
+    }
 
     /// Appends the records of a page; they reach the file with the next `commit`.
     package mutating func append(_ page: EncodedPage, from encoder: ArchiveEncoder) throws(SinkError) {
-        if let limit = options.rotateBytes, offset >= limit { try beginNext() }
-        if hasOldFiles, let numbered {
-            hasOldFiles = false
-            for files in [numbered, NumberedFiles(Self.indexPath(path))] {
-                guard files.remove(after: number) == nil else {
-                    throw .cannotWrite(
-                        path: path, reason: "a file from an earlier crawl could not be removed")
-                }
-            }
-        }
-        if offset == 0 { try write(encoder.bytes(of: info(id: encoder.nextID()))) }
+        try start(with: encoder)
         let page = encoder.confirm(page)
         let start = offset
         try write(page.bytes?.answer)
@@ -95,6 +81,8 @@ package struct WARCFiles: ~Copyable {
     /// Writes the appended records, and syncs them if `isDurable`.
     package mutating func commit(isDurable: Bool) throws(SinkError) {
         if isDurable { _ = try file.commit() } else { try file.flush() }
+        // An index that a new archive replaces must not outlive the old archive.
+        if offset == 0, isDurable { _ = try index.commit() }
         // Write the index second, so that it never refers to a missing record.
         try index.flush()
     }
@@ -104,18 +92,6 @@ package struct WARCFiles: ~Copyable {
         try file.close()
         try index.close()
         try LineSorter().sort(index.path)
-    }
-
-    private mutating func beginNext() throws(SinkError) {
-        guard let numbered else { preconditionFailure("a file without a number has no next one") }
-        // Sync first, because the next file's revisit records may refer to this one.
-        _ = try file.commit()
-        try close()
-        number += 1
-        file = try Self.open(numbered.path(number), appending: false)
-        index = try JSONLinesFile(path: Self.indexPath(numbered.path(number)))
-        indexedFile = WARCIndex.File(name: Self.name(file.path))
-        offset = 0
     }
 
     private mutating func write(_ bytes: [UInt8]?) throws(SinkError) {

@@ -20,7 +20,7 @@ package protocol ArchiveSink: Sink {
 ///
 /// A page is done only once its response is archived, so a crash can duplicate a page but never lose one.
 /// Items are ignored.
-public final class WARCSink: Sink, ArchiveSink {
+public final class WARCSink: Sink, ArchiveSink, FileSink {
     /// The path as given.
     public let path: String
 
@@ -32,7 +32,8 @@ public final class WARCSink: Sink, ArchiveSink {
     }
 
     private let state = Mutex(State())
-    private let files: Mutex<WARCFiles>
+    package let files: OutputFiles
+    private let series: Mutex<WARCSeries>
     private let queue: ArchiveQueue
     private let thread = NamedThread(name: "mocra-archive")
 
@@ -52,10 +53,18 @@ public final class WARCSink: Sink, ArchiveSink {
     ) throws(SinkError) {
         self.path = path
         queue = ArchiveQueue(isCompressed: OutputCompression(path: path) == .gzip)
-        files = Mutex(
-            try WARCFiles(
-                path: path, appending: appending,
-                WARCFiles.Options(rotateBytes: rotateBytes, facts: facts.map { ($0.0, $0.1) })))
+        let files = OutputFiles(path: path, format: "warc", rotateBytes: rotateBytes, appending: appending)
+        self.files = files
+        series = Mutex(try WARCSeries(files, WARCFiles.Options(facts: facts.map { ($0.0, $0.1) })))
+        files.onDue.callback = { [weak self] in self?.endAgedPart() }
+    }
+
+    package func check(_ claim: OutputClaim) throws(SinkError) { try WARCSeries.check(claim, of: files) }
+
+    package func resume(at end: FileEnd) async throws(SinkError) {
+        try await BlockingPool.disk.run { [self] () throws(SinkError) in
+            try series.withLock { series throws(SinkError) in try series.resume(at: end) }
+        }
     }
 
     /// Does nothing, since an archive stores pages and not items.
@@ -72,7 +81,8 @@ public final class WARCSink: Sink, ArchiveSink {
                 write(queue.takeEncoded(waiting: true))
                 var failure = state.withLock { $0.failure }
                 do throws(SinkError) {
-                    try files.withLock { files throws(SinkError) in try files.close() }
+                    let hasFailed = failure != nil
+                    try series.withLock { series throws(SinkError) in try series.close(hasFailed: hasFailed) }
                 } catch {
                     failure = failure ?? error
                 }
@@ -88,7 +98,7 @@ public final class WARCSink: Sink, ArchiveSink {
     /// Starts a run. If `isDurable`, a page counts as written only once it is synced.
     package func begin(isDurable: Bool, _ facts: [(name: String, value: String)]) {
         state.withLock { $0.isDurable = isDurable }
-        files.withLock { $0.tell(facts) }
+        series.withLock { $0.tell(facts) }
     }
 
     /// Queues a page without waiting. Callers wait for each receipt before adding more, which bounds the
@@ -101,6 +111,12 @@ public final class WARCSink: Sink, ArchiveSink {
             let receipt = ArchiveReceipt()
             receipt.tell(failure)
             return receipt
+        }
+    }
+
+    private func endAgedPart() {
+        state.withLock { state in
+            if !state.isClosed { thread.post { [self] in write([]) } }
         }
     }
 
@@ -125,15 +141,15 @@ public final class WARCSink: Sink, ArchiveSink {
     }
 
     private func write(_ pages: [ArchiveQueue.Page]) {
-        guard !pages.isEmpty else { return }
+        guard !pages.isEmpty || files.isFull() else { return }
         var failure = state.withLock { $0.failure }
         let isDurable = state.withLock { $0.isDurable }
         do throws(SinkError) {
             // After a failure, a revisit could refer to a record that is not in the file.
             if let failure { throw failure }
-            try files.withLock { files throws(SinkError) in
-                for (page, _) in pages { try files.append(page, from: queue.encoder) }
-                try files.commit(isDurable: isDurable)
+            try series.withLock { series throws(SinkError) in
+                for (page, _) in pages { try series.append(page, from: queue.encoder) }
+                try series.commit(isDurable: isDurable)
             }
         } catch {
             failure = error

@@ -72,15 +72,17 @@ struct SinksWARCTests {
         let path = directory.file(name)
         var written = 0
         for life in 0..<20 {
-            var files = try WARCFiles(
-                path: path, appending: life > 0, .init(rotateBytes: rotateBytes))
+            var files = try WARCSeries(
+                OutputFiles(path: path, format: "warc", rotateBytes: rotateBytes, appending: life > 0),
+                .init())
+            if life > 0 { try files.resume(at: FileEnd(number: files.files.firstNumber(), length: 0)) }
             let encoder = ArchiveEncoder(isCompressed: name.hasSuffix(".gz"))
             for _ in 0..<Int.random(in: 0...9, using: &random) {
                 try files.append(encoder.encode(page(written)), from: encoder)
                 written += 1
             }
             try files.commit(isDurable: true)
-            if life == 19 { try files.close() }
+            if life == 19 { try files.close(hasFailed: false) }
             let last = try #require(
                 try FileManager.default.contentsOfDirectory(atPath: directory.path).sorted()
                     .last { $0.contains(".warc") })

@@ -111,7 +111,9 @@ struct SinksItemFileTests {
             if life == 11 {
                 try file.close()
                 committed?.count = next
-            } else if Bool.random(using: &random), let last = try files(in: directory).last {
+            } else if Bool.random(using: &random), let last = try files(in: directory).last,
+                last == file.files.path(Int((committed?.position ?? 0) >> 40))
+            {
                 // A write of which a part reached the disk.
                 let handle = try #require(FileHandle(forWritingAtPath: last))
                 try handle.seekToEnd()

@@ -16,6 +16,7 @@ extension SinkType {
             }
             return FileSinkFactory(
                 kind: kind, path: destination.text, isTemplate: false, rotateBytes: destination.rotateBytes,
+                rotateMs: destination.rotateMs,
                 isArray: destination.sendsArray && destination.namesJSONFile)
         }
     }
@@ -62,7 +63,8 @@ extension ConfiguredSink {
         switch sink.kind {
         case .jsonl, .csv, .warc:
             factory = FileSinkFactory(
-                kind: sink.kind, path: sink.path, isTemplate: true, rotateBytes: sink.rotateBytes)
+                kind: sink.kind, path: sink.path, isTemplate: true, rotateBytes: sink.rotateBytes,
+                rotateMs: sink.rotateMs)
         case .http:
             guard let url = sink.url.flatMap({ try? WebURL($0) }) else {
                 preconditionFailure("a declaration from a file has a valid URL")
@@ -95,6 +97,7 @@ struct FileSinkFactory: SinkFactory {
     /// Whether the path has placeholders, and its directories are created as needed.
     var isTemplate: Bool
     var rotateBytes: Int?
+    var rotateMs: Int?
     var isArray = false
     /// Opens a format that another target implements, in place of `kind`.
     var open: SinkType.FileOpener?
@@ -114,6 +117,13 @@ struct FileSinkFactory: SinkFactory {
             context.onWarning("the restored run leaves \(path) as it is, and continues in \(continued)")
             path = continued
         }
+        let sink = try makeSink(at: path, context)
+        (sink as? any FileSink)?.files.setPartAge(ms: rotateMs)
+        return sink
+    }
+
+    private func makeSink(at path: String, _ context: SinkContext) throws -> any Sink {
+        let rotateBytes = rotateBytes ?? rotateMs.map { _ in OutputFiles.partBytesMax }
         if let open { return try open(path, rotateBytes, context) }
         let (appending, capacity) = (context.isResuming, context.capacity)
         if kind == .warc { return try WARCSink(path: path, appending: appending, rotateBytes: rotateBytes) }

@@ -14,13 +14,15 @@ extension SinkType {
             let rotateBytes = settings.table.bytes(
                 "rotate_bytes", 1_000...500_000_000_000, "1 kB to 500 GB, such as \"100MB\"")
             return FileSinkFactory(
-                kind: .jsonl, path: path, isTemplate: true, rotateBytes: rotateBytes, open: open)
+                kind: .jsonl, path: path, isTemplate: true, rotateBytes: rotateBytes,
+                rotateMs: settings.table.count("rotate_ms", OutputFiles.partAgesMs), open: open)
         }
         return SinkType(name, suffixes: ["." + name], read: declared.read) {
             destination throws(RegistryError) in
             if let reason = refusal(of: destination.text, name) { throw RegistryError(reason) }
             return FileSinkFactory(
                 kind: .jsonl, path: destination.text, isTemplate: false, rotateBytes: destination.rotateBytes,
+                rotateMs: destination.rotateMs,
                 open: open)
         }
     }

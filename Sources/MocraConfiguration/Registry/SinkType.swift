@@ -94,6 +94,7 @@ struct SinkEntry {
 package struct SinkDestination: Sendable {
     package var text: String
     package var rotateBytes: Int?
+    package var rotateMs: Int?
     /// A file with the server's header fields, connection string or credentials.
     package var secretFile: String?
     package var caFile: String?

@@ -7,9 +7,10 @@ internal import MocraConfiguration
 /// Row groups go to `NAME.partial`. The rows that wait for the next row group are durable in `NAME.spool`:
 ///
 /// ```
-/// checkpoint length (8 bytes, little-endian) | the writer's checkpoint | later items as JSON Lines
+/// checkpoint length | owner (4 bytes each, little-endian) | the writer's checkpoint | later items
 /// ```
 ///
+/// The owner is a hash of the run's id, or 0 if that is unknown.
 /// A spool counts only beside its partial file, so one rename finishes or reopens a part.
 struct ParquetPart: Sendable {
     static let partialSuffix: String = ".partial"
@@ -19,6 +20,8 @@ struct ParquetPart: Sendable {
 
     let writer: ParquetWriter
     private let path: String
+    private let owner: UInt32
+    private var isSealed: Bool = false
     /// Whether the file has its final name, and has not changed since it was loaded.
     private var isFinished: Bool = false
     /// Whether a crash must not lose the rows.
@@ -28,8 +31,9 @@ struct ParquetPart: Sendable {
     private var checkpointedBytes: UInt64 = 0
 
     /// Starts an empty part in place of any earlier one.
-    init(creating path: String, schema: [UInt8]) throws(SinkError) {
+    init(creating path: String, schema: [UInt8], owner: UInt32) throws(SinkError) {
         self.path = path
+        self.owner = owner
         isDurable = false
         writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: true)
         try Self.remove([path + Self.spoolSuffix, path])
@@ -37,9 +41,10 @@ struct ParquetPart: Sendable {
     }
 
     /// Loads every row that an earlier process left. Returns nil if there is no part.
-    init?(loading path: String) throws(SinkError) {
+    init?(loading path: String, owner: UInt32) throws(SinkError) {
         self.path = path
-        if Self.hasContent(path + Self.partialSuffix), Self.hasContent(path + Self.spoolSuffix) {
+        self.owner = owner
+        if Self.isUnfinished(path) {
             writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: false)
             try replaySpool()
         } else if Self.hasContent(path) {
@@ -49,6 +54,21 @@ struct ParquetPart: Sendable {
         } else {
             return nil
         }
+    }
+
+    static func isUnfinished(_ path: String) -> Bool {
+        hasContent(path + partialSuffix) && hasContent(path + spoolSuffix)
+    }
+
+    /// Throws if an unfinished part is another run's, or if finishing it would replace a file.
+    static func requireOwn(unfinished path: String, owner: UInt32) throws(SinkError) {
+        let found = number(try ExistingFile(path + spoolSuffix).read(4..<8))
+        guard found == 0 || found == owner else { throw .foreign(path + partialSuffix) }
+        guard !hasContent(path) else { throw .foreign(path) }
+    }
+
+    private static func number(_ bytes: some BidirectionalCollection<UInt8>) -> Int {
+        bytes.reversed().reduce(0) { $0 << 8 | Int($1) }
     }
 
     static func removeFiles(of path: String) throws(SinkError) {
@@ -90,16 +110,24 @@ struct ParquetPart: Sendable {
         }
     }
 
+    /// Gives the file its footer, and returns it. It takes no more rows.
+    mutating func seal() throws(SinkError) -> ExistingFile {
+        guard !isFinished else { return try ExistingFile(path) }
+        do throws(SinkError) {
+            if !isSealed { try writer.seal() }
+        } catch {
+            // Nothing can read or resume such a file. The first error is the one to report.
+            if !isDurable { try? Self.remove([path + Self.partialSuffix]) }
+            throw error
+        }
+        isSealed = true
+        return try ExistingFile(path + Self.partialSuffix)
+    }
+
     /// Gives the file its footer and its final name. Do not use the part afterwards.
-    func finish() throws(SinkError) {
+    mutating func finish() throws(SinkError) {
         if !isFinished {
-            do throws(SinkError) {
-                try writer.seal()
-            } catch {
-                // Nothing can read or resume such a file. The first error is the one to report.
-                if !isDurable { try? Self.remove([path + Self.partialSuffix]) }
-                throw error
-            }
+            _ = try seal()
             try move(from: path + Self.partialSuffix, to: path)
             try syncDirectory()
         }
@@ -121,9 +149,10 @@ struct ParquetPart: Sendable {
 
     private mutating func checkpoint() throws(SinkError) {
         let state = try writer.checkpoint()
-        let length = (0..<8).map { UInt8(truncatingIfNeeded: state.count >> (8 * $0)) }
+        let word = UInt64(owner) << 32 | UInt64(state.count)
+        let head = (0..<8).map { UInt8(truncatingIfNeeded: word >> (8 * $0)) }
         do throws(SmallFile.Failure) {
-            try SmallFile.replace(path + Self.spoolSuffix, length + state)
+            try SmallFile.replace(path + Self.spoolSuffix, head + state)
         } catch {
             throw SinkError(errno: error.code, writing: path + Self.spoolSuffix)
         }
@@ -135,8 +164,8 @@ struct ParquetPart: Sendable {
         guard let content = FileManager.default.contents(atPath: path + Self.spoolSuffix) else {
             throw .cannotOpen(path: path + Self.spoolSuffix, reason: "it cannot be read")
         }
-        let length = content.prefix(8).reversed().reduce(0) { $0 << 8 | Int($1) }
-        guard length >= 0, length <= content.count - 8 else { throw .damagedParquet(path) }
+        let length = Self.number(content.prefix(4))
+        guard length <= content.count - 8 else { throw .damagedParquet(path) }
         try writer.restore(checkpoint: content.dropFirst(8).prefix(length))
         // A crash may have cut the last line.
         let lines = content.dropFirst(8 + length)

@@ -1,9 +1,8 @@
-internal import FoundationEssentials
 internal import Glibc
 internal import MocraConfiguration
 
 /// Writes each item as a row of a local Parquet file, on a thread of its own.
-final class ParquetSink: Sink, WarningSource {
+final class ParquetSink: FileSink, WarningSource {
     private let writer: ItemWriter<ParquetOutput>
 
     /// Checks the path. No file changes before the first write, commit or rewind.
@@ -14,13 +13,16 @@ final class ParquetSink: Sink, WarningSource {
         writer = ItemWriter(output, capacity: context.capacity)
     }
 
-    var name: String { "parquet:\(writer.file.place)" }
+    var files: OutputFiles { writer.file.files }
+    var name: String { "parquet:\(files.place)" }
     var commitBytes: ClosedRange<Int> { writer.file.commitBytes }
     var warnings: [CrawlWarning] { writer.file.warnings }
 
     func write(_ items: ItemBatch) async throws(SinkError) { try await writer.write(items) }
     func commit() async throws(SinkError) -> UInt64? { try await writer.commit() }
     func rewind(to position: UInt64) async throws(SinkError) { try writer.file.rewind(to: position) }
+    func check(_ claim: OutputClaim) throws(SinkError) { try writer.file.check(claim) }
+    func handOver() throws(SinkError) { try writer.file.handOver() }
     func close() async throws(SinkError) { try await writer.close() }
 
     /// Returns the absolute path without symbolic links, which is the same whether or not the file exists.
@@ -32,19 +34,13 @@ final class ParquetSink: Sink, WarningSource {
         if unsafe stat(path, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
             throw .cannotOpen(path: path, reason: "Parquet output requires a regular file")
         }
-        var target = path
-        // Linux also follows at most 40 symbolic links.
-        for _ in 0..<40 {
-            guard let link = try? FileManager.default.destinationOfSymbolicLink(atPath: target) else { break }
-            target = link.hasPrefix("/") ? link : FilePaths.folder(of: target) + "/" + link
-        }
-        guard let folder = FilePaths.resolved(FilePaths.folder(of: target)) else {
+        guard let target = OutputFiles.resolved(path) else {
             throw .cannotOpen(path: path, reason: "its directory does not exist")
         }
-        guard unsafe access(folder, W_OK) == 0 else {
+        guard unsafe access(FilePaths.folder(of: target), W_OK) == 0 else {
             throw .cannotOpen(path: path, reason: "its directory is not writable")
         }
-        return (folder == "/" ? "" : folder) + "/" + (target.split(separator: "/").last ?? "")
+        return target
     }
 }
 

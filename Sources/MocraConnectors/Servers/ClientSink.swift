@@ -4,11 +4,12 @@ import MocraFastPath
 import Synchronization
 
 /// Delivers items to a database or broker through its client library.
-final class ClientSink: ServerSink, UpsertingSink {
+final class ClientSink: ServerSink, UpsertingSink, DatabaseFileSink {
     private static let pagesMax: Int = 64
     private static let batchBytesMax: Int = 4 << 20
 
     let name: String
+    let databasePath: String?
     let sender: ItemSender
     private let receiver: ClientReceiver
     private let hasTable: Bool
@@ -23,6 +24,7 @@ final class ClientSink: ServerSink, UpsertingSink {
         sending.breaker.openMsMax = options.retryMaxMs
         // `SinkNames` recognises a path after a colon, and lets the state directory move.
         name = address.kind == .sqlite ? "sqlite \(address.target):\(address.database)" : address.place
+        databasePath = address.kind == .sqlite ? address.database : nil
         receiver = ClientReceiver(address, options)
         hasTable = address.kind.driver == .sqlite || address.kind.driver == .mariadb
         sender = ItemSender(

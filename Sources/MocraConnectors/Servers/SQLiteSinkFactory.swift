@@ -26,7 +26,9 @@ struct SQLiteSinkFactory: LocalSinkFactory {
 
     /// Reads a destination of `-o`.
     init(destination: SinkDestination) throws(RegistryError) {
-        guard OutputCompression(path: destination.text) == .none, destination.rotateBytes == nil else {
+        guard OutputCompression(path: destination.text) == .none, destination.rotateBytes == nil,
+            destination.rotateMs == nil
+        else {
             throw RegistryError("a SQLite database cannot be compressed or rotated")
         }
         path = destination.text

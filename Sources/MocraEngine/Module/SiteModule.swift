@@ -94,6 +94,7 @@ extension SiteModule: SeededModule {
                 + (usesSitemaps && step == SitePage.key ? SiteRobots.requests(for: urls) : [])
         }
         rules.streamedSeeds = streamedSeeds
+        rules.duplicates = features?.content?.duplicates.map(DuplicateIndex.init)
         if usesSitemaps { rules.requestsVariant = "sitemaps" }
         return rules
     }
@@ -219,6 +220,7 @@ struct SitePage: Node, SitemapReadingNode {
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         try await features?.links?.recordResult(of: response, context)
+        try await features?.noteStatus(of: response)
         if let target = response.redirectTarget {
             // A browser never shows a redirect's body, so its title and links are ignored.
             let location = response.rendering == nil ? target : response.routed(target)

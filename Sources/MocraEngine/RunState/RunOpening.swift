@@ -21,7 +21,7 @@ package struct RunOpening {
     package let absent: AbsentShards
     let modules: ModuleNumbers
     /// The sinks' delivery positions.
-    let outbox: Outbox.Position
+    var outbox: Outbox.Position
     /// Registered modules that are new to the store, and therefore need their start input.
     private let newModules: [Int]
     /// The epoch of the last process whose crash marks were counted.

@@ -39,6 +39,14 @@ package enum Zstandard {
         return isDone ? content : nil
     }
 
+    /// The compressed length of the first frame. Nil if it is incomplete.
+    package static func firstFrameLength(of packed: Span<UInt8>) -> Int? {
+        let length = unsafe packed.withUnsafeBytes {
+            unsafe ZSTD_findFrameCompressedSize($0.baseAddress, $0.count)
+        }
+        return ZSTD_isError(length) == 0 ? length : nil
+    }
+
     /// Decompresses the first frame. Returns nil if it is corrupt, exceeds `byteCountMax` or declares no
     /// size.
     package static func firstFrame(of packed: Span<UInt8>, byteCountMax: Int) -> [UInt8]? {

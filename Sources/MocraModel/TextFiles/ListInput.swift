@@ -15,7 +15,7 @@ package struct ListInput: Sendable, Equatable {
 
     package let url: WebURL
     /// The row's first line in its file, or its position among a task's seeds. From 1.
-    package let line: Int
+    package var line: Int
     /// Starts at 1. Each retry of failed URLs adds one.
     package var attempt: Int = 1
     /// Whether the input had neither a scheme nor a port, and `url` has `https`.

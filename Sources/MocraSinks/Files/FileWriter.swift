@@ -7,7 +7,8 @@ internal import Synchronization
 /// and synced, and disappears if the writer is dropped before that.
 ///
 /// A file records its URL's fingerprint in an extended attribute. A URL therefore replaces its own file, also
-/// after a crash, and never another one. Without that attribute, only a file with equal content is reused.
+/// after a crash, and never another one. Without that attribute, a file is the URL's own if its content says
+/// so, or the `SavedFileLog` has it. Any other is reused only if its content is equal.
 ///
 /// If the directory is an object store's URL, the file is written to `TMPDIR` and then uploaded.
 ///
@@ -21,13 +22,16 @@ package final class FileWriter: @unchecked Sendable {
     private let directory: String
     private let name: FileName
     private let store: (any RemoteFileStore)?
+    private let isOwnContent: (@Sendable ([UInt8]) -> Bool)?
     private var file: FileDescriptor?
     /// Nil while the file has no name at all.
     private var temporaryPath: String?
     private var hasher = ContentHasher()
     private var size = 0
 
-    package init(in directory: String, name: FileName) {
+    /// - Parameter isOwnContent: Whether a file with these first bytes was written for the same URL.
+    package init(in directory: String, name: FileName, isOwnContent: (@Sendable ([UInt8]) -> Bool)? = nil) {
+        self.isOwnContent = isOwnContent
         (self.directory, self.name, store) = (directory, name, RemoteFiles.store(for: directory))
     }
 
@@ -107,9 +111,7 @@ package final class FileWriter: @unchecked Sendable {
             let relative = (parents + [name.alternative(attempt)]).joined(separator: "/")
             let path = "\(directory)/\(relative)"
             guard let status = Self.status(of: path) else { return nil }
-            guard unsafe mocra_file_compare_source(path, name.source) == MOCRA_FILE_SOURCE_SAME else {
-                continue
-            }
+            guard isOwn(path) else { continue }
             var hasher = ContentHasher()
             hasher.update(bytes.span)
             let file = SavedFile(
@@ -126,12 +128,17 @@ package final class FileWriter: @unchecked Sendable {
         unsafe mocra_file_set_source(file.number, name.source)
         try file.sync()
         let hash = hasher.finish()
+        try SavedFileLog.of(directory)?.add(name.source, hash)
         let parents = try makeParents()
         let parent = ([directory] + parents).joined(separator: "/")
         for attempt in 0..<FileName.attemptsMax {
             let last = name.alternative(attempt)
             let path = "\(parent)/\(last)"
-            let isPlaced = try Self.naming.withLock { _ throws(Failure) in try place(file, at: path) }
+            // This may read a large file, and so precedes the lock.
+            let wasOwn = isOwn(path)
+            let isPlaced = try Self.naming.withLock { _ throws(Failure) in
+                try place(file, at: path, wasOwn: wasOwn)
+            }
             guard isPlaced || isUnmarkedCopy(path, hash: hash) else { continue }
             try FileDescriptor(parent, flags: O_RDONLY | O_DIRECTORY).sync()
             return SavedFile(
@@ -143,9 +150,10 @@ package final class FileWriter: @unchecked Sendable {
 
     /// Gives the file the name `path`, replacing a file from the same URL. False if anything else has that
     /// name.
-    private func place(_ file: FileDescriptor, at path: String) throws(Failure) -> Bool {
+    private func place(_ file: FileDescriptor, at path: String, wasOwn: Bool) throws(Failure) -> Bool {
         let exists = Self.status(of: path) != nil
-        if exists, unsafe mocra_file_compare_source(path, name.source) != MOCRA_FILE_SOURCE_SAME {
+        let mark = exists ? unsafe mocra_file_compare_source(path, name.source) : MOCRA_FILE_SOURCE_SAME
+        guard mark == MOCRA_FILE_SOURCE_SAME || mark == MOCRA_FILE_SOURCE_UNKNOWN && wasOwn else {
             return false
         }
         let source = temporaryPath ?? (exists ? "\(directory)/.\(name.source).part" : path)
@@ -163,18 +171,38 @@ package final class FileWriter: @unchecked Sendable {
         return true
     }
 
+    /// Whether `path` is a file that was written for this URL.
+    private func isOwn(_ path: String) -> Bool {
+        guard let status = Self.status(of: path), status.st_mode & S_IFMT == S_IFREG else { return false }
+        let mark = unsafe mocra_file_compare_source(path, name.source)
+        guard mark == MOCRA_FILE_SOURCE_UNKNOWN else { return mark == MOCRA_FILE_SOURCE_SAME }
+        if let isOwnContent {
+            return (try? FileDescriptor(path, flags: O_RDONLY).read(bytesMax: 1 << 20)).map(isOwnContent)
+                == true
+        }
+        guard let log = SavedFileLog.of(directory), let hash = Self.hash(of: path, size: status.st_size)
+        else {
+            return false
+        }
+        return log.contains(name.source, hash)
+    }
+
     /// Whether `path` is a file without a recorded source that has this content.
     private func isUnmarkedCopy(_ path: String, hash: ContentHash) -> Bool {
         guard let status = Self.status(of: path), status.st_mode & S_IFMT == S_IFREG, status.st_size == size,
-            unsafe mocra_file_compare_source(path, name.source) == MOCRA_FILE_SOURCE_UNKNOWN,
-            let other = try? FileDescriptor(path, flags: O_RDONLY)
+            unsafe mocra_file_compare_source(path, name.source) == MOCRA_FILE_SOURCE_UNKNOWN
         else { return false }
+        return Self.hash(of: path, size: size) == hash
+    }
+
+    private static func hash(of path: String, size: Int) -> ContentHash? {
+        guard let file = try? FileDescriptor(path, flags: O_RDONLY) else { return nil }
         var hasher = ContentHasher()
         for offset in stride(from: 0, to: size, by: 1 << 20) {
-            guard let bytes = try? other.read(from: offset, bytesMax: 1 << 20) else { return false }
+            guard let bytes = try? file.read(from: offset, bytesMax: 1 << 20) else { return nil }
             hasher.update(bytes.span)
         }
-        return hasher.finish() == hash
+        return hasher.finish()
     }
 
     /// Creates the file's directories. One whose name belongs to a file or a symbolic link gets a number.

@@ -44,7 +44,7 @@ def serve_items(lab: Lab, items: list[Item], per_page: int, **declared: Any) -> 
 
 
 def outputs(lab: Lab) -> list[str]:
-    return sorted(path.name for path in lab.directory.glob("*.parquet*"))
+    return sorted(path.name for path in lab.directory.glob("[!_]*.parquet*"))
 
 
 def check_against_lines(lab: Lab, *names: str) -> list[Item]:
@@ -130,9 +130,9 @@ def test_resume_and_empty_run(lab: Lab) -> None:
     done = run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 10, code=1)
     assert "no longer contains the 80 rows" in done.stderr and not path.exists(), done.stderr
     (lab.directory / "moved").rename(path.resolve())
-    # The backup is behind the finished file, and cuts it inside its row group.
-    for state in (".mocra/api", "backup/api"):
-        run(lab, "crawl", "--resume", state, "--max-pages", 100)
+    # The copied state is behind the finished file, and must not cut it.
+    for state, code in ((".mocra/api", 0), ("backup/api", 1)):
+        run(lab, "crawl", "--resume", state, "--max-pages", 100, code=code)
         assert len(check_against_lines(lab, "items.parquet")) == 200
         assert path.is_symlink() and pq.read_metadata(path).num_row_groups == 1
 

@@ -200,11 +200,15 @@ def test_parts_roll_by_age_and_only_a_completed_run_has_a_manifest(lab: Lab) -> 
     flags = [f"-o=s3://{bucket}/{name}/a.{name}?rotate_ms=100" for name in ("jsonl", "warc")]
     process = crawl(lab, gateway, origin.url(1, pages=9), *flags, "--state", "state", "--max-pages", "5")
     wait_until("an item part, a WARC part and its index", lambda: len(store.keys(bucket)) == 3)
+    wait_until("their partial manifests", lambda: len(store.keys(bucket, partial=True)) == 2)
     origin.release("site")
     process.wait(4)
     keys = store.keys(bucket, "jsonl/")
     assert sum(store.get(bucket, key).count(b"\n") for key in keys) == 5 and "manifest" not in str(keys)
+    manifest = json.loads(store.get(bucket, *store.keys(bucket, "jsonl/", partial=True)))
+    assert not manifest["complete"] and [part["key"] for part in manifest["parts"]] == keys
     crawl(lab, gateway, "--resume", "state", "--max-pages", "100").wait()
+    assert not store.keys(bucket, partial=True)
     assert urls(store.items(bucket, "jsonl/")) == sorted(origin.urls(1, pages=9))
 
     before = store.keys(bucket)

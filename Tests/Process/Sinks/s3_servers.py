@@ -89,9 +89,11 @@ class Store:
         self.client.create_bucket(Bucket=name)
         return name
 
-    def keys(self, bucket: str, prefix: str = "") -> list[str]:
+    def keys(self, bucket: str, prefix: str = "", partial: bool = False) -> list[str]:
+        """Either the partial manifests, or all other keys."""
         pages = self.client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
-        return sorted(entry["Key"] for page in pages for entry in page.get("Contents", []))
+        keys = sorted(entry["Key"] for page in pages for entry in page.get("Contents", []))
+        return [key for key in keys if key.endswith(".manifest.partial.json") == partial]
 
     def get(self, bucket: str, key: str) -> bytes:
         return self.client.get_object(Bucket=bucket, Key=key)["Body"].read()

@@ -120,6 +120,11 @@ struct S3Objects: Sendable {
         return response.status == 200 && XMLText(response.body).text("Key") != nil
     }
 
+    /// Returns whether the key is gone. The credentials need not allow that.
+    func tryToDelete(_ key: String) async -> Bool {
+        (try? await client.send(S3Request("DELETE", key))) != nil
+    }
+
     // MARK: Multipart uploads
 
     private func beginUpload(_ key: String, headers: [HeaderField]) async throws(AWSError) -> String {

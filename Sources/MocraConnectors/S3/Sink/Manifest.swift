@@ -1,7 +1,7 @@
 internal import FoundationEssentials
 internal import MocraConfiguration
 
-/// The list of a completed run's parts.
+/// The list of a run's uploaded parts.
 struct Manifest: Encodable {
     struct Part: Codable, Sendable {
         var key: String
@@ -14,7 +14,7 @@ struct Manifest: Encodable {
     }
 
     private enum CodingKeys: String, CodingKey {
-        case version, run, bucket, format, items, bytes, parts
+        case version, run, bucket, format, items, bytes, parts, complete
         case missingNodes = "missing_nodes"
     }
 
@@ -27,6 +27,7 @@ struct Manifest: Encodable {
     private let items: Int
     private let bytes: Int
     private let parts: [Part]
+    var complete: Bool = true
     /// The nodes that were lost before they had uploaded their parts.
     private let missingNodes: [String]?
 

@@ -30,6 +30,8 @@ final class PartUploader: Sendable {
         /// The sealed parts in upload order. A part stays first until its upload has finished.
         var queue: [SealedPart] = []
         var lastUploaded = 0
+        var hasUnlistedParts: Bool = false
+        var hasManifestWarning: Bool = false
         var isVerified = false
         var writesManifest = false
         var missingNodes: [String] = []
@@ -185,7 +187,9 @@ final class PartUploader: Sendable {
         let (hasWork, writesManifest) = change { state in
             state.isClosing = true
             return (
-                state.failure == nil && (state.writesManifest || !state.queue.isEmpty), state.writesManifest
+                state.failure == nil
+                    && (state.writesManifest || !state.queue.isEmpty || state.hasUnlistedParts),
+                state.writesManifest
             )
         }
         // The failure is thrown below.
@@ -233,13 +237,36 @@ final class PartUploader: Sendable {
                 try spool.write(true, to: SpoolDirectory.verifiedFile)
             }
             change { $0.isVerified = true }
+            // An earlier process may have died between an upload and its manifest.
+            var isListed = !context.isResuming
+            var listedAt = LoopInstant.now()
             while true {
+                let (count, isIdle, isClosing) = state.withLock {
+                    ($0.lastUploaded, $0.queue.isEmpty, $0.isClosing)
+                }
+                let isDue = listedAt.milliseconds(to: .now()) >= PartManifest.pauseMs(parts: count)
+                if !isListed, !isClosing, isDue {
+                    try await writePartialManifest(objects)
+                    isListed = true
+                    listedAt = .now()
+                } else if !isListed, !isClosing, isIdle {
+                    try await Task.sleep(for: .milliseconds(100))
+                    continue
+                }
                 try await wait { !$0.queue.isEmpty || $0.isClosing }
                 guard let part = state.withLock({ $0.queue.first }) else { break }
                 try await upload(part, objects)
-                change { $0.lastUploaded = $0.queue.removeFirst().number }
+                isListed = false
+                change { state in
+                    state.lastUploaded = state.queue.removeFirst().number
+                    state.hasUnlistedParts = true
+                }
             }
-            if state.withLock({ $0.writesManifest }) { try await writeManifest(objects) }
+            if state.withLock({ $0.writesManifest }) {
+                try await writeManifest(objects)
+            } else if !isListed {
+                try await writePartialManifest(objects)
+            }
         } catch {
             // Only `close` cancels the task, and reports why.
             guard !Task.isCancelled else { return }
@@ -269,6 +296,23 @@ final class PartUploader: Sendable {
         return Manifest.Part(key: key, items: items, bytes: size, sha256: content.hash.description)
     }
 
+    private func writePartialManifest(_ objects: S3Objects) async throws {
+        let own = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
+        guard !own.isEmpty else { return }
+        var manifest = Manifest(own, names, destination, missingNodes: [])
+        manifest.complete = false
+        do throws(AWSError) {
+            try await objects.put(names.partialManifestKey, manifest.jsonLine, type: "application/json")
+        } catch {
+            // A bucket that lets no object be replaced still gets all parts, and the final manifest.
+            try Task.checkCancellation()
+            if !state.withLock({ exchange(&$0.hasManifestWarning, with: true) }) {
+                context.onWarning("\(name): cannot update the partial manifest: \(error.message)")
+            }
+        }
+        state.withLock { $0.hasUnlistedParts = false }
+    }
+
     private func writeManifest(_ objects: S3Objects) async throws {
         let own = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
         var parts = names.writer == nil ? own : try await Manifest.listParts(names, in: objects)
@@ -280,6 +324,15 @@ final class PartUploader: Sendable {
         }
         let manifest = Manifest(parts, names, destination, missingNodes: state.withLock { $0.missingNodes })
         try await objects.put(names.manifestKey, manifest.jsonLine, type: "application/json")
+        let partial =
+            names.writer == nil
+            ? [names.partialManifestKey]
+            : try await objects.list("\(names.directory)_\(names.stem)").filter(names.isPartialManifest)
+        for key in partial {
+            // One that cannot be deleted must not go on saying that the run is incomplete.
+            if await objects.tryToDelete(key) { continue }
+            try await objects.put(key, manifest.jsonLine, type: "application/json")
+        }
     }
 
     // MARK: Helpers

@@ -77,8 +77,20 @@ struct PartNames: Codable, Sendable {
     /// The id of the restore after which `writer` was chosen.
     var incarnation: String?
 
-    /// Query engines skip files whose names begin with an underscore.
-    var manifestKey: String { "\(directory)_\(stem)\(suffix).manifest.json" }
+    var manifestKey: String { directory + PartManifest.name(of: stem + suffix, isComplete: true) }
+
+    /// Until the run is complete, each writer lists its own parts.
+    var partialManifestKey: String {
+        directory + PartManifest.name(of: stem + (writer.map { "-" + $0 } ?? "") + suffix, isComplete: false)
+    }
+
+    /// Whether a key is the `partialManifestKey` of any of the run's writers.
+    func isPartialManifest(_ key: String) -> Bool {
+        var other = self
+        let rest = key.dropFirst("\(directory)_\(stem)".count)
+        other.writer = rest.first == "-" ? String(rest.dropFirst().prefix(Self.writerDigits)) : nil
+        return other.partialManifestKey == key
+    }
 
     func name(of part: Int) -> String {
         let digits = String(repeating: "0", count: max(0, 5 - String(part).count)) + String(part)

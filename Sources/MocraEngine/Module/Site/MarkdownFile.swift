@@ -6,7 +6,23 @@ struct MarkdownFile: Sendable {
     let url: WebURL
     let text: [UInt8]
 
-    private var writer: FileWriter { FileWriter(in: directory, name: FileName(markdownOf: url)) }
+    private var writer: FileWriter {
+        FileWriter(in: directory, name: FileName(markdownOf: url)) { isOwn($0) }
+    }
+
+    /// Whether a file has the front matter that mocra writes for this URL.
+    private func isOwn(_ file: [UInt8]) -> Bool {
+        let found = Self.frontMatter(of: file)
+        return found.first == Self.frontMatter(of: text).first
+            && found.contains { $0.starts(with: "content_hash: \"".utf8) }
+    }
+
+    /// Its lines, of which the first has the URL. git may have changed their ends.
+    private static func frontMatter(of file: [UInt8]) -> [ArraySlice<UInt8>] {
+        let lines = file.split(maxSplits: 64) { $0 == UInt8(ascii: "\n") || $0 == UInt8(ascii: "\r") }
+        let rule = ArraySlice("---".utf8)
+        return lines.first == rule ? Array(lines.dropFirst().prefix { $0 != rule }) : []
+    }
 
     @discardableResult
     func write() async throws(SinkError) -> SavedFile { try await writer.finish(with: text) }

@@ -57,7 +57,10 @@ package struct SiteContent: Sendable {
         guard !fields.content.body.isEmpty else { return fields }
         let hash = fields.content.hash
         fields.hash = hash
-        if let duplicates { fields.isDuplicate = try await !duplicates.claim(hash, for: response.url) }
+        if let duplicates {
+            let index = DuplicateIndex(index: duplicates)
+            fields.isDuplicate = try await !index.claim(hash, for: response.url, tracksChanges: tracksChanges)
+        }
         guard let markdownDirectory, !fields.isDuplicate else { return fields }
         let text = fields.content.withFrontMatter(url: response.url, title: response.title)
         let markdown = MarkdownFile(directory: markdownDirectory, url: response.url, text: Array(text.utf8))

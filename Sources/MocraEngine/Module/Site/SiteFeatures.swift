@@ -62,6 +62,14 @@ package final class SiteFeatures: Sendable {
         return fields
     }
 
+    /// A page that is gone or has moved may leave its content to a copy.
+    func noteStatus(of response: borrowing Response) async throws(OutputFailure) {
+        guard comparison != nil, let index = content?.duplicates,
+            [301, 308, 404, 410].contains(response.status)
+        else { return }
+        try await DuplicateIndex(index: index).noteLoss(of: response.url)
+    }
+
     /// Requests the assets of a page or a style sheet, and records its links.
     @inline(never)
     func followReferences(of response: borrowing Response, _ output: inout NodeOutput)

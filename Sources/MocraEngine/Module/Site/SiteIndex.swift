@@ -7,6 +7,8 @@ import Synchronization
 /// A page writes its rows before it commits, and writes the same rows if it is fetched again. They survive
 /// the process, but the last ones may not survive a power cut.
 package final class SiteIndex: Sendable {
+    /// Whether the history has an item for a page. Nil without change tracking.
+    let hasItem: CallbackSlot<@Sendable (WebURL) -> Bool> = CallbackSlot()
     private let path: String
     /// Opened on first use.
     private let store = Mutex<RocksDBStore?>(nil)
@@ -27,18 +29,6 @@ package final class SiteIndex: Sendable {
             }
         } catch {
             throw .index(error)
-        }
-    }
-
-    /// Whether `url` is the first with this content.
-    func claim(_ hash: ContentHash, for url: WebURL) async throws(OutputFailure) -> Bool {
-        let (key, owner) = (hash.bytes, Array(url.fingerprint.description.utf8))
-        return try await use { store throws(StoreError) in
-            if let known = try store.value(.seen, key) { return known == owner }
-            var batch = StoreBatch()
-            batch.put(.seen, key, owner)
-            try store.write(batch, durably: false)
-            return true
         }
     }
 

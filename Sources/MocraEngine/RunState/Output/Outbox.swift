@@ -14,52 +14,8 @@ import Synchronization
 ///                    | per sink: name | last row that it has | 1 + position, or 0
 /// ```
 final class Outbox: Sendable {
-    private struct Entry: Sendable {
-        var sequence: UInt64
-        var items: ItemBatch
-        let queuedAt: LoopInstant = .now()
-    }
-
-    /// The delivery queue of one sink.
-    private struct Line {
-        /// Other shards on the node write to the sink too.
-        let isShared: Bool
-        var entries: [Entry] = []
-        var progress = SinkProgress()
-        var lag: SinkLagMachine = SinkLagMachine()
-        var hasFailed = false
-        var hasEnded: Bool = false
-        /// The value of `progress.items` at the last commit.
-        var committedItems = 0
-        /// The drain's pause between commits, which `close` cuts short.
-        var pause: Task<Void, Never>?
-        /// Its delivery task, while that waits for entries.
-        var drain: CheckedContinuation<Void, Never>?
-
-        var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax || lag.isFull && !hasFailed }
-        var hasGatheredEnough: Bool { isShared && progress.waitingBytes >= Outbox.sharedGatherBytes }
-
-        mutating func take() -> [Entry] {
-            defer { (entries, progress.waitingBytes) = ([], 0) }
-            return entries
-        }
-
-        mutating func committed() {
-            progress.checkpoints += 1
-            progress.undeliveredItems -= progress.items - exchange(&committedItems, with: progress.items)
-        }
-
-        mutating func add(_ entry: Entry) {
-            progress.undeliveredItems += entry.items.count
-            guard !hasFailed else { return }
-            // The rows that a stalled sink skips must not pile up in memory.
-            if entry.items.isEmpty, entries.last?.items.isEmpty == true { entries.removeLast() }
-            entries.append(entry)
-            if !entry.items.isEmpty { lag.queued() }
-            progress.waitingBytes += entry.items.lines.count
-            if hasGatheredEnough { pause.take()?.cancel() }
-        }
-    }
+    private typealias Entry = OutboxEntry
+    private typealias Line = OutboxLine
 
     private struct State {
         var lines: [Line]
@@ -104,13 +60,14 @@ final class Outbox: Sendable {
     /// A shared sink's commit also costs a position file and a journal record. The shards of a node therefore
     /// deliver together at this interval, or once they have `sharedGatherBytes`.
     private static let sharedGather: Duration = .seconds(1)
-    private static let sharedGatherBytes: Int = 1 << 20
+    static let sharedGatherBytes: Int = 1 << 20
     /// The longest that a commit is deferred to reach the lower bound of a sink's `commitBytes`.
     private static let commitMs = 10_000
 
     /// Never empty: a run without sinks has a `NoSink`.
     private let sinks: [any Sink]
     private let names: [String]
+    private let files: [OutputFiles?]
     private let routing: SinkRouting
     private let tracer: (any StageTracer)?
     /// The last outbox row when this process began.
@@ -120,6 +77,8 @@ final class Outbox: Sendable {
     let follower: CallbackSlot<(index: Int, amend: @Sendable (ItemBatch) -> ItemBatch)> = CallbackSlot()
     /// Adds rows to each commit of the sinks' positions.
     let positionRows: CallbackSlot<@Sendable (inout StoreBatch) -> Void> = CallbackSlot()
+    /// Nil if the sinks have no records.
+    let records: OutputRecords?
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>
@@ -132,15 +91,20 @@ final class Outbox: Sendable {
     init(
         _ sinks: [any Sink], of run: RunIdentifier, writer: StoreWriter, from opening: Position = Position(),
         openedAt: UInt64 = 0, names: SinkNames, routing: SinkRouting = SinkRouting(),
-        tracer: (any StageTracer)? = nil
+        tracer: (any StageTracer)? = nil, records: OutputRecords? = nil
     ) {
+        self.records = records
         (self.routing, self.tracer) = (routing, tracer)
         self.sinks = sinks.isEmpty ? [NoSink()] : sinks
         self.names = names.names(of: self.sinks)
+        files = self.sinks.map { ($0 as? any FileSink)?.files }
         self.openedAt = openedAt
         self.run = run
         self.writer = writer
         state = Mutex(State(lines: self.sinks.map { Line(isShared: $0 is SinkShare) }, position: opening))
+        for index in self.sinks.indices {
+            files[index]?.onDue.callback = { [weak self] in self?.wake(index) }
+        }
     }
 
     /// Each sink's progress.
@@ -179,6 +143,17 @@ final class Outbox: Sendable {
             }
         }
         for drain in drains { drain.resume() }
+    }
+
+    /// Makes a sink commit without new items.
+    private func wake(_ index: Int) {
+        let drain = state.withLock { state in
+            let stored = state.position.sinks[names[index]]?.sequence ?? 0
+            let sequence = max(stored, state.lines[index].lastSequence)
+            state.lines[index].add(Entry(sequence: sequence, items: ItemBatch()))
+            return state.lines[index].drain.take()
+        }
+        drain?.resume()
     }
 
     /// Queues the rows of an earlier process in one step, so that a sink gets the same batches as before.
@@ -381,6 +356,10 @@ final class Outbox: Sendable {
             async let result = deliverWaiting(index, committedAt: since)
             committedAt = try await result.get()
         }
+        // A stop ends the open part, so that the user can take all files.
+        guard !Task.isCancelled, files[index]?.endPart() == true else { return }
+        let sequence = state.withLock { $0.position.sinks[names[index]]?.sequence ?? 0 }
+        try await commit(sequence, index, hasItems: false)
     }
 
     @inline(never)
@@ -406,7 +385,9 @@ final class Outbox: Sendable {
         while true {
             let entries = try await following(takeEntries(index), index)
             if entries.isEmpty {
-                if last > 0, uncommitted < sink.commitBytes.lowerBound, mayWait(since: committedAt) {
+                if last > 0, uncommitted < sink.commitBytes.lowerBound, mayWait(since: committedAt),
+                    files[index]?.isFull() != true
+                {
                     await gather(index)
                     continue
                 }
@@ -527,7 +508,7 @@ final class Outbox: Sendable {
     /// Makes the sink's items durable, then stores its position.
     private func commit(_ sequence: UInt64, _ index: Int, hasItems: Bool) async throws(EngineError) {
         var end = state.withLock { $0.position.sinks[names[index]]?.position }
-        if hasItems {
+        if hasItems || files[index]?.isFull() == true {
             let endSpan = tracer?.begin(.delivery(sink: routing.names.dropFirst(index).first ?? nil))
             do throws(SinkError) {
                 end = try await sinks[index].commit()
@@ -558,6 +539,10 @@ final class Outbox: Sendable {
                 }
                 batch.put(.meta, Self.key, position.bytes)
                 positionRows.callback?(&batch)
+                for (index, name) in names.enumerated() where places[name] != nil {
+                    let items = state.withLock { $0.lines[index].takeUnrecordedItems() }
+                    records?.put(name, files[index], items: items, &batch)
+                }
                 // Even an empty range would make a new run scan the table, with all other runs' tombstones.
                 if old.all < new.all {
                     batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))
@@ -573,12 +558,17 @@ final class Outbox: Sendable {
         }
         for (name, sink) in zip(names, sinks) where places[name] != nil {
             await (sink as? any ItemUploadingSink)?.commitIsRecorded()
+            do throws(SinkError) {
+                try await (sink as? any FileSink)?.commitIsRecorded()
+            } catch {
+                throw .sink(error)
+            }
         }
     }
 }
 
 /// Discards all items.
-private struct NoSink: Sink {
+struct NoSink: Sink {
     func write(_ items: ItemBatch) async throws(SinkError) {}
     func close() async throws(SinkError) {}
 }

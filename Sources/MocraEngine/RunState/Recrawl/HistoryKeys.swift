@@ -12,6 +12,7 @@ import MocraFastPath
 /// prefix | 5 | host key | kind | id (16 bytes)             HeldChange
 /// prefix | 6 | host key | kind | id (16 bytes)             OrphanRow
 /// prefix | 7                                               TableSearchRow
+/// prefix | 8                                               CoverageRow
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
@@ -74,6 +75,7 @@ struct HistoryKeys: Sendable {
     var schedule: [UInt8] { prefix + [1] }
     var restore: [UInt8] { prefix + [3] }
     var tableSearch: [UInt8] { prefix + [7] }
+    var coverage: [UInt8] { prefix + [8] }
 
     func section(of kind: Kind) -> [UInt8] { prefix + [kind.section] }
 

@@ -29,6 +29,8 @@ struct HistoryPass: Sendable {
     let writer: TableWriter?
     /// Set for a continuous run.
     let revisits: RevisitMachine?
+    /// Whether the pages unseen for longest go first, because a limit keeps passes from reading all.
+    var ordersByAge: Bool = false
     /// Separates the keys of accounts and modules.
     private let salt: URLFingerprint
     /// By step.
@@ -62,6 +64,17 @@ struct HistoryPass: Sendable {
 
     /// Whether an item that was emitted at this time may not have reached the sinks.
     func isUndelivered(_ sentAt: Int64) -> Bool { header.undelivered.contains { $0.contains(sentAt) } }
+
+    /// A request's priority by the time since its last visit: 0 if it had none, and lower the shorter that
+    /// is.
+    func priority(of page: PendingRequest) -> Int {
+        // The page's visit reports a row that cannot be read.
+        guard let row = try? reader.page(id(of: page.request, step: page.nodeIndex)), row.triedAt > 0 else {
+            return 0
+        }
+        // The bits of positive floats have their order, and fit a frontier key.
+        return Int(Float(max(1, stamp - row.triedAt)).bitPattern) - Int(Float(stamp).bitPattern)
+    }
 
     // MARK: Identities
 

@@ -16,6 +16,7 @@ final class CandidateBuilder: Sendable {
     private let politeness: RunPoliteness
     private let filteredLane: Int?
     private let laneCount: Int
+    private let defaultPriority: (@Sendable (PendingRequest) -> Int)?
     /// The longest URL that stays bytes in `PlainLinks`; 0 if none does.
     private let plainLengthMax: Int
 
@@ -27,9 +28,11 @@ final class CandidateBuilder: Sendable {
         politeness = context.politeness
         self.filteredLane = filteredLane
         laneCount = context.limits.laneCount
-        // URL patterns need a parsed URL.
+        defaultPriority = context.defaultPriority.callback
+        // URL patterns and priorities need a parsed URL.
         let limits = context.limits.frontier
-        plainLengthMax = filteredLane == nil && limits.filter.isEmpty ? limits.maxURLLength : 0
+        plainLengthMax =
+            filteredLane == nil && limits.filter.isEmpty && defaultPriority == nil ? limits.maxURLLength : 0
     }
 
     /// The candidates for a page's requests and links.
@@ -69,6 +72,8 @@ final class CandidateBuilder: Sendable {
             }
             add(pending, depth: request.isStep ? source.depth : source.stayDepth, to: &result, &seen)
         }
+        // Hosts take turns in the order of their arrival.
+        if defaultPriority != nil { result.found.sort { $0.priority > $1.priority } }
         return result
     }
 
@@ -174,9 +179,11 @@ final class CandidateBuilder: Sendable {
         let module = pending.moduleIndex
         let (pending, depth) =
             identity != nil && isStreamedSeed(pending) ? (seed(for: pending), 0) : (pending, depth)
+        var priority = pending.request.priority
+        if let defaultPriority, priority == 0, !pending.isRedirect { priority = defaultPriority(pending) }
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
-            priority: Self.saturatingSum(pending.request.priority, modules[module].priority),
+            priority: Self.saturatingSum(priority, modules[module].priority),
             isInScope: isInScope, obeysRobots: politeness.obeysRobots(pending),
             parent: pending.parent, payload: pending)
         // The operator's URL patterns do not apply to a list of pages, such as a sitemap.

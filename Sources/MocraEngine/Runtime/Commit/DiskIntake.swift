@@ -2,7 +2,7 @@ import Glibc
 import MocraFastPath
 import Synchronization
 
-/// Pauses a persistent run while its disk is nearly full, and resumes it when space is freed.
+/// Pauses a persistent run while one of its disks is nearly full, and resumes it when space is freed.
 ///
 /// Isolation: any thread.
 final class DiskIntake: Sendable {
@@ -11,6 +11,8 @@ final class DiskIntake: Sendable {
         var pauses = 0
         var since: LoopInstant?
         var pausedMs = 0
+        /// The directory that last had less free space than the reserve.
+        var fullest: String?
         var resume: (@Sendable () -> Void)?
     }
 
@@ -29,16 +31,25 @@ final class DiskIntake: Sendable {
     private static let intervalMs = 900
 
     /// - Parameters:
-    ///   - directory: The run's directory, which need not exist yet.
+    ///   - directories: The run's own, and then those of its outputs. They need not exist yet.
     ///   - reserveBytes: `store.disk_reserve`.
-    init(_ directory: String, reserveBytes: Int, freeBytes: @escaping FreeBytes) {
+    init(_ directories: [String], reserveBytes: Int, freeBytes: @escaping FreeBytes) {
         let records = Records()
         self.records = records
         self.reserveBytes = reserveBytes
         self.freeBytes = freeBytes
+        // A node's usual output is in the run's directory.
+        let others = Set(directories).subtracting([directories[0]]).sorted()
+        let paths = ([directories[0]] + others).map(Self.existing)
+        let least: FreeBytes = { _ in
+            let measured = paths.compactMap { path in freeBytes(path).map { (path: path, free: $0) } }
+            if let full = measured.first(where: { $0.free < UInt64(reserveBytes) }) {
+                records.all.withLock { $0.fullest = full.path }
+            }
+            return measured.map(\.free).min()
+        }
         diskGuard = DiskGuard(
-            path: Self.existing(directory), reserveBytes: UInt64(reserveBytes), intervalMs: Self.intervalMs,
-            freeBytes: freeBytes
+            path: paths[0], reserveBytes: UInt64(reserveBytes), intervalMs: Self.intervalMs, freeBytes: least
         ) { action in
             records.all.withLock { record in
                 switch action {
@@ -73,11 +84,13 @@ final class DiskIntake: Sendable {
     /// Call it once a second: a paused run writes nothing, so nothing else would end its pause.
     func tick(at now: LoopInstant) { diskGuard.look(at: now.nanoseconds) }
 
+    private var fullest: String { records.all.withLock { $0.fullest } ?? diskGuard.path }
+
     /// Why the run is paused; nil if it is not.
     var pause: IntakePause? {
         guard isPaused else { return nil }
         return IntakePause(
-            path: diskGuard.path, freeBytes: Int(clamping: freeBytes(diskGuard.path) ?? 0),
+            path: fullest, freeBytes: Int(clamping: freeBytes(fullest) ?? 0),
             neededBytes: Int(clamping: DiskGuardMachine(reserveBytes: UInt64(reserveBytes)).resumeBytes))
     }
 
@@ -94,7 +107,7 @@ final class DiskIntake: Sendable {
             RunNotice(
                 url: "", kind: ErrorKind.diskFull.rawValue,
                 message: "the crawl paused \(times), for \(HumanText.duration(ms: pausedMs)): the disk of"
-                    + " \(diskGuard.path) had less than \(free) free (store.disk_reserve); free some space"),
+                    + " \(fullest) had less than \(free) free (store.disk_reserve); free some space"),
             at: 0)
     }
 

@@ -110,7 +110,10 @@ final class FetchRouter: Sendable {
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         var cache = page?.responseCache ?? module.flatMap { modules[$0].responseCache }
-        if page?.has(.uncached) == true { cache = .never }
+        // A history revalidates its own pages, and a second, older copy could only contradict it.
+        if page?.has(.uncached) == true || module.map({ modules[$0].changes != nil }) == true {
+            cache = .never
+        }
         guard let pool = proxies(of: module), request.proxy == .asConfigured else {
             return try await lane.fetch(request, cache: cache, savingWith: saver, requested: requested)
         }

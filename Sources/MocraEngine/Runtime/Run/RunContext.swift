@@ -49,6 +49,8 @@ final class RunContext: Sendable {
     let cache: ModuleCache
     let errorWatch: ErrorWatch
     let laneWatch = LaneWatch()
+    /// Orders the requests that have no priority of their own. A feature sets it before the lanes exist.
+    let defaultPriority: CallbackSlot<@Sendable (PendingRequest) -> Int> = CallbackSlot()
     let linkUse: LinkUseRecord = LinkUseRecord()
     /// Whether the run stays open until every approval is decided.
     let waitsForDecisions: Bool

@@ -21,6 +21,8 @@ struct RunReporter: Sendable {
             }
             progress.sinks = durable.outbox.progress
             progress.counters.warnings.add(contentsOf: durable.outbox.warnings)
+            let incomplete = durable.outbox.records?.warnings(progress.counters) ?? []
+            progress.counters.warnings.add(contentsOf: incomplete)
         }
         progress.counters.warnings.add(contentsOf: context.fetchRouter.warnings)
         context.durable?.intake?.tell(&progress)

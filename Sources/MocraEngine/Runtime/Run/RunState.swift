@@ -4,7 +4,7 @@ import MocraFastPath
 struct RunState: Sendable {
     let store: any Store
     let names: SinkNames
-    let opening: RunOpening
+    var opening: RunOpening
     /// One for each lane.
     let partitions: [StorePartition]
     /// The ledger at the opening.
@@ -27,6 +27,8 @@ struct RunState: Sendable {
     let ranks: DomainRanks?
     /// The inputs of a new run, whose store has no other work. Nil if the store must be read.
     let firstInputs: [(place: StoredStepInput.Place, task: StoredStepInput)]?
+    /// Nil for a shard, whose sinks belong to its node.
+    var outputs: OutputRecords?
 
     var writer: StoreWriter { partitions[0].writer }
     var frontier: FrontierStore { partitions[0].frontier }
@@ -44,7 +46,8 @@ struct RunState: Sendable {
     ) -> DurableRun {
         let outbox = Outbox(
             sinks, of: opening.run, writer: writer, from: opening.outbox,
-            openedAt: opening.counts.outboxSequence, names: names, routing: routing, tracer: tracer)
+            openedAt: opening.counts.outboxSequence, names: names, routing: routing, tracer: tracer,
+            records: outputs)
         return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
     }
 
@@ -97,7 +100,8 @@ struct RunStateOpener {
         let intake =
             isOnDisk
             ? DiskIntake(
-                configuration.node.dataDirectory, reserveBytes: configuration.store.diskReserveBytes,
+                [configuration.node.dataDirectory] + outputDirectories,
+                reserveBytes: configuration.store.diskReserveBytes,
                 freeBytes: freeBytes) : nil
         do throws(StoreError) {
             try intake?.check()
@@ -105,7 +109,7 @@ struct RunStateOpener {
         } catch {
             throw DescriptorLimit.cause(of: error)
         }
-        let state: RunState
+        var state: RunState
         do throws(StoreError) {
             try SinkResumption.restore(sinks, from: store)
             state = try await prepare(store, intake)
@@ -113,19 +117,51 @@ struct RunStateOpener {
             store.close()
             throw DescriptorLimit.cause(of: error)
         }
-        do throws(SinkError) {
-            for case let sink as any ServerSink in sinks {
-                try sink.sender.refused.restore(state.opening.run)
-            }
-            for (sink, name) in zip(sinks, state.names.names(of: sinks)) {
-                guard let position = state.opening.outbox.sinks[name]?.position else { continue }
-                try await sink.rewind(to: position)
-            }
+        do throws(EngineError) {
+            if !lifeCycle.isReplicated { try checkOutputs(&state) }
+            try await resumeSinks(state)
         } catch {
             await state.close()
-            throw .sink(error)
+            throw error
         }
         return state
+    }
+
+    /// The directories outside the store whose disks the run fills.
+    private var outputDirectories: [String] {
+        let files = plan.sinks.compactMap {
+            ($0 as? any FileSink)?.files.diskPath ?? ($0 as? any DatabaseFileSink)?.databasePath
+        }
+        let saved = plan.modules.flatMap(\.nodes).compactMap { $0.rules?.saving?.directory }
+        return files.map(FilePaths.folder)
+            + (saved + options.outputDirectories).filter { FilePaths.urlScheme(of: $0) == nil }
+    }
+
+    private func checkOutputs(_ state: inout RunState) throws(EngineError) {
+        var check: OutputCheck
+        do throws(StoreError) {
+            check = try OutputCheck(plan, options, state.opening, state.names)
+        } catch {
+            throw .store(error)
+        }
+        try check.run()
+        state.opening.outbox = check.position
+        state.outputs = OutputRecords(check, state.writer)
+    }
+
+    private func resumeSinks(_ state: RunState) async throws(EngineError) {
+        do throws(SinkError) {
+            for (sink, name) in zip(plan.sinks, state.names.names(of: plan.sinks)) {
+                try (sink as? any ServerSink)?.sender.refused.restore(state.opening.run)
+                if let file = sink as? any FileSink, let end = file.files.end {
+                    try await file.resume(at: end)
+                } else if let position = state.opening.outbox.sinks[name]?.position {
+                    try await sink.rewind(to: position)
+                }
+            }
+        } catch {
+            throw .sink(error)
+        }
     }
 
     private func openStore(in shared: SharedStore?) throws(StoreError) -> any Store {

@@ -5,8 +5,10 @@ final class LinkCheckStage: Feature, ResponseStage {
 
     /// By module.
     private let checksLinks: [Bool]
+    private let context: RunContext
 
     init?(_ context: RunContext) {
+        self.context = context
         checksLinks = context.modules.map { $0.nodes[0].rules?.reach == .beyondScope }
         guard checksLinks.contains(true) else { return nil }
     }
@@ -15,10 +17,12 @@ final class LinkCheckStage: Feature, ResponseStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard checksLinks[attempt.module] else { return .next }
+        // A URL outside the patterns or the depth limit may still be on the crawled site.
+        let isOwnSite = context.isInScope(attempt.url, module: attempt.module, isSeed: true)
         if response.status >= 500, BotChallenge.isShown(by: response) {
             attempt.decision = .status(isDeadLetter: false)
             // Each 503 lengthens the host's delay, so its other URLs would hold up the report.
-            if response.status == 503, !attempt.isInScope {
+            if response.status == 503, !isOwnSite {
                 attempt.host.abandon(
                     FetchFailure(
                         kind: .http429, message: "the host shows a bot challenge", isRetryable: false))
@@ -26,7 +30,7 @@ final class LinkCheckStage: Feature, ResponseStage {
             }
         }
         let waitMs = response.retryAfterMs
-        guard response.status == 429 || waitMs != nil, waitMs ?? 0 > Self.waitMsMax || !attempt.isInScope
+        guard response.status == 429 || waitMs != nil, waitMs ?? 0 > Self.waitMsMax || !isOwnSite
         else { return .next }
         attempt.host.abandon(
             FetchFailure(kind: .http429, message: "the host limits requests", isRetryable: false))

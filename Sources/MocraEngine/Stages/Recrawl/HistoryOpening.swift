@@ -81,15 +81,46 @@ struct HistoryOpening {
             header.undelivered.append(header.stamp...end)
         }
         changes.put(HistoryKeys.table, keys.header, header.bytes)
+        let coverage = try coverage(of: module, reader, header, isFirst: lastStamp == 0, isResumed: isResumed)
+        changes.put(HistoryKeys.table, keys.coverage, coverage.bytes)
         try await durable.writer.commit { [changes, row = own?.bytes ?? []] batch in
             batch.append(unprefixed: changes)
             batch.put(.meta, PassRow.key(module: module.name), row)
         }
-        return HistoryPass(
+        var pass = HistoryPass(
             module, account: account, reader, header, scope: scope(of: module),
             isPartial: own?.wasOvertaken == true || module.taskStep != nil,
             confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0,
             writer: tableWriter(of: module, restoredAtMs: incarnation?.restoredAtMs ?? 0))
+        let limits = [configuration.frontier.maxPages, configuration.frontier.maxBytes, options.maxTimeMs]
+        pass.ordersByAge = coverage.isBehind && limits.contains { $0 != nil } && pass.revisits == nil
+        return pass
+    }
+
+    /// Warns about each upsert table that lacks the items of earlier passes.
+    private mutating func coverage(
+        of module: CompiledModule, _ reader: HistoryReader, _ header: HistoryHeader, isFirst: Bool,
+        isResumed: Bool
+    ) throws(StoreError) -> CoverageRow {
+        let tables = durable.outbox.upsertTables
+        var row: CoverageRow =
+            try reader.row(reader.keys.coverage) ?? CoverageRow(tables: tables.map(CoverageRow.name))
+        let filled = exchange(&row.tables, with: [])
+        let repeatsAll = isFirst || !isResumed && header.undelivered == [1...max(1, header.stamp - 1)]
+        for table in tables {
+            let name = CoverageRow.name(of: table)
+            let exists = (table as? any DatabaseFileSink)?.databasePath.map(OutputFiles.exists) ?? true
+            if repeatsAll || filled.contains(name) && (exists || isResumed) {
+                row.tables.append(name)
+            } else if module.changes?.writesUnchanged != true {
+                warnings.append(
+                    CrawlWarning(
+                        code: CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: table.name),
+                        cause: "the table has missed earlier passes, and this one writes only changes",
+                        remedy: "run one pass with --write-unchanged, or a module's write_unchanged"))
+            }
+        }
+        return row
     }
 
     private func tableWriter(of module: CompiledModule, restoredAtMs: Int64) -> TableWriter? {

@@ -69,6 +69,24 @@ struct HistorySweeper: Sendable {
         }
         try await OrphanSweeper(self)?.remove(isComplete: isComplete, confirms: confirms, &warnings)
         recrawl.setWarnings(warnings.sorted, module: module, of: .remove)
+        try await settleDuplicates(refetches: true)
+    }
+
+    /// Lets copies take over the content of pages whose change or removal has been written.
+    ///
+    /// - Parameter refetches: Whether they are read again in this pass.
+    func settleDuplicates(refetches: Bool) async throws {
+        guard let index = pass.module.taskRules.duplicates else { return }
+        let isAccepted: @Sendable (WebURL) throws(StoreError) -> Bool = { [pass] url throws(StoreError) in
+            guard let page = try pass.reader.page(pass.id(of: Request(url), step: 0)) else { return true }
+            return !page.isFailing && !page.isHeld && (page.goneSince == 0 || page.itemCount == 0)
+        }
+        while let copies = try await index.settle(where: isAccepted) {
+            guard refetches else { continue }
+            let rows = try copies.compactMap { try pass.reader.page(pass.id(of: Request($0), step: 0)) }
+            let pages = try rows.compactMap { try RepeatedRequest.pending(for: $0, pass, module: module) }
+            _ = try await queue(pages, again: true)
+        }
     }
 
     private func sweep(_ host: UInt64, _ machine: RemovalMachine, _ warnings: inout WarningTable) async throws
@@ -199,7 +217,7 @@ struct HistorySweeper: Sendable {
         machine.needsPage(of: item) ? try pass.reader.page(HistoryKeys.ID(host: host, hash: item.page)) : nil
     }
 
-    private func forEachHost(_ visit: (UInt64) async throws -> Void) async throws {
+    func forEachHost(_ visit: (UInt64) async throws -> Void) async throws {
         var previous: UInt64?
         while let host = try pass.reader.host(after: previous) {
             try await visit(host)

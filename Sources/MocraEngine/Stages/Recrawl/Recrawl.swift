@@ -58,6 +58,17 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         let store = HistoryOpening.database(of: durable)
         writers = (0..<context.limits.laneCount).map { _ in HistoryWriter(store) }
         replayed = (0..<context.limits.laneCount).map { _ in ReplayedLinks() }
+        for case let pass? in passes {
+            pass.module.taskRules.duplicates?.index.hasItem.callback = { [reader = pass.reader] url in
+                // The page's visit reports a row that cannot be read.
+                let page = try? reader.page(HistoryPass.id(of: Request(url), step: nil))
+                return page?.itemCount ?? 0 > 0
+            }
+        }
+        guard passes.contains(where: { $0?.ordersByAge == true }) else { return }
+        context.defaultPriority.callback = { page in
+            passes[page.moduleIndex].flatMap { $0.ordersByAge ? $0.priority(of: page) : nil } ?? 0
+        }
     }
 
     // MARK: Pages
@@ -86,8 +97,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
         let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
         guard let pass = passes[page.moduleIndex] else { return verdict }
-        // The next pass fetches failed pages again, so `--retry-failed` must not queue them.
-        attempt.mayRetryLater = false
+        // A continuous crawl schedules its failed pages itself.
+        if pass.revisits != nil { attempt.mayRetryLater = false }
         let visit: PageVisit
         switch verdict {
         case .commit where page.fallsBackFor == 0: visit = compare(attempt, pass)
@@ -103,6 +114,12 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             }
         } catch {
             return .failRun(.store(error))
+        }
+        // By now the seeds and their redirects have set the scope, and the origins that get credentials.
+        if pass.ordersByAge, pass.module.listsPages, attempt.next == nil,
+            let catchUp = sweep.takeCatchUp(module: page.moduleIndex)
+        {
+            attempt.writes.append(catchUp)
         }
         attempt.changes.append(change(recording: visit, pass))
         return verdict
@@ -253,6 +270,14 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             else { continue }
             header.isOpen = false
             changes.put(HistoryKeys.table, pass.keys.header, header.bytes)
+            guard !pass.isPartial, var row: CoverageRow = try? pass.reader.row(pass.keys.coverage) else {
+                continue
+            }
+            row.isBehind = coordinator.stopCause != nil
+            if pass.module.changes?.writesUnchanged == true, !row.isBehind || pass.revisits != nil {
+                row.tables = durable.outbox.upsertTables.map(CoverageRow.name)
+            }
+            changes.put(HistoryKeys.table, pass.keys.coverage, row.bytes)
         }
         // If this commit fails, the next pass only emits the items again.
         try? await durable.writer.commit { [changes] in $0.append(unprefixed: changes) }

@@ -31,6 +31,7 @@ final class RecrawlTasks: Sendable {
         var tasks: [Task<Void, Never>] = []
         /// Never released, so only a stop or a limit ends a continuous crawl.
         var revisitHold: RunHold?
+        var caughtUp: Set<Int> = []
         var isRunningStage = false
         var results: [SweepOrder.Stage: Bool] = [:]
     }
@@ -58,6 +59,20 @@ final class RecrawlTasks: Sendable {
         }
     }
 
+    /// Returns the work that queues a module's longest unseen pages, the first time that it is called.
+    func takeCatchUp(module: Int) -> Attempt.Write? {
+        let sweeper = state.withLock { state in
+            state.caughtUp.insert(module).inserted ? state.sweepers?.first { $0.module == module } : nil
+        }
+        guard let sweeper else { return nil }
+        return {
+            // Unstructured, so that the scan leaves the page's loop.
+            await Task { await Self.run(sweeper.context) { try await UnseenPages(sweeper: sweeper).queue() } }
+                .value
+            return nil
+        }
+    }
+
     /// Cancels the tasks and waits for them. If a limit stopped the run, also emits the held changes.
     func stop() async {
         let (tasks, sweepers, context) = state.withLock { state in
@@ -69,7 +84,13 @@ final class RecrawlTasks: Sendable {
         guard let context, [.maxPages, .maxBytes, .maxTime].contains(context.coordinator.stopCause) else {
             return
         }
-        for sweeper in sweepers ?? [] { await Self.run(context) { try await sweeper.releaseHeldChanges() } }
+        for sweeper in sweepers ?? [] {
+            await Self.run(context) {
+                try await sweeper.releaseHeldChanges()
+                try await sweeper.settleDuplicates(refetches: false)
+                try await UnseenPages(sweeper: sweeper).rememberQueue()
+            }
+        }
     }
 
     /// Starts the pass's next stage, and returns false if none is left. Call it when an unsharded run has no
@@ -134,6 +155,7 @@ final class RecrawlTasks: Sendable {
         } catch {
             // The only other error is the cancellation at the end of the run.
             if let error = error as? StoreError { context.coordinator.end(.failed(.store(error))) }
+            if case OutputFailure.index(let error) = error { context.coordinator.end(.failed(.store(error))) }
             if let error = error as? SinkError { context.coordinator.end(.failed(.sink(error))) }
         }
     }

@@ -1,0 +1,211 @@
+import MocraFastPath
+
+/// Compares a run's sinks with their records at a start, before any of them changes a byte.
+struct OutputCheck {
+    private static let boot: UInt64 = {
+        let id = (try? SmallFile.read("/proc/sys/kernel/random/boot_id")) ?? []
+        return URLFingerprint(id.span).low | 1
+    }()
+
+    /// By name, as the run continues with them.
+    private(set) var records: [String: OutputRecord] = [:]
+    /// The sinks' positions, under their present names.
+    private(set) var position: Outbox.Position
+    /// Renames and deletes rows.
+    private(set) var changes: StoreBatch = StoreBatch()
+    /// The archives that no longer have what earlier passes wrote.
+    private(set) var restartedArchives: [String] = []
+    let sinks: [(name: String, sink: any Sink)]
+    private var parts: [String: [FinishedPart]] = [:]
+    private var earlierArchives: [String: OutputRecord] = [:]
+    private let opening: RunOpening
+    private let home: String
+    private let boot: UInt64
+    /// Whether a backup or a copy may have taken the files in the directory later than the store.
+    private let ownFilesMayBeAhead: Bool
+    /// A stream amends its results after they were stored.
+    private let amendsItems: Bool
+
+    init(_ plan: RunPlan, _ options: RunOptions, _ opening: RunOpening, _ names: SinkNames) throws(StoreError)
+    {
+        let store = opening.store
+        self.opening = opening
+        position = opening.outbox
+        sinks = zip(names.names(of: plan.sinks), plan.sinks).map { ($0, $1) }
+        let isOnNode = options.dataRoot != nil
+        home = isOnNode ? "" : FilePaths.resolved(FilePaths.folder(of: store.path)) ?? ""
+        boot = plan.configuration.store.syncMode == .async ? Self.boot : 0
+        ownFilesMayBeAhead = isOnNode || OutputFiles.exists(home + "/" + Incarnation.fileName)
+        amendsItems = plan.isStanding
+        if !opening.isNew { records = try OutputRecord.all(in: store) }
+        // The passes of a command share their parts.
+        if !opening.isNew || !isOnNode { parts = try OutputRecord.parts(in: store) }
+        if records.isEmpty, !isOnNode { earlierArchives = try OutputRecord.earlierArchives(in: store) }
+    }
+
+    /// Errors: `sink` if an output has changed, or `store`.
+    mutating func run() throws(EngineError) {
+        var pending: [(sequence: UInt64, items: ItemBatch)] = []
+        do throws(StoreError) {
+            if !opening.isNew { try opening.forEachItem { pending.append(($0, $1)) } }
+        } catch {
+            throw .store(error)
+        }
+        let hasRecords = !records.isEmpty
+        findMovedOutputs()
+        continueArchives()
+        for (name, sink) in sinks {
+            let sequence = position.sinks[name]?.sequence ?? 0
+            let waiting = pending.filter { $0.sequence > sequence }.map(\.items)
+            var record = records[name] ?? OutputRecord(isArchive: sink is any ArchiveSink)
+            do throws(SinkError) {
+                try check(sink, name, &record, waiting)
+            } catch {
+                throw .sink(error)
+            }
+            // Earlier versions stored nothing about archives.
+            let isNew = records[name] == nil && (record.isArchive ? hasRecords : position.sinks[name] == nil)
+            if let since = record.absentSince.take() ?? (isNew ? 0 : nil) {
+                record.missed += max(0, passed(by: record, waiting: waiting) - since)
+            }
+            record.home = home
+            record.boot = boot
+            records[name] = record
+        }
+        for name in absentNames where records[name]?.absentSince == nil {
+            var record = records[name] ?? OutputRecord(isArchive: false)
+            let waiting = pending.filter { $0.sequence > position.sinks[name]?.sequence ?? 0 }.map(\.items)
+            record.absentSince = passed(by: record, waiting: waiting)
+            records[name] = record
+        }
+    }
+
+    private var absentNames: [String] {
+        Set(records.keys).union(position.sinks.keys).subtracting(sinks.map(\.name) + [NoSink().name]).sorted()
+    }
+
+    /// How much of the run an output can no longer get.
+    private func passed(by record: OutputRecord, waiting: [ItemBatch]) -> Int {
+        let counters = opening.counts.counters
+        return record.isArchive
+            ? counters.pages : max(0, counters.items - waiting.reduce(0) { $0 + $1.count })
+    }
+
+    private func check(_ sink: any Sink, _ name: String, _ record: inout OutputRecord, _ waiting: [ItemBatch])
+        throws(SinkError)
+    {
+        if let path = (sink as? any DatabaseFileSink)?.databasePath, record.items > 0,
+            !OutputFiles.exists(path)
+        {
+            throw .refused(
+                place: path.debugDescription,
+                reason:
+                    "it is gone, with the \(record.items) rows already written: restore it, or resume with"
+                    + " another output")
+        }
+        guard let sink = sink as? any FileSink else { return }
+        let files = sink.files
+        var isRecorded = records[name] != nil
+        // An earlier version has stored the position alone.
+        if let stored = position.sinks[name]?.position, stored != record.end?.position {
+            record.end = FileEnd(position: stored, isRotated: files.numbered != nil)
+            isRecorded = false
+        }
+        files.assign(to: "\(opening.run)", end: record.end, parts: parts[name] ?? [])
+        guard let end = record.end else {
+            if files.isAppending {
+                if !isRecorded, !position.sinks.isEmpty { try checkAdded(files, name) }
+                record.wholeDigest = try ExistingFile(files.path(files.firstNumber())).digest()
+                return
+            }
+            let digest = try ExistingFile(files.path(files.numbered?.numbers().last ?? 1)).digest()
+            // The run has already deleted some of the earlier parts if the manifest is its own.
+            guard !isRecorded || digest == 0 || digest == record.wholeDigest || files.manifestRun == files.run
+            else {
+                throw .foreign(files.place)
+            }
+            record.wholeDigest = digest
+            return
+        }
+        let isOwnFile = name.contains(":./") || name.contains(":~/")
+        let mayBeAhead =
+            isOwnFile && ownFilesMayBeAhead || ![0, Self.boot].contains(record.boot)
+            || amendsItems && !waiting.isEmpty
+        try files.requireOwnManifest()
+        try sink.check(
+            OutputClaim(end: end, wholeDigest: isRecorded ? record.wholeDigest : nil, mayBeAhead: mayBeAhead)
+            {
+                waiting.flatMap(Self.lines)
+            })
+        if !isRecorded { record.wholeDigest = try ExistingFile(files.path(end.number)).digest() }
+    }
+
+    /// A resume appends to an output that is new to it.
+    private func checkAdded(_ files: OutputFiles, _ name: String) throws(SinkError) {
+        // The content of a file can select its sink's type.
+        let known = absentNames.flatMap { [$0, records[$0]?.movedName($0, to: home) ?? $0] }
+        if known.map(SinkNames.subject).contains(SinkNames.subject(of: name)),
+            try ExistingFile(files.path(1)).size > 0, !known.contains(name)
+        {
+            throw .foreign(files.place)
+        }
+        if parts[name] == nil { try files.requireOwnManifest() }
+        try files.requireOpenEnd()
+    }
+
+    /// The items as a file gets them.
+    private static func lines(of items: ItemBatch) -> [[UInt8]] {
+        let isChange = items.source?.page == ItemBatch.Source.changes
+        let lines = (isChange ? ChangeItem.droppingSources(of: items) : items).lines
+        return lines.split(separator: UInt8(ascii: "\n")).map { Array($0) + [UInt8(ascii: "\n")] }
+    }
+
+    // MARK: Moved outputs
+
+    /// Gives a sink without a record that of an absent output, if it has its relative place or its content.
+    private mutating func findMovedOutputs() {
+        for (name, sink) in sinks where records[name] == nil && position.sinks[name] == nil {
+            guard let old = absentNames.first(where: { isSame($0, as: name, sink) }) else { continue }
+            records[name] = records.removeValue(forKey: old)
+            position.sinks[name] = position.sinks.removeValue(forKey: old)
+            moveParts(of: old, to: name)
+            changes.delete(.meta, OutputRecord.key(old))
+            if position.sinks[name] != nil { changes.put(.meta, Outbox.key, position.bytes) }
+        }
+    }
+
+    /// - Parameter name: Nil to forget them.
+    private mutating func moveParts(of old: String, to name: String?) {
+        guard old != name, let moved = parts.removeValue(forKey: old) else { return }
+        for part in moved { changes.delete(.meta, OutputRecord.key(of: part, old)) }
+        guard let name else { return }
+        parts[name] = moved
+        for part in moved { OutputRecord.put(part, name, &changes) }
+    }
+
+    private func isSame(_ old: String, as name: String, _ sink: any Sink) -> Bool {
+        let type = String(old.prefix { $0 != ":" }) + ":"
+        guard let record = records[old], name.hasPrefix(type) else { return false }
+        if record.movedName(old, to: home) == name { return true }
+        guard let files = (sink as? any FileSink)?.files, let end = record.end,
+            (end.number > 0) == (files.numbered != nil)
+        else { return false }
+        if files.manifestRun == "\(opening.run)" { return true }
+        guard end.length > 0, let file = try? ExistingFile(files.path(end.number)), file.size > 0 else {
+            return false
+        }
+        return end.digest == 0 ? (try? file.digest()) == record.wholeDigest : (try? file.require(end)) != nil
+    }
+
+    /// Gives a new pass's archives the parts of the earlier passes.
+    private mutating func continueArchives() {
+        for (name, sink) in sinks {
+            guard let files = (sink as? any FileSink)?.files else { continue }
+            let same = earlierArchives.filter { $0 == name || $1.movedName($0, to: home) == name }
+            for old in same.keys { moveParts(of: old, to: files.isAppending ? name : nil) }
+            let ends = same.values.compactMap(\.end)
+            let isKept = ends.contains { (try? ExistingFile(files.path($0.number)).require($0)) != nil }
+            if !ends.isEmpty, !isKept { restartedArchives.append(name) }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+import Dispatch
+import MocraFastPath
+import Synchronization
+
+/// Keeps the records of a run's outputs current, and reports the outputs that lack a part of the run.
+///
+/// Isolation: any thread.
+final class OutputRecords: Sendable {
+    private let records: Mutex<[String: OutputRecord]>
+    private let restartedArchives: [String]
+    private let writer: StoreWriter
+
+    /// Stores the records of outputs that have passed their check.
+    init(_ check: OutputCheck, _ writer: StoreWriter) {
+        records = Mutex(check.records)
+        restartedArchives = check.restartedArchives
+        self.writer = writer
+        var batch = check.changes
+        for (name, record) in check.records { batch.put(.meta, OutputRecord.key(name), record.bytes) }
+        writer.submitWithNext(batch)
+        for (name, sink) in check.sinks {
+            guard let files = (sink as? any FileSink)?.files else { continue }
+            files.onUpdate.callback = { [weak self, unowned files] in self?.store($0, name, files) }
+        }
+    }
+
+    /// Adds an output's record to the commit of its position.
+    ///
+    /// - Parameter items: Those that it has received since the last one.
+    func put(_ name: String, _ files: OutputFiles?, items: Int, _ batch: inout StoreBatch) {
+        for part in files?.unannounced ?? [] { OutputRecord.put(part, name, &batch) }
+        change(name, &batch) { record in
+            record.items += items
+            record.end = files?.end
+        }
+    }
+
+    private func change(_ name: String, _ batch: inout StoreBatch, _ edit: (inout OutputRecord) -> Void) {
+        let bytes = records.withLock { records -> [UInt8]? in
+            guard var record = records[name] else { return nil }
+            edit(&record)
+            records[name] = record
+            return record.bytes
+        }
+        if let bytes { batch.put(.meta, OutputRecord.key(name), bytes) }
+    }
+
+    /// Runs on the sink's own thread, which it may block.
+    private func store(_ update: OutputFiles.Update, _ name: String, _ files: OutputFiles) -> SinkError? {
+        var changes = StoreBatch()
+        if case .whole(let digest) = update {
+            change(name, &changes) { $0.wholeDigest = digest }
+        } else {
+            put(name, files, items: 0, &changes)
+        }
+        if case .progress = update {
+            writer.submitWithNext(changes)
+            return nil
+        }
+        let done = DispatchSemaphore(value: 0)
+        let failure = CallbackSlot<StoreError>()
+        writer.submit { [changes] in
+            $0.append(contentsOf: changes)
+        } then: { error in
+            failure.callback = error
+            done.signal()
+        }
+        done.wait()
+        if case .full? = failure.callback { return .diskFull(path: files.path) }
+        return failure.callback.map { .cannotWrite(path: files.path, reason: "\($0)") }
+    }
+
+    func warnings(_ counters: RunCounters) -> [CrawlWarning] {
+        let all = records.withLock { $0 }
+        // A restored run's files have a warning of their own.
+        guard !all.keys.contains(where: Incarnation.isContinuation) else { return [] }
+        let restarted = restartedArchives.map {
+            CrawlWarning(
+                code: CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: $0), count: 1,
+                cause: "it no longer has the earlier passes, to whose bodies its revisit records refer",
+                remedy: "replay it together with the earlier file, or crawl again with --fresh")
+        }
+        return restarted
+            + all.compactMap { name, record in
+                let total = record.isArchive ? counters.pages : counters.items
+                let missed = record.missed + max(0, total - (record.absentSince ?? total))
+                guard missed > 0 else { return nil }
+                let mayBeUnfinished = record.absentSince != nil && record.end?.length ?? 0 > 0
+                return CrawlWarning(
+                    code: CrawlWarning.outputIncompleteCode, subject: SinkNames.subject(of: name),
+                    count: missed,
+                    cause:
+                        "it lacks the \(record.isArchive ? "pages" : "items") from while it was not one of"
+                        + " this crawl's outputs",
+                    remedy: "read it together with the other outputs, or crawl again with all of them"
+                        + (mayBeUnfinished ? "; after a crash, first resume with it to finish its file" : ""))
+            }
+    }
+}
+
+extension CrawlWarning {
+    static let outputIncompleteCode: String = "output_incomplete"
+}

@@ -1,0 +1,150 @@
+"""Passes together with duplicates, the cache, limits, archives, tables and mirrors."""
+
+import json
+import zlib
+from dataclasses import replace
+
+import pytest
+from Commands.support import FAST, NO_RETRIES, Reply, Site, read_items, run, sites
+
+
+class StaticSite(Site):
+    def respond(self, request):
+        reply = super().respond(request)
+        if reply.status != 200:
+            return reply
+        tag = f'"{zlib.crc32(reply.body.encode())}"'
+        if request.headers.get("If-None-Match") == tag:
+            return Reply(status=304, headers={"ETag": tag})
+        return replace(reply, headers={"ETag": tag, "Cache-Control": "max-age=3600"})
+
+
+def articles(lab, **topics):
+    pages = {f"/{path}": sites.article(topic) for path, topic in topics.items()}
+    return StaticSite(lab, pages | {"/": sites.links(*pages)})
+
+
+def changes(lab, site, *flags, code=0):
+    items, _ = sites.crawl(lab, site, "--changes", "--state=state", *NO_RETRIES, *flags, code=code)
+    return {path: item["change"] for path, item in items.items()}
+
+
+def test_a_copy_gets_an_item_only_once_its_original_has_changed_or_gone(lab):
+    site = articles(lab, a="ants", a2="ants", b="bees", b2="bees", c="cats", d="dogs")
+    flags = ("--content=text", "--drop-duplicates")
+    assert set(changes(lab, site, *flags)) == {"/", "/a", "/b", "/c", "/d"}
+    assert changes(lab, site, *flags) == {}
+    site.pages["/a"] = Reply("<title>Error</title><p>Internal server error")
+    assert changes(lab, site, *flags) == {}
+    site.pages |= {"/a": sites.article("apes"), "/d": sites.article("cats")}
+    del site.pages["/b"]
+    expected = {"/a": "changed", "/a2": "new", "/b": "removed", "/b2": "new", "/d": "changed"}
+    assert changes(lab, site, *flags) == expected
+    assert changes(lab, site, *flags) == {}
+
+
+def test_a_page_that_becomes_a_copy_changes_even_with_a_new_index(lab):
+    site = articles(lab, a="ants", b="bees")
+    flags = ("--content=text", "--drop-duplicates", "--concurrency=1")
+    changes(lab, site, *flags)
+    site.pages["/b"] = sites.article("ants")
+    assert changes(lab, site, *flags, "--exclude=nothing", "--depth=9") == {"/b": "changed"}
+
+
+def test_swapped_contents_keep_their_copies_out(lab):
+    site = articles(lab, a="ants", b="bees")
+    flags = ("--content=text", "--drop-duplicates")
+    changes(lab, site, *flags)
+    site.pages |= {"/a": site.pages["/b"], "/b": site.pages["/a"]}
+    assert changes(lab, site, *flags) == {"/a": "changed", "/b": "changed"}
+    site.pages |= {"/c": site.pages["/a"], "/d": site.pages["/b"], "/": sites.links("/a", "/b", "/c", "/d")}
+    assert set(changes(lab, site, *flags)) <= {"/"}
+
+
+def test_the_cache_does_not_revive_a_deleted_page(lab):
+    site = articles(lab, a="ants", b="bees")
+    changes(lab, site, "--cache=cache")
+    del site.pages["/a"]
+    assert [changes(lab, site, "--cache=cache") for _ in range(2)] == [{"/a": "removed"}, {}]
+
+
+@pytest.mark.parametrize("is_chain", [False, True])
+def test_limited_passes_cover_the_site_in_turn(lab, is_chain):
+    paths = [f"/{number}" for number in range(9)]
+    pages = {path: sites.links(*paths[index + 1 : index + 2] * is_chain) for index, path in enumerate(paths)}
+    site = StaticSite(lab, pages | {"/": sites.links(*paths[: 1 if is_chain else None])})
+    seen_in = dict.fromkeys(paths, -1)
+    for number in range(8):
+        site.requests.clear()
+        changes(lab, site, "--max-pages=4", code=4)
+        fetched = [path for path in site.paths if path in paths]
+        # In a chain, only the first unseen page is known in advance.
+        count = 1 if is_chain else 3
+        assert [seen_in[path] for path in fetched[:count]] == sorted(seen_in.values())[:count], (
+            seen_in,
+            fetched,
+        )
+        seen_in |= dict.fromkeys(fetched, number)
+    assert min(seen_in.values()) >= 0
+
+
+def test_retry_failed_covers_a_status_500(lab):
+    site = articles(lab, a="ants")
+    page, site.pages["/a"] = site.pages["/a"], Reply(status=500)
+    assert changes(lab, site) == {"/": "new"}
+    site.pages["/a"] = page
+    run(lab, "crawl", "--resume=state", "--retry-failed")
+    assert [item["change"] for item in read_items(lab.directory / "items.jsonl")] == ["new", "new"]
+
+
+def test_a_pass_continues_the_archive_of_the_earlier_ones(lab):
+    site = articles(lab, a="ants")
+    for _ in range(2):
+        changes(lab, site, "-o=a.warc")
+    replayed = run(lab, "replay", "--warc=a.warc").stdout
+    assert "ants" in replayed and b"server-not-modified" in (lab.directory / "a.warc").read_bytes()
+    again = ("crawl", site.url, *FAST, "--changes", "--state=state", "--json", "-o=a.warc")
+    assert "output_incomplete" not in run(lab, *again).stdout
+    (lab.directory / "a.warc").unlink()
+    assert "output_incomplete" in run(lab, *again).stdout
+    for number in (1, 2):
+        run(lab, "crawl", site.url, *FAST, "--changes", "-o=b.warc", "--rotate=1MB")
+        (lab.directory / f"b-0000{number}.warc").unlink()
+        (lab.directory / "_b.warc.manifest.json").unlink()
+        run(lab, "crawl", site.url, *FAST, "--changes", "-o=b.jsonl")
+
+
+def test_a_table_that_missed_passes_is_named_until_it_is_filled(lab):
+    site = articles(lab, a="ants")
+    changes(lab, site)
+
+    def warns(*flags):
+        flags = ("--changes", "--state=state", "--upsert", "-o=a.sqlite", "--json", *flags)
+        return "output_incomplete" in sites.warnings(
+            json.loads(run(lab, "crawl", site.url, *FAST, *flags).stdout)
+        )
+
+    assert [warns(), warns(), warns("--write-unchanged"), warns()] == [True, True, False, False]
+
+
+def test_a_mirror_without_its_attributes_is_updated_and_the_users_files_stay(lab):
+    def serve(text):
+        files = {path: Reply(text, "application/zip") for path in ("/a.zip", "/b.zip")}
+        site.pages |= files | {
+            "/a": sites.article(text),
+            "/b": sites.article(text),
+            "/": sites.links("/a", "/b", *files),
+        }
+        sites.crawl(lab, site, "--save=mirror", "--markdown-dir=mirror")
+
+    site = StaticSite(lab, {})
+    serve("before")
+    folder = lab.directory / "mirror" / site.folder
+    for path in list(folder.iterdir()):
+        content = f'---\nurl: "{site.url}/b"\n---\nmine' if path.stem == "b" else path.read_text()
+        path.unlink()
+        path.write_text(content, newline="\r\n")
+    serve("after")
+    assert [("after" in path.read_text()) for path in folder.glob("a*")] == [True, True]
+    assert all(path.read_text().endswith("mine") for path in folder.glob("b.*"))
+    assert len(list(folder.glob("b-*"))) == 2
