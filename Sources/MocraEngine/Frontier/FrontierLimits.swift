@@ -31,6 +31,8 @@ struct FrontierLimits: Sendable, Equatable {
     /// The loop's connections, which size the working set; nil schedules all hosts round robin.
     var poolSize: Int?
     var loopShare = LoopShare.whole
+    /// Whether the operator has configured a backoff, which pauses the whole host.
+    var hasOwnBackoff: Bool = false
 
     /// How long a first failure to fetch robots.txt is cached, unless `robotsTtlMs` is shorter.
     static let robotsFailureTtlMs = 600_000

@@ -3,7 +3,8 @@ import MocraFastPath
 /// Selects proxies and tracks their health, as a pure state machine.
 ///
 /// It uses the first tier that has a healthy proxy. Within the tier it picks the least busy one, or with
-/// `keepsHosts` the same one for each host.
+/// `keepsHosts` the same one for each host. In a large tier it compares only a few neighbours on a ring, so
+/// the time of a choice does not grow with the pool.
 struct ProxyPoolMachine: Sendable {
     /// What a fetch's outcome says about its proxy.
     enum Report: Sendable, Equatable {
@@ -42,6 +43,10 @@ struct ProxyPoolMachine: Sendable {
 
     let options: ProxyPool.Options
     private var members: [Int: Member] = [:]
+    /// The listed members of each tier, in the order of their hashes.
+    private var rings: [[(hash: UInt64, number: Int)]] = []
+    /// More than `suspectsPerHostMax`, so that a host that keeps its proxy has another to try.
+    private static let comparedMax: Int = 16
     /// How often each proxy was paused.
     private(set) var pauses: [FetchProxy: Int] = [:]
     /// By host, the proxies through which it has failed since its last response, oldest first.
@@ -87,6 +92,11 @@ struct ProxyPoolMachine: Sendable {
         for number in members.keys where !listed.contains(number) {
             if members[number]?.active == 0 { members[number] = nil } else { members[number]?.isGone = true }
         }
+        rings = tiers.indices.map { tier in
+            listed.filter { members[$0]?.tier == tier }.map { (hash: weight($0, ""), number: $0) }.sorted {
+                $0 < $1
+            }
+        }
     }
 
     /// The proxy for the next fetch, and the earliest time to use it. If all are paused, one fetch at a time
@@ -94,9 +104,9 @@ struct ProxyPoolMachine: Sendable {
     mutating func take(
         for host: Substring, at now: LoopInstant
     ) -> (number: Int, proxy: FetchProxy, at: LoopInstant)? {
-        let listed = members.filter { !$0.value.isGone }
-        let well = listed.filter { $0.value.restsUntil.map { $0 <= now } ?? true }
-        let choice = well.isEmpty ? mostRested(listed, at: now) : choose(well, host, now)
+        let well = candidates(for: host, at: now)
+        let choice =
+            well.isEmpty ? mostRested(members.filter { !$0.value.isGone }, at: now) : choose(well, host, now)
         guard let number = choice, var member = members[number] else { return nil }
         turns += 1
         member.lastTurn = turns
@@ -108,6 +118,31 @@ struct ProxyPoolMachine: Sendable {
         }
         members[number] = member
         return (number, member.proxy, at)
+    }
+
+    /// From each tier, the unpaused members of the first group of neighbours that has any.
+    private func candidates(for host: Substring, at now: LoopInstant) -> [Int: Member] {
+        var well: [Int: Member] = [:]
+        for ring in rings {
+            let first = options.keepsHosts ? Self.position(of: host, in: ring) : turns
+            let before = well.count
+            for offset in ring.indices {
+                if offset % Self.comparedMax == 0, well.count > before { break }
+                let number = ring[(first + offset) % ring.count].number
+                if let member = members[number], member.restsUntil ?? now <= now { well[number] = member }
+            }
+        }
+        return well
+    }
+
+    private static func position(of host: Substring, in ring: [(hash: UInt64, number: Int)]) -> Int {
+        let hash = URLFingerprint(Array(host.utf8).span).low
+        var range = ring.indices
+        while !range.isEmpty {
+            let middle = range.lowerBound + range.count / 2
+            range = ring[middle].hash < hash ? middle + 1..<range.upperBound : range.lowerBound..<middle
+        }
+        return range.lowerBound
     }
 
     /// The least recently used proxy, to probe. Nil during a probe, and within `trialMs` of the last one.

@@ -36,16 +36,22 @@ struct HostReport: Sendable, Equatable {
 
     /// The report for a response.
     init(_ download: borrowing Download, at now: LoopInstant) {
-        let (status, timing) = (download.status, download.timing)
-        let isMeasured = timing.totalUs > 0
-        var sign = Sign.answered(afterMs: isMeasured ? Double(timing.firstByteUs) / 1_000 : nil)
+        let timing = download.timing
+        self.init(
+            status: download.status, afterMs: timing.totalUs > 0 ? Double(timing.firstByteUs) / 1_000 : nil,
+            at: now,
+            bytes: download.wireBytes)
+    }
+
+    init(status: Int, afterMs latencyMs: Double?, at now: LoopInstant, bytes: Int = 0) {
+        var sign = Sign.answered(afterMs: latencyMs)
         if status == 429 || status == 503 {
             sign = .overloaded(
                 FetchFailure(
                     kind: status == 429 ? .http429 : .http503,
                     message: "the server returned status \(status)", isRetryable: true))
         }
-        self.init(sign, at: now, bytes: download.wireBytes)
+        self.init(sign, at: now, bytes: bytes)
     }
 
     /// The report for a fetch without a response.

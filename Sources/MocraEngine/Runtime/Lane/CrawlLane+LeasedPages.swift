@@ -20,14 +20,6 @@ extension CrawlLane {
         policy.keepsDeadLetters && stepRules(id)?.reach.allowsDeadLetters != false
     }
 
-    /// Whether the host's adaptive delay handles a 429 in place of the full backoff. False if the host keeps
-    /// refusing, or if the operator has configured a backoff, which pauses the whole host.
-    func adaptsToRateLimit(of id: RequestID) -> Bool {
-        context.limits.frontier.adaptsDelay
-            && !frontier.hosts[frontier.entry(id).host].politeness.rateLimit.keepsRefusing
-            && !context.classifier.errors.policy.overrides.contains { $0.backoff != nil }
-    }
-
     /// Whether the page's origin has a robots.txt that could not be read.
     func lacksRobots(_ id: RequestID) -> Bool {
         let entry = frontier.entry(id)

@@ -2,10 +2,6 @@ import MocraFastPath
 
 /// Applies the retry policy to a response.
 struct ResponsePolicy: Sendable {
-    /// The host's pause and the longest retry wait after a 429 without Retry-After. Both are short, because
-    /// many rate limits count the requests of one second.
-    private static let rateLimitMs: (hostPause: Int, backoffMax: Int) = (1_000, 3_000)
-
     let context: RunContext
 
     /// Accounts for a response whose page a stage has ended before the policy saw it.
@@ -30,24 +26,17 @@ struct ResponsePolicy: Sendable {
         let verdict = lane.classifier.answered(
             status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
-        var step = verdict.step
-        let isShared = lane.frontier.isGroupRefusal(
-            status: status, from: attempt.entry.host, freeAttemptsUsed: progress.localRetries,
-            startedAt: attempt.startedAt, at: now)
+        let answer = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: attempt.startedAt)
+        var (step, pauseMs) = lane.frontier.amend(verdict.step, of: id, after: answer, at: now)
+        if let pauseMs { lane.hold(attempt.url, forMs: pauseMs, from: now) }
         switch step {
-        // Where the retry policy does not retry a 429 at all, that stands.
-        case .retry where isShared, .status where isShared && progress.retries > 0:
-            attempt.decision = .retryLocally(afterMs: retryAfterMs ?? 0)
+        case .retryLocally:
+            attempt.decision = step
             return
         case .status where lane.isRefetchForInputs(id) && attempt.record.error != nil:
             step = .status(isDeadLetter: true)
         case .fail(let failure, _) where lane.isRefetchForInputs(id):
             step = .fail(failure, isDeadLetter: true)
-        case .retry(let afterMs, blocksHost: true)
-        where status == 429 && retryAfterMs == nil && lane.adaptsToRateLimit(of: id):
-            // The host still serves pages and its delay adapts, so neither needs the whole backoff.
-            lane.hold(attempt.url, forMs: Self.rateLimitMs.hostPause, from: now)
-            step = .retry(afterMs: min(afterMs, Self.rateLimitMs.backoffMax), blocksHost: false)
         default: break
         }
         let isExpected =

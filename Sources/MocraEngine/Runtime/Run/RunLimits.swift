@@ -42,7 +42,8 @@ final class RunLimits: Sendable {
             // With a depth limit, the order decides which pages are within it.
             guardsTraps: limits.trapGuard, demotesWaste: demotesWaste && limits.maxDepth == nil,
             filter: URLFilter(include: limits.include, exclude: limits.exclude),
-            poolSize: poolSize, loopShare: share)
+            poolSize: poolSize, loopShare: share,
+            hasOwnBackoff: configuration.policy.overrides.contains { $0.backoff != nil })
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount
         runtimeURLsMax = budgetBytes / RunContext.heldBytes

@@ -1,0 +1,123 @@
+import TestSupport
+
+/// A web of sites whose latencies, rate limits and faults are known.
+struct PlantedWeb {
+    /// A token bucket, or with `windowMs` a sliding window.
+    struct Limit {
+        var perSecond: Double
+        var windowMs: Int?
+        var retryAfterMs: Int?
+        var tokens = 5.0
+        var servedAtMs: [Int] = []
+
+        mutating func allows(atMs now: Int) -> Bool {
+            if let windowMs {
+                let count = max(1, Int(perSecond * Double(windowMs) / 1_000))
+                guard servedAtMs.count < count || servedAtMs[servedAtMs.count - count] <= now - windowMs
+                else {
+                    return false
+                }
+            } else {
+                let filled = min(5, tokens + Double(now - (servedAtMs.last ?? now)) / 1_000 * perSecond)
+                guard filled >= 1 else { return false }
+                tokens = filled - 1
+            }
+            servedAtMs.append(now)
+            return true
+        }
+    }
+
+    enum Fault: Equatable {
+        case always(status: Int)
+        case hangs, resets
+        case random(status: Int, share: Double)
+        case outage(ms: Range<Int>)
+    }
+
+    struct Site {
+        var name: String
+        var address: Int
+        var pages: Int
+        var latencyMs = 100
+        var fault: Fault?
+        /// An index into `limits`.
+        var limit: Int?
+
+        var isHealthy: Bool {
+            switch fault {
+            case .always, .hangs, .resets: false
+            case .random, .outage, nil: true
+            }
+        }
+    }
+
+    var sites: [Site] = []
+    var limits: [Limit] = []
+    var delayMs = 0
+    var concurrency = 1
+    var lanes = 1
+
+    /// Adds sites with addresses of their own, or at one address if they have a `platform` or a `limit`.
+    mutating func add(
+        _ count: Int, pages: Int, latencyMs: Int = 100, platform: String? = nil, limit: Limit? = nil,
+        fault: (Int) -> Fault? = { _ in nil }
+    ) {
+        let first = sites.count
+        if let limit { limits.append(limit) }
+        sites += (0..<count).map { index in
+            Site(
+                name: "s\(first + index).\(platform.map { $0 + "." } ?? "")test",
+                address: first + (platform == nil && limit == nil ? index : 0), pages: pages,
+                latencyMs: latencyMs,
+                fault: fault(index), limit: limit.map { _ in limits.count - 1 })
+        }
+    }
+
+    /// When 99% of the healthy pages could have arrived, for a crawler that knows all limits.
+    var idealMs: Int {
+        var arrivals: [Double] = []
+        for site in sites where site.isHealthy {
+            var periodMs = max(Double(delayMs), Double(site.latencyMs) / Double(concurrency))
+            if case .random(_, let share) = site.fault { periodMs /= 1 - share }
+            if let limit = site.limit {
+                periodMs = max(
+                    periodMs, Double(sites.count { $0.limit == limit }) * 1_000 / limits[limit].perSecond)
+            }
+            arrivals += (1...site.pages).map { Double($0) * periodMs }
+        }
+        return Int(arrivals.sorted()[(arrivals.count - 1) * 99 / 100])
+    }
+
+    /// Sites of every kind, each with enough pages for two to four minutes.
+    static func mixture(seed: UInt64) -> PlantedWeb {
+        var random = SeededRandom(seed: seed)
+        func pick<Value>(_ values: Value...) -> Value {
+            values[Int.random(in: values.indices, using: &random)]
+        }
+        var web = PlantedWeb(delayMs: pick(250, 1_000), concurrency: pick(1, 4), lanes: pick(1, 2, 8, 64))
+        let (delayMs, concurrency) = (web.delayMs, web.concurrency)
+        func pages(periodMs: Int) -> Int { pick(130_000, 180_000, 240_000) / max(delayMs, periodMs) }
+        for latencyMs in [20, 350, 4_000] {
+            web.add(pick(1, 3), pages: pages(periodMs: latencyMs / concurrency), latencyMs: latencyMs)
+        }
+        web.add(pick(0, 2), pages: pages(periodMs: 0)) { _ in
+            .random(status: pick(429, 503), share: pick(0.05, 0.1))
+        }
+        web.add(pick(0, 10), pages: 20) { _ in
+            pick(.hangs, .resets, .always(status: 503), .always(status: 429))
+        }
+        web.add(pick(0, 30), pages: pages(periodMs: 0) / 8, platform: "blogs") {
+            $0 % 10 == 3 ? .always(status: 429) : nil
+        }
+        for count in [pick(0, 1), pick(0, 20)] where count > 0 {
+            let perSecond = count == 1 ? 500 / Double(delayMs) : pick(3.0, 10.0)
+            let limit = Limit(
+                perSecond: perSecond, windowMs: pick(nil, 2_000), retryAfterMs: pick(nil, 1_000))
+            web.add(
+                count, pages: pages(periodMs: Int(Double(count) * 1_000 / perSecond)),
+                platform: pick(nil, "shops\(count)"),
+                limit: limit)
+        }
+        return web
+    }
+}

@@ -1,0 +1,81 @@
+import TestSupport
+import Testing
+
+@Suite("The pace of simulated crawls")
+struct SitePaceTests {
+    @Test(arguments: [(100, 5), (500, 1)])
+    func `blogs that always refuse do not slow their neighbours`(blogs: Int, pages: Int) throws {
+        var web = PlantedWeb(delayMs: 1_000, lanes: 2)
+        web.add(blogs, pages: pages, platform: "blogs") { $0 % 10 == 3 ? .always(status: 429) : nil }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.efficiency >= 0.5)
+        #expect(crawl.elapsedMs <= 100_000)
+    }
+
+    @Test(arguments: [1, 60], [nil, 1_000])
+    func `a real limit is used well, and seldom exceeded`(hosts: Int, windowMs: Int?) throws {
+        for retryAfterMs in [nil, 1_000] {
+            var web = PlantedWeb(lanes: 2)
+            web.add(
+                hosts, pages: 1_200 / hosts,
+                limit: .init(perSecond: 5, windowMs: windowMs, retryAfterMs: retryAfterMs))
+            let crawl = try SimulatedCrawl(web)
+            #expect(crawl.efficiency >= 0.7)
+            #expect(crawl.limited.refused * 9 <= crawl.limited.served)
+            #expect(crawl.wrongErrors <= 1)
+        }
+    }
+
+    @Test(arguments: [(429, 0.05), (503, 0.1)])
+    func `refusals that do not depend on the rate cost less than half the speed`(status: Int, share: Double)
+        throws
+    {
+        var web = PlantedWeb(concurrency: 16)
+        web.add(1, pages: 600, latencyMs: 690) { _ in .random(status: status, share: share) }
+        let efficiencies = try (1...5).map { try SimulatedCrawl(web, seed: $0).efficiency }.sorted()
+        #expect(efficiencies[2] >= 0.55, "\(efficiencies)")
+    }
+
+    @Test(arguments: [PlantedWeb.Fault.always(status: 503), .always(status: 429), .hangs, .resets])
+    func `a host that never serves a page does not hold up a small job`(fault: PlantedWeb.Fault) throws {
+        var web = PlantedWeb(delayMs: 1_000, lanes: 2)
+        web.add(18, pages: 1)
+        web.add(1, pages: 20) { _ in fault }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.elapsedMs <= 100_000)
+    }
+
+    @Test(arguments: [(5, 8_000), (0, 0)])
+    func `a site that has served pages, or is the only one, loses none in 20 minutes of 503`(
+        others: Int, fromMs: Int
+    ) throws {
+        var web = PlantedWeb(delayMs: 1_000)
+        web.add(others, pages: 1)
+        web.add(1, pages: 100) { _ in .outage(ms: fromMs..<fromMs + 1_200_000) }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.arrivalsMs.count == 100 + others)
+    }
+
+    @Test func `a failing host keeps its queue while others have work`() throws {
+        var web = PlantedWeb(delayMs: 1_000, lanes: 2)
+        web.add(1, pages: 400)
+        web.add(1, pages: 30) { _ in .outage(ms: 0..<200_000) }
+        let crawl = try SimulatedCrawl(web)
+        #expect(crawl.wrongErrors == 0)
+    }
+
+    @Test func `mixtures of sites are crawled politely, and nearly as fast as possible`() throws {
+        let crawls = try (1...TestSize.pick(8, full: 200)).map {
+            try SimulatedCrawl(.mixture(seed: UInt64($0)))
+        }
+        let efficiencies = crawls.map(\.efficiency).sorted()
+        let wrong = crawls.map(\.wrongErrors).reduce(0, +)
+        print(
+            "median \(efficiencies[crawls.count / 2]), worst \(efficiencies[0]); \(wrong) wrong errors"
+        )
+        #expect(efficiencies[crawls.count / 2] >= 0.85)
+        #expect(efficiencies[0] >= 0.5)
+        #expect(wrong * 1_000 <= crawls.map(\.arrivalsMs.count).reduce(0, +))
+        #expect(crawls.map(\.earlyRequests).max() == 0)
+    }
+}
