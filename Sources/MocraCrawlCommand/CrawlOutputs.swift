@@ -59,10 +59,14 @@ package struct CrawlOutputs {
         guard hasTable else { return }
         listColumns = listed.only(fields)
         let modules = try plan.declaredModules()
-        columns = fields.map { .only($0) } ?? CSVColumns(declared: modules?.map(\.itemFields) ?? [known])
+        // This count has a column only on request, so that the default columns keep their positions.
+        let leftOut = plan.content == nil ? nil : PageContent.leftOutField
+        let defaults = known.filter { $0 != leftOut }
+        columns = fields.map { .only($0) } ?? CSVColumns(declared: modules?.map(\.itemFields) ?? [defaults])
         fieldTypes =
             modules?.flatMap(\.fieldTypes)
             ?? (plan.isList == true ? ListModule.fieldTypes : SiteModule.fieldTypes)
+        if let leftOut { fieldTypes.append(DeclaredFieldType(leftOut, .int)) }
         // A list's cells are text, even where they look like numbers.
         fieldTypes.removeAll { listed.fields.contains($0.field) }
         fieldTypes += listColumns.fields.map { DeclaredFieldType($0, .string) }

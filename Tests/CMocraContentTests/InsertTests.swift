@@ -136,16 +136,16 @@ struct DeclaredTextTests {
 }
 
 struct LeftOutTests {
-    @Test func textBeyondTheRegionCounts() {
+    @Test func theCountIsThatOfTheLostLettersAndDigits() {
         let rest = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
-        #expect(page(after: "<div>\(rest)</div>").isDoubtful)
+        #expect(page(after: "<div>\(rest)</div>").leftOut == 30 * 12)
     }
 
     @Test func textThatIsDroppedInsideTheRegionCounts() {
         let notes = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
         let page = page(top: "<h1>Bread</h1><aside>\(portrait)\(notes)</aside>")
         #expect(!page.has("Mill"))
-        #expect(page.isDoubtful)
+        #expect(page.leftOut == 30 * 12)
     }
 
     @Test func commentsDoNotCount() {
@@ -157,6 +157,6 @@ struct LeftOutTests {
         }
         let page = page(after: "<div id=comments><h2>Comments</h2><ol>\(comments.joined())</ol></div>")
         #expect(!page.has("Thanks"))
-        #expect(!page.isDoubtful)
+        #expect(page.leftOut == 0)
     }
 }

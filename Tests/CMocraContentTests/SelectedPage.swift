@@ -10,7 +10,10 @@ struct SelectedPage {
     private(set) var metadata: [String: String] = [:]
     /// The number of hidden elements that the selection asks a writer to show.
     private(set) var revealed = 0
-    private(set) var isDoubtful = false
+    /// The letters that the selection reports as left out.
+    private(set) var leftOut: Int32 = 0
+
+    var isDoubtful: Bool { leftOut > 0 }
 
     init(_ html: String, url: String = "https://example.org/page") {
         self.init(bytes: Array(html.utf8), url: url)
@@ -18,7 +21,7 @@ struct SelectedPage {
 
     init(bytes html: [UInt8], url: String = "https://example.org/page") {
         let guarded = GuardedBytes(capacity: html.count + 1)
-        (markdown, metadata, revealed, isDoubtful) = unsafe guarded.with(html, .beforeGuard) { data, count in
+        (markdown, metadata, revealed, leftOut) = unsafe guarded.with(html, .beforeGuard) { data, count in
             var tree = unsafe mocra_html_tree()
             let parsed = unsafe mocra_html_tree_init(&tree, data, count, false)
             precondition(parsed == 0, "no memory for a page")
@@ -27,8 +30,7 @@ struct SelectedPage {
             let selected = unsafe mocra_content_select(&tree, &keep)
             precondition(selected >= 0, "no memory for the selection")
             let revealed = keep.count { $0 == MOCRA_CONTENT_KEEP_HIDDEN }
-            let isDoubtful = selected == MOCRA_CONTENT_DOUBTFUL
-            return unsafe (Self.markdown(&tree, keep), Self.metadata(&tree, keep, url), revealed, isDoubtful)
+            return unsafe (Self.markdown(&tree, keep), Self.metadata(&tree, keep, url), revealed, selected)
         }
     }
 

@@ -65,7 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
         REQUIRE(mocra_html_tree_init(&tree, data, size - start, url_length == 2) == 0);
     uint8_t *keep = malloc(tree.count);
     int result = mocra_content_select(&tree, keep);
-    REQUIRE(result == 0 || result == MOCRA_CONTENT_DOUBTFUL);
+    REQUIRE(result >= 0 && (size_t)result <= 3 * size);
     uint8_t label[MOCRA_CONTENT_LABEL_BYTES_MAX];
     for (uint32_t node = 1; node < tree.count; node++)
         if (!tree.nodes[node].is_text) REQUIRE(mocra_content_icon_label(&tree, node, label) <= sizeof label);

@@ -8,12 +8,12 @@
 // it. Pages hide tabs, collapsed sections and streamed parts until a script shows them.
 enum { MOCRA_CONTENT_KEEP_HIDDEN = 2 };
 
-// The result of a selection that left out code, or much unlinked text, which may have been content.
-enum { MOCRA_CONTENT_DOUBTFUL = 1 };
-
 // Sets `keep[node]` to a value other than 0 for each node of the main content and for its ancestors, and to 0
 // for all others. For a page without main content, all of it is 0.
-// `keep` has `tree->count` bytes. Runs in linear time. Returns 0, MOCRA_CONTENT_DOUBTFUL or -ENOMEM.
+// `keep` has `tree->count` bytes. Runs in linear time.
+//
+// Returns the number of letters and digits that were left out although they may be content, or 0 if that
+// deserves no warning, or -ENOMEM.
 int mocra_content_select(const mocra_html_tree *tree, uint8_t *keep);
 
 #endif

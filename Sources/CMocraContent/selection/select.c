@@ -24,12 +24,11 @@ static int select_blocks(const select_outline *outline, uint8_t *keep) {
 
 int mocra_content_select(const mocra_html_tree *tree, uint8_t *keep) {
     memset(keep, 0, tree->count);
-    if (tree->count > SELECT_MODEL_NODES_MAX)
-        return mocra_select_by_landmarks(tree, keep) > 0 ? MOCRA_CONTENT_DOUBTFUL : 0;
+    if (tree->count > SELECT_MODEL_NODES_MAX) return mocra_select_by_landmarks(tree, keep);
     select_outline outline;
     int result = mocra_select_outline_init(&outline, tree);
     if (result != 0) return result;
     if (outline.block_count > 0) result = select_blocks(&outline, keep);
     mocra_select_outline_free(&outline);
-    return result > 0 ? MOCRA_CONTENT_DOUBTFUL : result;
+    return result;
 }

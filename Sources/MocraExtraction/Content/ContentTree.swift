@@ -8,8 +8,8 @@ internal import Synchronization
 struct ContentSelection: Sendable {
     /// One byte for each node, which is 0 unless the node is main content or an ancestor of it.
     let mask: [UInt8]
-    /// Whether it leaves out code or much unlinked text.
-    let isDoubtful: Bool
+    /// See `PageContent.lettersLeftOut`.
+    let lettersLeftOut: Int
 }
 
 extension HTMLDocument {
@@ -23,7 +23,7 @@ extension HTMLDocument {
                 tags.apply(to: &$0, in: self)
             }
         }
-        content.isDoubtful = !wholePage && selection.isDoubtful
+        content.lettersLeftOut = wholePage ? 0 : selection.lettersLeftOut
         return content
     }
 
@@ -63,7 +63,7 @@ extension ExtractionFaults {
         var keep = [UInt8](repeating: 0, count: unsafe Int(tree.pointee.count))
         let result = unsafe mocra_content_select(tree, &keep)
         Self.require(result)
-        return ContentSelection(mask: keep, isDoubtful: result == MOCRA_CONTENT_DOUBTFUL)
+        return ContentSelection(mask: keep, lettersLeftOut: Int(result))
     }
 
     func content(

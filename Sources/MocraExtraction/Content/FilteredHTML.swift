@@ -13,7 +13,7 @@ extension HTMLDocument {
         writer.write()
         var content = PageContent(body: String(decoding: writer.bytes, as: UTF8.self))
         content.isTruncated = unsafe writer.bytes.count >= textBytesMax || tree.pointee.is_cut
-        content.isDoubtful = !wholePage && contentSelection().isDoubtful
+        content.lettersLeftOut = wholePage ? 0 : contentSelection().lettersLeftOut
         return content
     }
 }

@@ -53,11 +53,15 @@ public struct PageContent: Sendable, Equatable {
     public var metadata = PageMetadata()
     /// Whether a limit of the parser or the writer left out the end.
     public var isTruncated = false
-    /// Whether the selection of main content left out code or much unlinked text.
-    package var isDoubtful = false
+    /// The letters and digits that selection left out although they may be content. 0 unless that deserves a
+    /// warning.
+    package var lettersLeftOut = 0
     /// The page counts of a PDF; 0 for other formats.
     var pageCount = 0
     var textlessPageCount = 0
+
+    /// The name of `lettersLeftOut` in an item and in front matter.
+    package static let leftOutField: String = "content_left_out"
 
     package init(body: String) { self.body = body }
 
@@ -96,6 +100,7 @@ extension PageContent {
             + [("content_hash", hash.description)]
         var text = "---\n"
         for case (let name, let value?) in fields { text += "\(name): \(Self.yamlString(value))\n" }
+        if lettersLeftOut > 0 { text += "\(Self.leftOutField): \(lettersLeftOut)\n" }
         return text + "---\n\n" + body + (body.utf8.last == UInt8(ascii: "\n") ? "" : "\n")
     }
 
@@ -143,7 +148,7 @@ extension PageContent {
                 cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages",
                 remedy: "if they are scanned and not blank, download it and run OCR on it")
         }
-        guard body.isEmpty || isDoubtful else { return nil }
+        guard body.isEmpty || lettersLeftOut > 0 else { return nil }
         return CrawlWarning(
             code: body.isEmpty ? "no_content" : "content_left_out", example: url.href,
             cause: body.isEmpty

@@ -124,6 +124,27 @@ def test_code_that_is_left_out_brings_an_advisory_warning(lab: Lab) -> None:
     assert "--whole-page" in run(lab, "scrape", site.url, "--allow-private").stderr
     items, summary = crawl(lab, site, "--content", "text", "--no-state", "--whole-page")
     assert "hive --open" in items["/"]["text"] and warnings(summary) == {}
+    assert "content_left_out" not in items["/"]
+
+
+def test_items_and_files_say_how_much_is_left_out(lab: Lab) -> None:
+    body = article("bees", more="<a href=/ants>Ants</a>").body
+    site = Site(lab, {"/": Reply(f"{body}<footer><pre>hive --open</pre></footer>"), "/ants": article("ants")})
+    items, _ = crawl(lab, site, "--markdown-dir", "md", "-o", "pages.warc.gz")
+    for path, expected in (("/", 8), ("/ants", None)):
+        front = (lab.directory / "md" / items[path]["markdown_path"]).read_text().split("---\n")[1]
+        assert items[path].get("content_left_out") == expected
+        assert yaml.safe_load(front).get("content_left_out") == expected
+
+    def table(name: str, *flags: str) -> list[list[str]]:
+        run(lab, "replay", "--warc", "pages.warc.gz", "--content", "text", "-o", name, *flags)
+        with open(lab.directory / name, newline="") as file:
+            return list(csv.reader(file))
+
+    header, *rows = table("default.csv")
+    assert header[-3:] == ["content_hash", "text", "_other"]
+    assert {row[-1] for row in rows} == {"", '{"content_left_out":8}'}
+    assert [f"{site.url}/", "8"] in table("chosen.csv", "--fields", "url,content_left_out")
 
 
 def test_duplicates_are_dropped_across_a_kill(lab: Lab) -> None:

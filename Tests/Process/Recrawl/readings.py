@@ -58,6 +58,7 @@ def noisy(run: int) -> dict[str, Reply]:
         "/hidden": page(text + f'<input type=hidden value="{token}"><script>"{token}"</script>'),
         "/coloured": page(text + ["<pre>a b\n  c</pre>", "<pre><b>a</b> b\n <b> c</b></pre>"][run - 1]),
         "/around": page(text, f"<nav>{token}</nav>"),
+        "/left-out": page(text, f"<footer><pre>{'make ' * run}</pre></footer>"),
         "/no-main": Reply(f"<body>{text}<div class=footer>{token}</div>"),
     }
 

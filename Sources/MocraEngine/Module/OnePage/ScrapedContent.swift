@@ -91,7 +91,7 @@ package struct ScrapedContent: Sendable {
         if content.isTruncated { return "the end of the \(format) is missing: it is too long" }
         guard content.body.isEmpty else {
             let cause = content.warning(for: response.url)?.cause
-            return content.isDoubtful
+            return content.lettersLeftOut > 0
                 ? cause.map { "\($0); to keep it, \(options.remedies.wholePage)" } : cause
         }
         guard response.isSuccess else { return nil }

@@ -23,6 +23,7 @@ package struct SiteContent: Sendable {
         func write(to writer: inout JSONWriter) {
             for (name, value) in content.metadata.fields { writer.field(name, value) }
             writer.field("content_hash", hash?.description)
+            if content.lettersLeftOut > 0 { writer.field(PageContent.leftOutField, content.lettersLeftOut) }
             if let markdownPath { writer.field("markdown_path", markdownPath) }
             writer.field(format.description, content.body)
         }
@@ -30,7 +31,7 @@ package struct SiteContent: Sendable {
 
     package var fieldNames: [String] {
         PageMetadata.fieldNames + ["content_hash"] + (markdownDirectory == nil ? [] : ["markdown_path"])
-            + [format.description]
+            + [format.description, PageContent.leftOutField]
     }
 
     /// Nil for a media type without content.

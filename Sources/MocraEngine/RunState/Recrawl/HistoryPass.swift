@@ -8,7 +8,7 @@ struct HistoryPass: Sendable {
     private static let siteNoise: [String] =
         [
             "redirect_chain", "depth", "parent", "bytes", "wire_bytes", "links", "message", "fetch_ms",
-            "fetched_at", SiteFeatures.languageField,
+            "fetched_at", SiteFeatures.languageField, PageContent.leftOutField,
         ] + PageMetadata.fieldNames
     /// The fields for which `PageReading.digest` stands in.
     private static let siteContent: [String] = ["content_hash"] + ContentFormat.all.map(\.description)
