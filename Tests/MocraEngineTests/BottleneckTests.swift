@@ -53,20 +53,29 @@ import Testing
         for verdict in verdicts { #expect(verdict == [false]) }
     }
 
-    @Test func theLastRetriesDoNotOutweighTheCrawl() {
+    @Test func theLongestWaitIsTheMainLimit() {
         var history = BottleneckHistory()
-        for _ in 0..<2 { history.record(.link, pages: 100) }
+        for _ in 0..<2 { history.record(.link) }
         #expect(history.main == nil)
-        for _ in 0..<30 { history.record(.politeness, pages: 1) }
-        #expect(history.main == .link && history.current == .politeness)
-        history.record(nil, pages: 500)
+        for reason in [Bottleneck.backoff, .backoff, .backoff, .cpu] { history.record(reason) }
+        #expect(history.main == .backoff)
+        for _ in 0..<30 { history.record(nil) }
         #expect(history.main == nil)
+    }
+
+    @Test(arguments: [(1_000, 200, Bottleneck.politeness), (0, 200, .sites), (0, 503, .backoff)])
+    func onlyADelayIsCalledPoliteness(delayMs: Int, status: Int, limit: Bottleneck) throws {
+        var frontier = VirtualFrontier { $0.delayMs = delayMs }
+        for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
+        let (id, _) = try frontier.fetch()
+        frontier.machine.fetchEnded(id, sentAt: nil, HostReport(status: status, afterMs: 1, at: frontier.now))
+        #expect(frontier.machine.siteLimit(at: frontier.now) == limit)
     }
 
     @Test func aLaneThatWaitsForItsHostsDoesNotHideAnothersLimit() {
         var (polite, busy) = (BottleneckHistory(), BottleneckHistory())
-        polite.record(.politeness, pages: 1)
-        busy.record(.cpu, pages: 1)
+        polite.record(.politeness)
+        busy.record(.cpu)
         polite.add(busy)
         var progress = RunProgress()
         progress.bottlenecks = polite

@@ -170,11 +170,12 @@ struct DomainOrderTests {
 
     @Test func `hosts that refuse every request do not stay a rate group`() {
         var (group, now) = (RateGroupMachine(), start)
-        let verdicts = (0..<10).map { host in
+        let isPaced = (0..<12).map { host in
             now = now.advanced(byMs: 2_000)
-            return group.refused(host: UInt64(host), startedAt: now, at: now)
+            group.refused(host: UInt64(host), startedAt: now, at: now)
+            return group.intervalMs != nil
         }
-        #expect(verdicts == [false, false, true, true, true, true, true, false, false, false])
+        #expect(isPaced == (0..<12).map((2..<10).contains))
         #expect(group.intervalMs == nil)
     }
 

@@ -203,8 +203,16 @@ struct SinksItemFileTests {
         #expect(unsafe unlink(directory.file("a-00001.jsonl")) == 0)
         try ItemFile(path: path, appending: true, options).rewind(to: position)
         #expect(unsafe unlink(last) == 0)
+        let larger = ItemFile.Options(rotateBytes: 5_000)
+        let resumed = try ItemFile(path: path, appending: true, larger)
+        try resumed.rewind(to: position)
+        try resumed.write(Self.line(9))
+        let inOpenPart = try #require(try resumed.commit())
+        try resumed.close()
+        let openPart = try #require(try files(in: directory).last)
+        #expect(unsafe unlink(openPart) == 0)
         #expect(throws: SinkError.self) {
-            try ItemFile(path: path, appending: true, options).rewind(to: position)
+            try ItemFile(path: path, appending: true, larger).rewind(to: inOpenPart)
         }
     }
 

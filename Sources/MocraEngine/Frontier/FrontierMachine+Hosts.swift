@@ -19,6 +19,7 @@ extension FrontierMachine {
     private mutating func hostIndex(named host: Substring) -> Int {
         if let known = hosts.indicesByName[host] { return known }
         let index = hosts.create(host)
+        failureBudget?.add(host: host)
         workingSet.register(index, domain: workingSet.weights == nil ? 0 : WebURL.domainKey(ofHost: host))
         cacheIfIdle(index)
         return index
@@ -71,6 +72,7 @@ extension FrontierMachine {
         }
         guard let evicted = hosts.evict(host, at: now) else { return nil }
         idleHosts.remove(host)
+        failureBudget?.forget(host)
         reschedule(host)
         return evicted
     }

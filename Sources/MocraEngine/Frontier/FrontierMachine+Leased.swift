@@ -34,6 +34,7 @@ extension FrontierMachine {
         if let report {
             hosts[host].politeness.heard(report, startedAt: startedAt, isFirst: table[id].starts == 1)
             hosts[host].budget.received(bytes: report.bytes)
+            if let failure = report.failure { noteFailure(failure, of: id, startedAt: startedAt) }
             if limits.failsHostsEarly { hosts[host].countTimeout(report) }
         }
         table[id].hasLeft = false

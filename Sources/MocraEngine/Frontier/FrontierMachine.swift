@@ -40,6 +40,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var waste: WasteMachine = WasteMachine()
     /// Nil if hosts back off only on their own.
     var rateGroups: RateGroups?
+    /// Nil if every host gets the retry policy's full patience.
+    var failureBudget: FailureBudget?
     /// Nil without a per-address limit.
     let places: AddressLimiters?
     let lane: Int
@@ -282,6 +284,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             lease(id)
             return .skip(id, reason)
         case .fail(let id, let failure, let wasTried):
+            // Each page of a dead host waits for another robots.txt.
+            if failure.isRetryable, !hosts[host].politeness.isLost {
+                noteFailure(failure, of: id, startedAt: now)
+            }
             lease(id)
             return .fail(id, failure, wasTried: wasTried)
         }

@@ -60,9 +60,11 @@ struct SimulatedCrawl {
         let limits = FrontierLimits(
             delayMs: web.delayMs, perHostConcurrency: web.concurrency, obeysRobots: false, guardsTraps: false)
         let (groups, addresses) = (RateGroups(), AddressLimiters(fetchesMax: 1_000))
+        let budget = FailureBudget()
         for lane in 0..<web.lanes {
             frontiers.append(FrontierMachine(limits, places: addresses, lane: lane))
             frontiers[lane].rateGroups = groups
+            frontiers[lane].failureBudget = budget
             let errors = ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3), budget: RunContext.retryBudget)
             classifiers.append(ResponseClassifier(errors: errors, maxRedirects: 5))
             schedule(.tick, lane: lane, at: now)
@@ -143,6 +145,7 @@ struct SimulatedCrawl {
         switch kind {
         case .wake: break
         case .tick:
+            _ = frontiers[lane].abandonExpiredHosts(at: now)
             if frontiers[lane].requestsHeld > 0 { schedule(.tick, lane: lane, at: now.advanced(byMs: 1_000)) }
         case .failure(let id, let failure):
             frontiers[lane].fetchEnded(id, sentAt: now, HostReport(failure, at: now))

@@ -20,7 +20,7 @@ extension HostMachine {
                 "the host was abandoned after \(Self.timeoutsMax) timeouts in a row: \(failure.message)"
             politeness.abandon(failure, at: report.at)
         case .answered: timeouts = 0
-        case .unreachable, .unclear: break
+        case .unreachable, .reset, .unclear: break
         }
     }
 

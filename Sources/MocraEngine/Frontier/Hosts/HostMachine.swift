@@ -33,6 +33,10 @@ struct HostMachine: Sendable {
     var rateGroup: RateGroups.Membership = RateGroups.Membership()
     /// When it may next ask its rate group for a turn.
     var groupTurnAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    /// Whether it has served a page or sent Retry-After, so that a crawl waits for it.
+    var isWorthWaiting: Bool = false
+    /// Whether its last request failed or was refused.
+    var isFailing: Bool = false
     /// Response timeouts in a row. Nil unless `FrontierLimits.failsHostsEarly` is set.
     var timeouts: UInt8?
 
@@ -73,7 +77,9 @@ struct HostMachine: Sendable {
             origins[first.origin].queue.insert(first.record)
         }
         guard var index = bestOrigin(table) else { return nil }
-        if politeness.restCount > 0, politeness.allowsStart(at: now) { index = chooseTrial(table) ?? index }
+        if politeness.restCount > 0 || politeness.refusals.streak >= 3, politeness.allowsStart(at: now) {
+            index = chooseTrial(table) ?? index
+        }
         guard let record = origins[index].queue.first else { return nil }
         let entry = table[record.id]
         if entry.isExcluded || entry.starts == 0 && budget.isUsed(at: now) {

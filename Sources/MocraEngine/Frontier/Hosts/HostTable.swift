@@ -48,8 +48,9 @@ struct HostTable: Sendable {
         let order = rules.order(for: host)
         if order != FrontierOrder() { machine.heed(order) }
         if let restartedAt {
-            let delayMs = max(limits.delayMs, order.delayMs ?? 0)
-            machine.politeness.block(until: restartedAt.advanced(byMs: delayMs))
+            machine.politeness.block(until: restartedAt.advanced(byMs: limits.delayMs))
+            // Unlike a block, this wait ends when the operator's delay does.
+            if order.delayMs != nil { machine.politeness.noteRequest(at: restartedAt) }
         }
         if hasStoredHosts || machine.budget.domain?.isLoaded == false {
             machine.isLoading = true

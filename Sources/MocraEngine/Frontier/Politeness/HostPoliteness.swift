@@ -17,7 +17,8 @@ struct HostPoliteness: Sendable, Equatable {
     private(set) var distanceMs: Int
     /// Nil if the delay does not adapt.
     private var adaptive: AdaptiveDelayMachine?
-    private(set) var rateLimit: RateLimitMachine = RateLimitMachine()
+    private var rateSearch: RateSearchMachine = RateSearchMachine()
+    private(set) var refusals: RecentRefusals = RecentRefusals()
     private var breaker = HostBreakerMachine()
     /// Fetches in flight.
     private(set) var active = 0
@@ -154,14 +155,20 @@ struct HostPoliteness: Sendable, Equatable {
         case .answered(let latencyMs):
             breaker.answered(startedAt: startedAt)
             adaptive?.answered(afterMs: latencyMs, asked: askedMs)
-            rateLimit.answered(startedAt: startedAt, at: report.at)
+            refusals.served(startedAt: startedAt)
+            rateSearch.served(startedAt: startedAt, at: report.at, askedMs: askedMs)
         case .overloaded(let failure):
             breaker.refused(failure, startedAt: startedAt, at: report.at)
-            // A URL that is refused again and again says nothing about the rate.
-            if failure.kind == .http429, isFirst {
-                rateLimit.refused(startedAt: startedAt, at: report.at, askedMs: askedMs)
+            if failure.kind != .slow {
+                refusals.refused(startedAt: startedAt, at: report.at, isFirst: isFirst)
             }
-            adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs)
+            let isScattered = failure.kind != .slow && refusals.mostlyServes
+            // Neither a URL that is refused again and again nor a site that is down says anything about the
+            // rate.
+            if isFirst, isScattered || failure.kind == .http429 {
+                rateSearch.refused(startedAt: startedAt, at: report.at, askedMs: askedMs)
+            }
+            if !isScattered { adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs) }
         case .timedOut(let failure):
             // Once the breaker is open, its backoff applies and the delay grows no further.
             if !breaker.isTrying {
@@ -170,7 +177,7 @@ struct HostPoliteness: Sendable, Equatable {
             failed(failure, startedAt: startedAt, isFirst: isFirst, at: report.at)
         case .unreachable(let failure):
             failed(failure, startedAt: startedAt, isFirst: isFirst, at: report.at)
-        case .unclear: return
+        case .reset, .unclear: return
         }
         adapt()
     }
@@ -201,7 +208,7 @@ struct HostPoliteness: Sendable, Equatable {
     mutating func loss(at now: LoopInstant) -> FetchFailure? { breaker.isLost ? breaker.loss(at: now) : nil }
 
     /// The base delay: the configured or overridden one, or a longer Crawl-delay. Units: milliseconds.
-    private var askedMs: Int { max(orderedMs < 0 ? delayMs : Int(orderedMs), crawlDelayMs) }
+    var askedMs: Int { max(orderedMs < 0 ? delayMs : Int(orderedMs), crawlDelayMs) }
 
     /// What `distanceMs` would be with another configured delay. Nil stands for the run's own.
     func distanceMs(withDelay otherMs: Int?) -> Int {
@@ -214,6 +221,7 @@ struct HostPoliteness: Sendable, Equatable {
             distanceMs = askedMs
             return
         }
-        distanceMs = max(adaptive.delayMs(asked: askedMs), min(rateLimit.delayMs, adaptive.delayMsMax))
+        distanceMs = max(
+            adaptive.delayMs(asked: askedMs), min(Int(rateSearch.intervalMs), adaptive.delayMsMax))
     }
 }

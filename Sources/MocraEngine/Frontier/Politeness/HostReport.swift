@@ -11,6 +11,8 @@ struct HostReport: Sendable, Equatable {
         case timedOut(FetchFailure)
         /// The connection or the DNS lookup failed with a transient error.
         case unreachable(FetchFailure)
+        /// The connection was reset. That may concern only one page, so the host gets no backoff.
+        case reset(FetchFailure)
         /// The fetch failed for a reason that may not be the host's fault.
         case unclear
     }
@@ -30,7 +32,16 @@ struct HostReport: Sendable, Equatable {
     var isHostAway: Bool {
         switch sign {
         case .timedOut, .unreachable: true
-        case .answered, .overloaded, .unclear: false
+        case .answered, .overloaded, .reset, .unclear: false
+        }
+    }
+
+    /// Nil unless the host is to blame for one.
+    var failure: FetchFailure? {
+        switch sign {
+        case .overloaded(let failure), .timedOut(let failure), .unreachable(let failure), .reset(let failure):
+            failure
+        case .answered, .unclear: nil
         }
     }
 
@@ -62,6 +73,8 @@ struct HostReport: Sendable, Equatable {
         // A permanent error, such as a nonexistent name, fails at once and needs no backoff.
         case .connect where failure.isRetryable, .dns where failure.isRetryable:
             self.init(.unreachable(failure), at: now)
+        case .reset:
+            self.init(.reset(failure), at: now)
         case .slow:
             self.init(.overloaded(failure), at: now)
         default:

@@ -4,7 +4,8 @@ import Synchronization
 /// A run's groups of hosts behind one rate limit.
 ///
 /// A domain's group has all its subdomains. An address's group has only the hosts that have returned 429
-/// there, so that the other sites of a CDN keep their speed.
+/// there, so that the other sites of a CDN keep their speed. A host that refuses at any rate leaves its
+/// groups until it serves a page, and has only its own backoff.
 ///
 /// Isolation: any thread.
 final class RateGroups: Sendable {
@@ -13,34 +14,48 @@ final class RateGroups: Sendable {
         /// Computed when the run first has a group.
         fileprivate var domain: UInt64?
         fileprivate var address: UInt64?
+        /// Its 429 responses in a row, of which those that were in flight together count as one.
+        fileprivate var refusals: Int = 0
+        fileprivate var refusedAt: LoopInstant = LoopInstant(nanoseconds: 0)
     }
 
     /// The most 429 responses to one URL that are attributed to a group, and do not count as attempts.
     static let freeAttemptsMax: Int = 10
 
-    private let groups: SharedRecentTable<RateGroupMachine> = SharedRecentTable(generationMax: 1 << 13)
-    private let hasFormed: Atomic<Bool> = Atomic(false)
+    /// With more refusals in a row, a host no longer counts as evidence, and then no longer as a member.
+    private static let refusalsMax: (evidence: Int, member: Int) = (2, 4)
 
-    /// Whether any group has existed. Until then, only `refused` need be called.
-    var isActive: Bool { hasFormed.load(ordering: .relaxed) }
+    private let groups: SharedRecentTable<RateGroupMachine> = SharedRecentTable(generationMax: 1 << 13)
+    private let hasRefusals: Atomic<Bool> = Atomic(false)
+
+    /// Whether any host has returned 429. Until then, only `refused` need be called.
+    var isActive: Bool { hasRefusals.load(ordering: .relaxed) }
 
     /// Returns whether a group takes the blame for a 429, so that the attempt does not count.
     func refused(_ host: inout HostMachine, startedAt: LoopInstant, at now: LoopInstant) -> Bool {
+        hasRefusals.store(true, ordering: .relaxed)
+        if startedAt >= host.rateGroup.refusedAt {
+            host.rateGroup.refusals += 1
+            host.rateGroup.refusedAt = now
+        }
         let name = host.name[...].stableHash
+        let earlierKeys = keys(of: &host)
         host.rateGroup.address = host.address.value?.fingerprint
-        var isShared = false
-        for key in keys(of: &host) where !isShared {
-            isShared = groups.update(key, default: RateGroupMachine()) {
+        for key in keys(of: &host) where host.rateGroup.refusals <= Self.refusalsMax.evidence {
+            // A host that joins has not kept to the group's rate, and so says nothing about it.
+            guard earlierKeys.contains(key) || groups[key]?.intervalMs == nil else { continue }
+            groups.update(key, default: RateGroupMachine()) {
                 $0.refused(host: name, startedAt: startedAt, at: now)
             }
         }
-        if isShared { hasFormed.store(true, ordering: .relaxed) }
-        return isShared
+        return activeKey(of: &host) != nil
     }
 
-    func served(_ host: inout HostMachine) {
-        guard let key = activeKey(of: &host) else { return }
-        groups.update(key, default: RateGroupMachine()) { $0.served() }
+    func served(_ host: inout HostMachine, startedAt: LoopInstant, at now: LoopInstant) {
+        host.rateGroup.refusals = 0
+        for key in keys(of: &host) where groups[key] != nil {
+            groups.update(key, default: RateGroupMachine()) { $0.served(startedAt: startedAt, at: now) }
+        }
     }
 
     /// As `RateGroupMachine.takeTurn`.
@@ -50,7 +65,7 @@ final class RateGroups: Sendable {
     }
 
     private func activeKey(of host: inout HostMachine) -> UInt64? {
-        guard isActive else { return nil }
+        guard isActive, host.rateGroup.refusals <= Self.refusalsMax.member else { return nil }
         return keys(of: &host).first { groups[$0]?.intervalMs != nil }
     }
 
@@ -70,7 +85,7 @@ extension FrontierMachine {
     ) -> Bool {
         guard let groups = rateGroups else { return false }
         guard status == 429 else {
-            if groups.isActive { groups.served(&hosts[host]) }
+            if groups.isActive { groups.served(&hosts[host], startedAt: startedAt, at: now) }
             return false
         }
         return groups.refused(&hosts[host], startedAt: startedAt, at: now)

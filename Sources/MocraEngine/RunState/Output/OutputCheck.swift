@@ -26,17 +26,18 @@ struct OutputCheck {
     /// A stream amends its results after they were stored.
     private let amendsItems: Bool
 
-    init(_ plan: RunPlan, _ options: RunOptions, _ opening: RunOpening, _ names: SinkNames) throws(StoreError)
-    {
+    init(
+        _ sinks: [any Sink], _ opening: RunOpening, _ names: SinkNames, isOnNode: Bool, isStoreAsync: Bool,
+        amendsItems: Bool
+    ) throws(StoreError) {
         let store = opening.store
         self.opening = opening
         position = opening.outbox
-        sinks = zip(names.names(of: plan.sinks), plan.sinks).map { ($0, $1) }
-        let isOnNode = options.dataRoot != nil
+        self.sinks = zip(names.names(of: sinks), sinks).map { ($0, $1) }
         home = isOnNode ? "" : FilePaths.resolved(FilePaths.folder(of: store.path)) ?? ""
-        boot = plan.configuration.store.syncMode == .async ? Self.boot : 0
+        boot = isStoreAsync ? Self.boot : 0
         ownFilesMayBeAhead = isOnNode || OutputFiles.exists(home + "/" + Incarnation.fileName)
-        amendsItems = plan.isStanding
+        self.amendsItems = amendsItems
         if !opening.isNew { records = try OutputRecord.all(in: store) }
         // The passes of a command share their parts.
         if !opening.isNew || !isOnNode { parts = try OutputRecord.parts(in: store) }

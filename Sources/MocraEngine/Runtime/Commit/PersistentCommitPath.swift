@@ -40,6 +40,8 @@ final class PersistentCommitPath: CommitPath {
         backlog.add(urlCount)?.resume(())
         let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
+            lane.storeWaits.commits += 1
+            defer { lane.storeWaits.commits -= 1 }
             try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
             backlog.add(-urlCount)?.resume(())
             endSpan?(false)
@@ -56,9 +58,9 @@ final class PersistentCommitPath: CommitPath {
 
     @inline(never)
     private func waitForBacklog(on lane: isolated CrawlLane) async {
-        lane.saturatedStages += 1
+        lane.storeWaits.backlog += 1
         await Awaiter<Void>.wait { backlog.wait($0) }
-        lane.saturatedStages -= 1
+        lane.storeWaits.backlog -= 1
     }
 
     /// Starts what a committed page has led to.

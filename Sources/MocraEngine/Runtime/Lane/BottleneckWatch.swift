@@ -1,3 +1,4 @@
+import Glibc
 import MocraFastPath
 import Synchronization
 
@@ -6,7 +7,7 @@ final class LinkUseRecord: Sendable {
     fileprivate let machine: Mutex<LinkUseMachine> = Mutex(LinkUseMachine())
 }
 
-/// Finds out once a second what limits a lane, for as long as the lane has URLs.
+/// Records once a second what limits a lane, for as long as the lane has URLs.
 ///
 /// Isolation: the lane that owns it.
 final class BottleneckWatch {
@@ -19,7 +20,7 @@ final class BottleneckWatch {
     private(set) var samples: BottleneckHistory = BottleneckHistory()
 
     private let loop: RingLoop?
-    private var pages: Int = 0
+    private var processUs: Int = 0
     private var transfers: LinkUseMachine.Transfers = LinkUseMachine.Transfers()
     private var sampledAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var busyUs: Int = 0
@@ -35,7 +36,6 @@ final class BottleneckWatch {
 
     /// - Parameter delayMs: The politeness delay of the page's host.
     func pageArrived(_ timing: DownloadTiming, bytes: Int, delayMs: Int) {
-        pages += 1
         transfers.add(timing, bytes: bytes, delayMs: delayMs)
     }
 
@@ -44,45 +44,74 @@ final class BottleneckWatch {
         let hasWork = !lane.isStopping && lane.frontier.ledger.queued + lane.frontier.ledger.leased > 0
         let (ended, since) = (exchange(&transfers, with: LinkUseMachine.Transfers()), sampledAt)
         let isLinkBusy = lane.context.linkUse.machine.withLock { $0.sampled(ended, since: since, at: .now()) }
-        samples.record(
-            hasWork ? find(isLinkBusy: isLinkBusy, on: lane) : nil, pages: exchange(&pages, with: 0))
-        lane.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu)
+        samples.record(hasWork ? reason(isLinkBusy: isLinkBusy, on: lane) : nil)
+        lane.frontier.workingSet.sample(isLimitedByCPU: samples.current == .cpu || samples.current == .store)
         if hasWork { beginInterval() }
     }
 
     private func beginInterval() {
         sampledAt = .now()
         busyUs = loop?.busyUs ?? 0
+        processUs = clock()
         alarm.set(at: sampledAt.advanced(byMs: Self.intervalMs))
     }
 
-    private func find(isLinkBusy: Bool, on lane: isolated CrawlLane) -> Bottleneck? {
+    private func reason(isLinkBusy: Bool, on lane: isolated CrawlLane) -> Bottleneck? {
         switch lane.reachability.outage?.part {
         case .resolver?: return .resolver
         case .network?: return .link
         case .proxy?: return .proxy
-        case nil: if lane.context.isPaused { return nil }
-        }
-        let inFlight = lane.statistics.inFlight
-        if lane.sinkGate.waitingCount > inFlight || !lane.sinkGate.isOpen { return .sink }
-        switch loop?.windowState?.limit {
-        case .link?: return .link
-        case .bandwidth?: return .bandwidth
-        case .connections?: return .connections
-        case .memory?: return .memory
         case nil: break
         }
-        let busyMs = Double((loop?.busyUs ?? 0) - busyUs) / 1_000
-        if busyMs > Self.busyShareMax * Double(sampledAt.milliseconds(to: .now())) || lane.saturatedStages > 0
-        {
-            return .cpu
+        switch lane.currentHold {
+        case .paused?, .stopping?, .outage?: return nil
+        case .sink?: return .sink
+        case .store?: return storeLimit(on: lane)
+        case .stage?: return .cpu
+        // A window that is still growing limits nothing for long.
+        case .window?: return windowLimit ?? (isLoopBusy ? .cpu : nil)
+        case .sharedQueue?: return windowLimit ?? (isLoopBusy ? .cpu : .link)
+        case nil: return waitOfPages(isLinkBusy: isLinkBusy, on: lane)
         }
+    }
+
+    /// The lane may start jobs, so the limit is where its leased pages wait, or else its queued ones.
+    private func waitOfPages(isLinkBusy: Bool, on lane: isolated CrawlLane) -> Bottleneck? {
+        let (inFlight, queued) = (lane.statistics.inFlight, lane.frontier.ledger.queued)
+        if lane.sinkGate.waitingCount > inFlight { return .sink }
+        if let windowLimit { return windowLimit }
+        if isLoopBusy { return .cpu }
         if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { return .proxy }
         if lane.frontier.lookups.isBackedUp { return .resolver }
-        // A worker without a fetch is parsing or committing.
+        if lane.workers.isExhausted || queued == 0, 2 * lane.storeWaits.commits > lane.workers.busyCount {
+            return storeLimit(on: lane)
+        }
+        // The other workers without a fetch are parsing.
         if lane.workers.isExhausted { return 2 * inFlight >= lane.workers.busyCount ? .connections : .cpu }
-        // A window that is still growing limits nothing for long.
-        guard lane.frontier.ledger.queued > 0, loop?.hasWindowQueue != true else { return nil }
-        return isLinkBusy ? .link : .politeness
+        if isLinkBusy { return .link }
+        let limit = lane.frontier.siteLimit(at: .now())
+        // A module's rate postpones requests as a retry does.
+        return limit == .backoff && lane.context.politeness.hasModuleRates ? .politeness : limit
+    }
+
+    private var windowLimit: Bottleneck? {
+        switch loop?.windowState?.limit {
+        case .link?: .link
+        case .bandwidth?: .bandwidth
+        case .connections?: .connections
+        case .memory?: .memory
+        case nil: nil
+        }
+    }
+
+    private var isLoopBusy: Bool { isBusy(us: (loop?.busyUs ?? 0) - busyUs) }
+
+    /// The store's threads share the cores of the loops.
+    private func storeLimit(on lane: isolated CrawlLane) -> Bottleneck {
+        isBusy(us: (clock() - processUs) / lane.context.limits.laneCount) ? .cpu : .store
+    }
+
+    private func isBusy(us: Int) -> Bool {
+        Double(us) / 1_000 > Self.busyShareMax * Double(sampledAt.milliseconds(to: .now()))
     }
 }

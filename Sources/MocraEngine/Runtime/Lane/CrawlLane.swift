@@ -55,6 +55,8 @@ import MocraFastPath
     var unreported: [(id: RequestID, failure: FetchFailure)] = []
     /// How many stages can take no more pages for now.
     var saturatedStages: Int = 0
+    /// The pages that wait for their commit, and those that wait to begin one.
+    var storeWaits: (commits: Int, backlog: Int) = (0, 0)
     var sinkGate: SinkGate = SinkGate()
     /// Limits the fetches in flight by their time to first byte. It gets samples only if domains have
     /// weights.
@@ -96,6 +98,7 @@ import MocraFastPath
         frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
         frontier.hasOneModule = context.modules.count == 1
         frontier.rateGroups = politeness.rateGroups
+        frontier.failureBudget = politeness.failureBudget
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
         classifier = context.classifier
@@ -131,7 +134,7 @@ import MocraFastPath
                 lane.pump()
             }
         }
-        bottlenecks.alarm.action = { [weak self] in self?.assumeIsolated { $0.bottlenecks.sample(on: $0) } }
+        bottlenecks.alarm.action = { [weak self] in self?.assumeIsolated { $0.tick() } }
     }
 
     /// Tells the lane to start no more jobs. From any thread.
@@ -187,7 +190,12 @@ import MocraFastPath
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
         tellServed()
-        guard mayStartJobs(), isBelowQueueLimit(), hasWork(), window.allowsJob() else { return }
+        if let hold = currentHold {
+            // The window wakes the lanes in turn, so only one with work may join its queue.
+            if hold != .window || hasWork() { wait(for: hold) }
+            return
+        }
+        guard hasWork() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -201,20 +209,38 @@ import MocraFastPath
         for served in frontier.takeServedElsewhere() { send(.served(served.host), to: peers[served.lane]) }
     }
 
-    private func mayStartJobs() -> Bool {
-        guard !context.isPaused, !reachability.holdsBack else {
-            frontier.workingSet.suspend()
-            return false
+    /// Nil if the lane may start a job.
+    var currentHold: LaneHold? {
+        if context.isPaused { return .paused }
+        if reachability.holdsBack { return .outage }
+        if isStopping { return .stopping }
+        if !sinkGate.isOpen { return .sink }
+        if storeWaits.backlog > 0 { return .store }
+        if saturatedStages > 0 { return .stage }
+        if let end = sharedQueue.closedUntil(inFlight: statistics.inFlight, at: .now()) {
+            return .sharedQueue(until: end)
         }
-        return !isStopping && saturatedStages == 0 && sinkGate.isOpen
+        return window.isOpen ? nil : .window
     }
 
-    private func isBelowQueueLimit() -> Bool {
-        guard let end = sharedQueue.closedUntil(inFlight: statistics.inFlight, at: .now()) else {
-            return true
+    /// Arranges a `pump` for the end of a hold, unless its cause does that.
+    private func wait(for hold: LaneHold) {
+        switch hold {
+        case .paused, .outage: frontier.workingSet.suspend()
+        case .sharedQueue(let end): hostAlarm.set(at: end)
+        case .window: window.wait()
+        case .stopping, .sink, .store, .stage: break
         }
-        hostAlarm.set(at: end)
-        return false
+    }
+
+    /// Runs once a second while the lane has URLs.
+    private func tick() {
+        bottlenecks.sample(on: self)
+        let now = LoopInstant.now()
+        if currentHold != nil || reachability.outage != nil { frontier.failureBudget?.busy(until: now) }
+        let abandoned = frontier.abandonExpiredHosts(at: now)
+        for host in abandoned { statistics.warn(.hostAbandoned(host)) }
+        if !abandoned.isEmpty { pump() }
     }
 
     private func hasWork() -> Bool {
@@ -284,9 +310,11 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        guard mayStartJobs(), isBelowQueueLimit(), workers.isWithinLoadLimit(), window.allowsJob() else {
+        if let hold = currentHold {
+            wait(for: hold)
             return nil
         }
+        guard workers.isWithinLoadLimit() else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()

@@ -15,12 +15,11 @@ final class WindowGate {
 
     init(_ lane: any DownloadLane) { loop = (lane as? any NetworkLane)?.ringLoop }
 
-    /// Whether the lane may start a job. If not, `action` runs when the window's queue has emptied.
-    func allowsJob() -> Bool {
-        guard !hasTurn, let loop, loop.hasWindowQueue else { return true }
-        if !isWaiting { loop.whenWindowQueueEmpties(action) }
-        isWaiting = true
-        return false
+    var isOpen: Bool { hasTurn || loop?.hasWindowQueue != true }
+
+    /// Makes `action` run when the window's queue has emptied.
+    func wait() {
+        if !exchange(&isWaiting, with: true) { loop?.whenWindowQueueEmpties(action) }
     }
 
     func opened() {

@@ -56,6 +56,7 @@ struct ConfirmationMachine: Sendable {
     private var cluster: Cluster?
     /// When a cluster within its waiting time was last seen.
     private var clusteredAt: LoopInstant?
+    private var respondedAt: LoopInstant?
     /// These three are halved at `fadesAt`.
     private var responses: Int = 0
     private var recoveries: Int = 0
@@ -68,6 +69,7 @@ struct ConfirmationMachine: Sendable {
     mutating func responded(startedAt: LoopInstant, at now: LoopInstant) {
         fade(at: now)
         responses += 1
+        respondedAt = now
         add(Outcomes(responses: 1), startedAt: startedAt)
     }
 
@@ -92,11 +94,20 @@ struct ConfirmationMachine: Sendable {
     }
 
     /// Judges a URL whose last attempt, which began at `startedAt`, has just been passed to `failed`.
-    mutating func verdict(attempts: Int, freeAttemptsLeft: Int, startedAt: LoopInstant, at now: LoopInstant)
+    ///
+    /// - Parameter isPathTested: Whether it got no connection, while a test connection to a live host did.
+    mutating func verdict(
+        attempts: Int, freeAttemptsLeft: Int, startedAt: LoopInstant, at now: LoopInstant,
+        isPathTested: Bool = false
+    )
         -> Verdict
     {
         fade(at: now)
-        if let clusteredAt, startedAt <= clusteredAt {
+        // A list that has had dead hosts from its start needs no more proof than an idle path that works.
+        let isIdle = respondedAt.map { startedAt >= $0.advanced(byMs: Self.retryMs) } ?? false
+        let isProven =
+            isPathTested && isIdle && recoveries == 0 && cluster != nil && cluster?.usualShare == nil
+        if let clusteredAt, startedAt <= clusteredAt, !isProven {
             guard freeAttemptsLeft > 0 else { return cluster?.usualShare == nil ? .confirmed : .unconfirmed }
             // The waits grow, and the last one ends with the cluster's time.
             let leftMs = cluster.map { now.milliseconds(to: $0.since.advanced(byMs: Self.clusterMsMax)) } ?? 0

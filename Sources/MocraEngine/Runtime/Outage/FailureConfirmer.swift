@@ -12,6 +12,8 @@ struct ProvisionalFailure: Sendable {
     /// The window was overloaded, or the connection had been lost before the request.
     let isExcused: Bool
     let isInCluster: Bool
+    /// A connection to another host is a test of what has failed.
+    var isConnectFailure: Bool = false
 
     /// Whether its host's delay and circuit breaker may react to it.
     var concernsHost: Bool { !isExcused && !isInCluster }
@@ -66,7 +68,9 @@ final class FailureConfirmer {
         let key = url.href.hashValue
         failed[key] = Failed(count: (failed[key]?.count ?? 0) + 1, site: site, startedAt: startedAt)
         let isInCluster = record.machine.withLock { $0.failed(site: site, startedAt: startedAt, at: .now()) }
-        return ProvisionalFailure(startedAt: startedAt, isExcused: false, isInCluster: isInCluster)
+        return ProvisionalFailure(
+            startedAt: startedAt, isExcused: false, isInCluster: isInCluster,
+            isConnectFailure: FetchFailure(error).isConnectFailure)
     }
 
     /// The retry policy has no further attempt for a URL. Returns the wait before one that does not count, or
@@ -79,7 +83,9 @@ final class FailureConfirmer {
         let left = retries == 0 ? 0 : max(0, ConfirmationMachine.freeAttemptsMax - freeAttemptsUsed)
         let attempts = 1 + retries + min(freeAttemptsUsed, ConfirmationMachine.freeAttemptsMax)
         let verdict = record.machine.withLock {
-            $0.verdict(attempts: attempts, freeAttemptsLeft: left, startedAt: failure.startedAt, at: .now())
+            $0.verdict(
+                attempts: attempts, freeAttemptsLeft: left, startedAt: failure.startedAt, at: .now(),
+                isPathTested: failure.isConnectFailure)
         }
         if case .retry(let afterMs) = verdict { return afterMs }
         failed[url.href.hashValue] = nil

@@ -20,6 +20,7 @@ final class RunPoliteness: Sendable {
     let weights: DomainWeights?
     /// Nil if delays do not adapt.
     let rateGroups: RateGroups?
+    let failureBudget: FailureBudget?
     /// Nil if no other run of the process may crawl the same hosts.
     let sharedHosts: SharedHostsHandle?
     /// `RunOptions.sharedDelayMs`.
@@ -60,6 +61,12 @@ final class RunPoliteness: Sendable {
                 pagesMax: frontier.maxPagesPerDomain, weights: weights, isStored: state != nil,
                 isResumed: restartedAt != nil) : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
+        // A stream has deadlines, a shard sees only its own hosts, and earlier passes may have got pages.
+        let isPatient =
+            options.standing != nil || options.part != nil || modules.contains { $0.changes != nil }
+            || !configuration.policy.overrides.isEmpty
+            || configuration.crawler.requestMaxRetries > CrawlerConfiguration().requestMaxRetries
+        failureBudget = isPatient ? nil : FailureBudget()
         sharedHosts = options.sharedHosts.map(SharedHostsHandle.init)
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt

@@ -140,7 +140,9 @@ struct RunStateOpener {
     private func checkOutputs(_ state: inout RunState) throws(EngineError) {
         var check: OutputCheck
         do throws(StoreError) {
-            check = try OutputCheck(plan, options, state.opening, state.names)
+            check = try OutputCheck(
+                plan.sinks, state.opening, state.names, isOnNode: options.dataRoot != nil,
+                isStoreAsync: plan.configuration.store.syncMode == .async, amendsItems: plan.isStanding)
         } catch {
             throw .store(error)
         }

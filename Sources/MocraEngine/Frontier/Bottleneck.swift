@@ -1,7 +1,7 @@
 /// What keeps a crawl from being faster.
 package enum Bottleneck: String, Sendable, CaseIterable {
     // If lanes differ, the earliest of these is reported.
-    case sink, memory, bandwidth, link, connections, proxy, resolver, cpu, politeness
+    case sink, store, memory, bandwidth, link, connections, proxy, resolver, cpu, politeness, sites, backoff
 
     /// Completes "limited by …".
     package var name: String {
@@ -12,6 +12,9 @@ package enum Bottleneck: String, Sendable, CaseIterable {
         case .proxy: "the proxies"
         case .resolver: "the DNS resolver"
         case .cpu: "CPU"
+        case .store: "the state's disk"
+        case .sites: "the sites' response times"
+        case .backoff: "failing or refusing hosts"
         case .memory, .connections, .politeness: rawValue
         }
     }
@@ -25,6 +28,9 @@ package enum Bottleneck: String, Sendable, CaseIterable {
         case .connections: "enlarge the NAT or firewall table, or raise download_config.pool_size"
         case .proxy: "add proxies, or raise their rate limit"
         case .resolver: "use a faster resolver, such as a local Unbound"
+        case .store: "put the state directory on a faster disk"
+        case .sites: "crawl more hosts at once, or raise --concurrency where the site allows it"
+        case .backoff: "lower crawler.request_max_retries, and resume later with --retry-failed"
         case .cpu: "add cores, or extract less"
         case .politeness: "crawl more hosts at once, or lower --delay where the site allows it"
         }
@@ -42,26 +48,27 @@ struct BottleneckHistory: Sendable, Equatable {
     /// As of the last sample.
     private(set) var current: Bottleneck?
     private var samples: Int = 0
-    /// The pages that arrived under each bottleneck, or under none. Counting pages instead of time keeps a
-    /// long wait for the last retries from dominating.
-    private var pages: [Bottleneck?: Int] = [:]
+    /// The seconds that the lanes have spent under each bottleneck, or under none.
+    private var seconds: [Bottleneck?: Int] = [:]
 
-    /// The bottleneck under which most pages were fetched.
+    /// The bottleneck that has held the lanes back for longest, unless they were free for much longer.
     var main: Bottleneck? {
-        guard samples >= Self.samplesMin, let most = pages.values.max(), most > 0 else { return nil }
-        return Bottleneck.allCases.first { pages[$0] == most }
+        guard samples >= Self.samplesMin, let most = Bottleneck.allCases.compactMap({ seconds[$0] }).max(),
+            2 * most >= seconds[nil, default: 0]
+        else { return nil }
+        return Bottleneck.allCases.first { seconds[$0] == most }
     }
 
-    mutating func record(_ bottleneck: Bottleneck?, pages count: Int) {
+    mutating func record(_ bottleneck: Bottleneck?) {
         current = bottleneck
         samples += 1
-        pages[bottleneck, default: 0] += count
+        seconds[bottleneck, default: 0] += 1
     }
 
     /// Adds another lane's history.
     mutating func add(_ other: BottleneckHistory) {
         current = Bottleneck.allCases.first { $0 == current || $0 == other.current }
         samples = max(samples, other.samples)
-        pages.merge(other.pages, uniquingKeysWith: +)
+        seconds.merge(other.seconds, uniquingKeysWith: +)
     }
 }
