@@ -77,6 +77,20 @@ struct SinksWARCReaderTests {
         #expect(found > offsets.count / 2)
     }
 
+    @Test func `skimming omits only the blocks of large responses with their own member`() throws {
+        func bytes(_ kind: WARCRecord.Kind, _ size: Int) -> [UInt8] {
+            WARCRecord(kind, id: ids.next(), date: .now(), block: Array(repeating: 65, count: size)).bytes
+        }
+        let large = bytes(.response, 20_000)
+        let members = [large, bytes(.response, 9), bytes(.metadata, 30_000), large + large, large]
+        let directory = try TemporaryDirectory()
+        let path = try directory.write("a.warc.gz", try members.flatMap(packed))
+        var reader = try WARCReader(path: path, readsAhead: true, skims: true)
+        var sizes: [Int] = []
+        while let entry = try reader.next(checksLength: true) { sizes.append(entry.record.block.count) }
+        #expect(sizes == [0, 9, 30_000, 20_000, 20_000, 0])
+    }
+
     /// Around the sizes of pieces and fields.
     private static let sizes = [0, 1, 700, 65_000, 65_535, 65_536, 65_537, 200_000, 3]
 
