@@ -33,7 +33,7 @@ def verdicts(bench: Path, baseline: Path, candidate: Path) -> list[tuple[str, st
     command = [str(bench), "compare", str(baseline), str(candidate)]
     subprocess.run(command, check=False)
     result = json.loads(subprocess.run([*command, "--json"], stdout=subprocess.PIPE, check=False).stdout)
-    if result["outcome"] == "undecided":
+    if result["conclusion"].startswith("Not comparable"):
         sys.exit(f"FAILED: {result['conclusion']}")
     return [(row["measure"], row["verdict"]) for row in result["rows"]]
 

@@ -27,6 +27,9 @@ struct CapacityCommand: Benchmark {
     var pages: Int = 10_000_000
     @Option(help: ArgumentHelp("Size of a page before compression (default: 100).", valueName: "KiB"))
     var pageKib: Int?
+    @Option(
+        help: ArgumentHelp("Serve the pages of this WARC file instead of generated ones.", valueName: "file"))
+    var warc: String?
     @Option(help: ArgumentHelp("Run only this workload. Repeatable.", valueName: "workload"))
     var only: [CapacityTurn.Workload] = []
     @Option(
@@ -69,6 +72,9 @@ struct CapacityCommand: Benchmark {
         if let seconds, !(0.1...3_600).contains(seconds) {
             throw ValidationError("--seconds is \(seconds); expected 0.1 to 3600.")
         }
+        guard warc == nil || (origin == nil && pageKib == nil) else {
+            throw ValidationError("--warc cannot be combined with --page-kib or --origin.")
+        }
         guard origin == nil || pageKib == nil else {
             throw ValidationError("--origin serves its own pages: pass --page-kib to mocra-bench origin.")
         }
@@ -79,7 +85,8 @@ struct CapacityCommand: Benchmark {
         let server =
             try origin == nil
             ? OriginServer(
-                OriginAddress(host: "127.0.0.1", port: 0), pageKiB: pageKib ?? OriginCommand.defaultPageKiB)
+                OriginAddress(host: "127.0.0.1", port: 0),
+                content: OriginContent(warc: warc, pageKiB: pageKib ?? OriginCommand.defaultPageKiB))
             : nil
         let address = origin ?? OriginAddress(host: "127.0.0.1", port: server?.port ?? 0)
         let resolved = try address.resolve()
@@ -93,7 +100,7 @@ struct CapacityCommand: Benchmark {
     }
 
     private func measure(_ origin: CapacityOrigin, dnsPort: UInt16) async throws -> Measurements {
-        let pageKiB = try await origin.status().pageKib
+        let status = try await origin.status()
         let turns = workloads.count * loopCounts.count * rounds
         let window = seconds ?? min(10, max(4, (Self.budgetSeconds / Double(turns) * 0.8).rounded(.down)))
         let parent =
@@ -106,7 +113,7 @@ struct CapacityCommand: Benchmark {
             "\(machine): \(Display.count(turns, "crawl")) of \(Display.number(window)) s, with warm-ups"
         )
         let report = CapacityReport(
-            rows: try await bench.run(workloads, loops: loopCounts, rounds: rounds), pageKiB: pageKiB,
+            rows: try await bench.run(workloads, loops: loopCounts, rounds: rounds), origin: status,
             isOriginLocal: origin.isLocal, jobPages: pages)
         var remarks = [report.assumptions]
         if Self.isInMemory(bench.directory) {

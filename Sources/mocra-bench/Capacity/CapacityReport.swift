@@ -35,7 +35,7 @@ struct CapacityReport {
     ]
 
     let rows: [CapacityRow]
-    let pageKiB: Int
+    let origin: OriginStatus
     let isOriginLocal: Bool
     /// The size of the job to estimate.
     let jobPages: Int
@@ -74,8 +74,9 @@ struct CapacityReport {
     }
 
     var assumptions: String {
-        "Pages have \(pageKiB) KiB and 100 links, and come in gzip over plain HTTP. TLS, new hosts and a"
-            + " growing queue make a real crawl slower."
+        let archived = origin.archivedPages.map { "on average (\($0) from a WARC file)" }
+        return "Pages have \(origin.pageKib) KiB \(archived ?? "and 100 links"), and come in gzip over plain"
+            + " HTTP. TLS, new hosts and a growing queue make a real crawl slower."
     }
 
     private static func duration(_ seconds: Double) -> String {

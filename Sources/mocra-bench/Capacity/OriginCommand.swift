@@ -21,11 +21,14 @@ struct OriginCommand: AsyncParsableCommand {
     var listen: OriginAddress = OriginAddress(host: "127.0.0.1", port: 8_080)
     @Option(help: ArgumentHelp("Size of a page before compression.", valueName: "KiB"))
     var pageKib: Int = defaultPageKiB
+    @Option(
+        help: ArgumentHelp("Serve the pages of this WARC file instead of generated ones.", valueName: "file"))
+    var warc: String?
 
     func validate() throws { try CrawlBenchOptions.require("page-kib", pageKib, in: Self.pageKiBRange) }
 
     func run() async throws {
-        let server = try OriginServer(listen, pageKiB: pageKib)
+        let server = try OriginServer(listen, content: OriginContent(warc: warc, pageKiB: pageKib))
         print("http://\(listen.host):\(server.port)/")
         fflush(nil)
         while true { try await Task.sleep(for: .seconds(3_600)) }

@@ -13,34 +13,22 @@ struct OriginPages: Sendable {
         var offset: Int
         /// Nil for a response without compression.
         var checksum: UInt32?
+        var checksumTerms: [UInt32] = []
     }
 
-    private static let variantCount: Int = 16
     private static let serialBits: Int = 32
     private static let opening: String = "<!--"
-    private static let comment: [UInt8] = Array(
+    static let comment: [UInt8] = Array(
         (opening + String(repeating: "0", count: serialBits) + "-->").utf8)
 
     private var plain: [Template] = []
     private var compressed: [Template] = []
-    private var checksumTerms: [UInt32] = []
 
-    init(kibibytes: Int) throws {
-        let size = kibibytes << 10
-        let zeros = [UInt8](repeating: 0, count: size)
-        let base = try Self.checksum(of: zeros)
-        for bit in 0..<Self.serialBits {
-            var changed = zeros
-            changed[Self.opening.utf8.count + bit] = 1
-            checksumTerms.append(try Self.checksum(of: changed) ^ base)
-        }
-        var writer = PageWriter()
-        let type = "text/html; charset=utf-8"
-        for _ in 0..<Self.variantCount {
-            let page = Array(writer.page(bytes: size - Self.comment.count).utf8)
+    init(_ content: OriginContent) throws {
+        for (page, type) in content.pages {
             let whole = Self.comment + page
             let response = Self.response(whole, type: type)
-            plain.append(Template(bytes: response, offset: response.count - size))
+            plain.append(Template(bytes: response, offset: response.count - whole.count))
 
             // A gzip member has a header of 10 bytes, and ends with 8 bytes of checksum and length.
             let member = try Self.gzip(page)
@@ -52,18 +40,19 @@ struct OriginPages: Sendable {
             let bytes = Self.response(start + rest, type: type, headers: "Content-Encoding: gzip\r\n")
             compressed.append(
                 Template(
-                    bytes: bytes, offset: bytes.count - rest.count, checksum: try Self.checksum(of: whole)))
+                    bytes: bytes, offset: bytes.count - rest.count, checksum: try Self.checksum(of: whole),
+                    checksumTerms: try Self.checksumTerms(of: whole)))
         }
     }
 
     func response(serial: Int, isCompressed: Bool) -> [UInt8] {
-        let template = (isCompressed ? compressed : plain)[serial % Self.variantCount]
+        let template = (isCompressed ? compressed : plain)[serial % plain.count]
         let digits = template.offset + Self.opening.utf8.count
         var bytes = template.bytes
         var change: UInt32 = 0
         for bit in 0..<Self.serialBits where serial >> bit & 1 == 1 {
             bytes[digits + bit] = UInt8(ascii: "1")
-            change ^= checksumTerms[bit]
+            if isCompressed { change ^= template.checksumTerms[bit] }
         }
         guard let checksum = template.checksum else { return bytes }
         for index in 0..<4 {
@@ -75,6 +64,15 @@ struct OriginPages: Sendable {
     static func response(_ body: [UInt8], type: String, headers: String = "") -> [UInt8] {
         let head = "HTTP/1.1 200 OK\r\nContent-Type: \(type)\r\nContent-Length: \(body.count)\r\n"
         return Array((head + headers + "\r\n").utf8) + body
+    }
+
+    private static func checksumTerms(of bytes: [UInt8]) throws -> [UInt32] {
+        let base = try checksum(of: bytes)
+        return try (0..<serialBits).map { bit in
+            var changed = bytes
+            changed[opening.utf8.count + bit] ^= 1
+            return try checksum(of: changed) ^ base
+        }
     }
 
     private static func checksum(of bytes: [UInt8]) throws -> UInt32 {

@@ -8,6 +8,8 @@ struct OriginStatus: Codable {
     var cpuSeconds: Double
     var cores: Int
     var pageKib: Int
+    /// The number of different pages, if they come from a WARC file.
+    var archivedPages: Int?
     /// Totals of the responses with a page.
     var pages: Int
     var bytes: Int
@@ -30,15 +32,17 @@ final class OriginServer: Sendable {
 
     let port: UInt16
     private let pageKiB: Int
+    private let archivedPages: Int?
     private let pages: OriginPages
     private let pageCount: Atomic<Int> = Atomic(0)
     private let byteCount: Atomic<Int> = Atomic(0)
     private let connectionCount: Atomic<Int> = Atomic(0)
 
     /// Port 0 selects a free port.
-    init(_ address: OriginAddress, pageKiB: Int) throws {
-        self.pageKiB = pageKiB
-        pages = try OriginPages(kibibytes: pageKiB)
+    init(_ address: OriginAddress, content: OriginContent) throws {
+        pageKiB = content.meanKiB
+        archivedPages = content.isArchived ? content.pages.count : nil
+        pages = try OriginPages(content)
         ProcessFacts.raiseDescriptorLimit()
         var local = NginxProcess.address(port: address.port)
         local.sin_addr.s_addr = try address.resolve().bigEndian
@@ -124,7 +128,7 @@ final class OriginServer: Sendable {
             let usage = Usage.now()
             let status = OriginStatus(
                 cpuSeconds: (usage.userUs + usage.systemUs) / 1e6, cores: ProcessorCount.available,
-                pageKib: pageKiB, pages: pageCount.load(ordering: .relaxed),
+                pageKib: pageKiB, archivedPages: archivedPages, pages: pageCount.load(ordering: .relaxed),
                 bytes: byteCount.load(ordering: .relaxed))
             return (try? status.jsonLine()).map {
                 OriginPages.response(Array($0.utf8), type: "application/json")

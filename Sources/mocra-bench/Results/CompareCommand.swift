@@ -28,7 +28,7 @@ struct CompareCommand: ParsableCommand {
             exceeds both the threshold and the noise. A directory stands for the rounds of all results in it.
 
             Exit codes: 0 nothing is worse, 1 a measure is worse or the candidate has failures, 2 wrong use, \
-            3 not comparable, as with different machines.
+            3 undecided, as with too few rounds, missing workloads or different machines.
 
             Examples:
               mocra-bench compare before.json after.json

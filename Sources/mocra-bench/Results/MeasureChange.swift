@@ -7,6 +7,8 @@ struct MeasureChange {
         case unknown = "no spread"
     }
 
+    private static let roundsMax: Int = 99
+
     let before: Double
     let after: Double
     /// Nil unless both means are positive.
@@ -14,26 +16,47 @@ struct MeasureChange {
     /// The 95% confidence interval of the ratio.
     let interval: ClosedRange<Double>?
     let verdict: Verdict
+    /// Whether a regression beyond the threshold is neither shown nor ruled out.
+    let isUndecided: Bool
+    /// About how many rounds would decide it, if the means and the spread stay. Nil for too many.
+    private(set) var roundsNeeded: Int?
 
     /// - Parameters:
-    ///   - margin: Half of the confidence interval, on the logarithmic scale if there is a ratio.
+    ///   - intervals: The number of measures that are judged together.
     ///   - threshold: The relative difference up to which the two count as equal.
-    init(from old: Measure, to new: Measure, margin: Double?, threshold: Double) {
+    init(from old: Measure, to new: Measure, error: Uncertainty?, intervals: Int, threshold: Double) {
+        let margin = error?.margin(intervals: intervals)
         before = old.mean
         after = new.mean
         ratio = before > 0 && after > 0 ? after / before : nil
         let difference = ratio.map { log($0) } ?? new.mean - old.mean
         interval = ratio == nil ? nil : margin.map { exp(difference - $0)...exp(difference + $0) }
-        guard let margin else {
+        // How far the mean is on the good side of the threshold, on the scale of the margin.
+        let sign: Double = old.better == .higher ? 1 : -1
+        let limit: Double = ratio == nil ? -sign * threshold * abs(before) : log(1 - sign * threshold)
+        let slack: Double = sign * (difference - limit)
+        guard let error, let margin else {
             verdict = .unknown
+            isUndecided = slack < 0
             return
         }
-        if abs(after - before) <= threshold * abs(before) {
-            verdict = .equal
+        let isSmall = abs(after - before) <= threshold * abs(before)
+        func decides(_ error: Uncertainty) -> Bool {
+            if isSmall || slack >= 0 { return error.oneSidedMargin <= max(0, slack) }
+            return error.margin(intervals: intervals) < abs(difference)
+        }
+        isUndecided = !decides(error)
+        if isSmall {
+            verdict = isUndecided ? .noise : .equal
         } else if abs(difference) <= margin {
             verdict = .noise
         } else {
             verdict = (after > before) == (old.better == .higher) ? .better : .worse
+        }
+        guard isUndecided else { return }
+        let rounds = max(1, min(old.rounds.count, new.rounds.count))
+        roundsNeeded = stride(from: rounds + 1, through: Self.roundsMax, by: 1).first {
+            decides(error.withRounds(times: Double($0) / Double(rounds)))
         }
     }
 }
@@ -79,10 +102,22 @@ struct Uncertainty {
 
     /// Half the width of the confidence interval, widened so that `intervals` of them hold together with 95%
     /// confidence (Bonferroni).
-    func margin(intervals: Int) -> Double {
+    func margin(intervals: Int) -> Double { margin(confidence: 1 - 0.05 / Double(intervals)) }
+
+    /// The distance to a one-sided 95% bound. A pass needs every measure's bound, so more measures do not
+    /// make a false pass likelier, and it is not widened.
+    var oneSidedMargin: Double { margin(confidence: 0.9) }
+
+    func withRounds(times factor: Double) -> Uncertainty {
+        var scaled = self
+        scaled.variance /= factor
+        scaled.degreesOfFreedom *= factor
+        return scaled
+    }
+
+    private func margin(confidence: Double) -> Double {
         let freedom = Int(min(100, max(1, degreesOfFreedom.rounded())))
-        return Self.quantile(confidence: 1 - 0.05 / Double(intervals), freedom: freedom)
-            * variance.squareRoot()
+        return Self.quantile(confidence: confidence, freedom: freedom) * variance.squareRoot()
     }
 
     /// The two-sided quantile of Student's t. With t = √freedom × tan(angle), its density is a power of the

@@ -25,8 +25,10 @@ struct ResultComparison {
     let candidate: SavedResult
     let thresholdPercent: Double
     private(set) var rows: [Row] = []
-    /// Measures that only one side has.
-    private var unmatched: [String] = []
+    /// Series and measures that only the baseline has.
+    private var missing: [String] = []
+    /// Series that only the candidate has.
+    private var added: [String] = []
     /// Measures that are not judged, because the change of their `growsWith` measure may explain theirs.
     private var dependent: [String] = []
 
@@ -37,12 +39,12 @@ struct ResultComparison {
         var pairs: [Pair] = []
         for series in baseline.series {
             guard let other = candidate.series.first(where: { $0.name == series.name }) else {
-                unmatched.append(series.name)
+                missing.append(series.name)
                 continue
             }
             for measure in series.measures where measure.better != nil {
                 guard let new = other[measure.name] else {
-                    unmatched.append("\(series.name): \(measure.title)")
+                    missing.append("\(series.name): \(measure.title)")
                     continue
                 }
                 if followsItsCause(measure.name, from: series, to: other) {
@@ -53,7 +55,7 @@ struct ResultComparison {
             }
         }
         rows = judge(pairs)
-        unmatched += candidate.series.map(\.name).filter { name in
+        added = candidate.series.map(\.name).filter { name in
             !baseline.series.contains { $0.name == name }
         }
     }
@@ -82,8 +84,26 @@ struct ResultComparison {
         }
         let verdicts: [MeasureChange.Verdict] = [.worse, .better, .equal, .noise, .unknown]
         let counts = verdicts.filter { count($0) > 0 }.map { "\(count($0)) \($0.rawValue)" }
-        let lead = count(.worse) > 0 ? "Regression" : count(.better) > 0 ? "Improvement" : "No change found"
-        return (count(.worse) > 0 ? .regressed : .passed, "\(lead): \(counts.joined(separator: ", ")).")
+        let tally = counts.joined(separator: ", ")
+        if count(.worse) > 0 { return (.regressed, "Regression: \(tally).") }
+        if let doubt { return (.undecided, "Undecided: \(tally). \(doubt)") }
+        return (.passed, "\(count(.better) > 0 ? "Improvement" : "No change found"): \(tally).")
+    }
+
+    /// Why a regression cannot be ruled out, and the remedy.
+    private var doubt: String? {
+        guard missing.isEmpty else {
+            return "\(candidate.label) lacks \(missing.joined(separator: "; ")). Run the same workloads."
+        }
+        let open = rows.filter(\.change.isUndecided)
+        guard let first = open.first else { return nil }
+        let others = open.count > 1 ? " and \(open.count - 1) more" : ""
+        let cause = "\(first.series): \(first.measure.title)\(others) may be worse."
+        let rounds = open.compactMap(\.change.roundsNeeded)
+        guard rounds.count == open.count, let most = rounds.max() else {
+            return "\(cause) Add rounds, use a quieter machine, or raise --threshold."
+        }
+        return "\(cause) About \(most) rounds of each build would decide it."
     }
 
     /// The first row is the header, and the last column is the verdict.
@@ -130,6 +150,7 @@ struct ResultComparison {
         where conditions[0][key] != conditions[1][key] {
             notes.append("Changed \(key): \(conditions[0][key] ?? "none") → \(conditions[1][key] ?? "none")")
         }
+        let unmatched = missing + added
         if !unmatched.isEmpty { notes.append("Only in one result: \(unmatched.joined(separator: "; "))") }
         if !dependent.isEmpty {
             notes.append(
@@ -151,7 +172,7 @@ struct ResultComparison {
         return zip(pairs, errors).map { pair, error in
             let peers = pairs.indices.filter { pairs[$0].old.name == pair.old.name }.compactMap { errors[$0] }
             let change = MeasureChange(
-                from: pair.old, to: pair.new, margin: error?.pooled(with: peers).margin(intervals: intervals),
+                from: pair.old, to: pair.new, error: error?.pooled(with: peers), intervals: intervals,
                 threshold: thresholdPercent / 100)
             return Row(series: pair.series, measure: pair.old, change: change)
         }

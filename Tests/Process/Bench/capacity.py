@@ -15,8 +15,8 @@ from serving import Reply, Request
 SHORT = ("--loops", 1, "--rounds", 1, "--directory", ".")
 
 
-def start_origin(lab: Lab) -> str:
-    command = [program(lab), "origin", "--listen", "127.0.0.2:0", "--page-kib", "16"]
+def start_origin(lab: Lab, *options: str) -> str:
+    command = [program(lab), "origin", "--listen", "127.0.0.2:0", *options]
     origin = lab.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
     lab.callback(origin.kill)
     return origin.stdout.readline().strip()
@@ -81,7 +81,7 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
 
 
 def test_origin_serves_another_process(lab: Lab) -> None:
-    url = start_origin(lab)
+    url = start_origin(lab, "--page-kib", "16")
     pages = [get(url, "/"), *(gzip.decompress(get(url, "/0/", Accept_Encoding="gzip")) for _ in range(40))]
     assert {len(page) for page in pages} == {16 << 10} and len(set(pages)) == len(pages)
     done = bench(lab, *SHORT, "--only", "titles", "--seconds", 0.3, "--origin", url, "--json")
@@ -89,6 +89,26 @@ def test_origin_serves_another_process(lab: Lab) -> None:
     assert any("Pages have 16 KiB" in note for note in result["notes"])
     committed = measures(result)["pages_per_second"]["rounds"][0] * 0.3
     assert 0 < committed <= json.loads(get(url, "/_status"))["pages"]
+
+
+def test_the_pages_of_an_archive_make_an_endless_site(lab: Lab) -> None:
+    def record(body: str, status: int = 200) -> bytes:
+        block = f"HTTP/1.1 {status} X\r\nContent-Type: text/html\r\n\r\n{body}"
+        fields = f"WARC-Type: response\r\nWARC-Target-URI: http://a.test/\r\nContent-Length: {len(block)}"
+        return f"WARC/1.1\r\n{fields}\r\n\r\n{block}\r\n\r\n".encode()
+
+    path = lab.directory / "a.warc"
+    unusable = record("gone", 404) + record("<meta name=robots content=noindex>")
+    unusable += record('<meta http-equiv=refresh content="0;url=/new">')
+    path.write_bytes(unusable)
+    assert "no complete HTML page" in bench(lab, "--warc", path, code=2).stderr
+    texts = [f"<base href=http://a.test/><p>{'text ' * count}</p>" for count in (200, 1000)]
+    path.write_bytes(unusable + b"".join(map(record, texts)))
+    url = start_origin(lab, "--warc", str(path))
+    for text in texts * 3:
+        assert text.encode() in gzip.decompress(get(url, "/", Accept_Encoding="gzip"))
+    done = bench(lab, *SHORT, "--only", "titles", "--seconds", 1, "--warc", path)
+    assert "3 KiB on average (2 from a WARC file)" in done.stdout
 
 
 def test_a_saturated_origin_is_named_as_the_limit(lab: Lab) -> None:

@@ -82,7 +82,10 @@ def test_results_describe_their_run_and_can_be_compared(lab: Lab) -> None:
         assert result["versions"]["mocra-bench"] in lab.mocra("--version").stdout
         assert result["parameters"][options[0][2:]] == str(options[1])
         assert {len(each["rounds"]) for series in result["series"] for each in series["measures"]} == {2}
-        assert "No change found" in bench(lab, "compare", f"{name}.json", f"{name}.json").stdout
+        # Two short rounds may be too noisy for a pass.
+        command = [program(lab), "compare", f"{name}.json", f"{name}.json"]
+        done = subprocess.run(command, cwd=lab.directory, capture_output=True, text=True, timeout=60)
+        assert {0: "No change found", 3: "may be worse"}[done.returncode] in done.stdout
     # Defaults are parameters too.
     assert saved(lab, "queue.json")["parameters"]["backend"] == "memory"
     assert "one benchmark" in bench(lab, "compare", "codec.json", "parse.json", code=2).stderr
@@ -95,7 +98,11 @@ def test_verdicts(lab: Lab) -> None:
         (measure(base), measure([1190, 1200, 1210]), "better", 0),
         (measure(base, "lower"), measure([1190, 1200, 1210], "lower"), "worse", 1),
         (measure(base), measure([940, 950, 960]), "equal", 0),
-        (measure(base), measure([500, 800, 1100]), "noise", 0),
+        (measure(base), measure([500, 800, 1100]), "noise", 3),
+        (measure(base), measure([500, 1000, 1500]), "noise", 3),
+        (measure(base), measure([1050, 1200, 1350]), "noise", 0),
+        (measure(base, "lower"), measure([1050, 1200, 1350], "lower"), "noise", 3),
+        (measure([970, 1000, 1030]), measure([950, 980, 1010]), "equal", 0),
         (measure(base), measure([0, 0, 0]), "worse", 1),
         (measure([0, 0]), measure([0, 0]), "equal", 0),
         (measure([1000], samples=[base]), measure([800], samples=[[790, 800, 810]]), "worse", 1),
@@ -110,7 +117,21 @@ def test_verdicts(lab: Lab) -> None:
 
 def test_an_interval_that_says_nothing_has_no_figures(lab: Lab) -> None:
     files = write(lab, "old.json", measure([1, 99])), write(lab, "new.json", measure([1, 199]))
-    assert re.search(r"2.00 \(very wide\) +\| noise", bench(lab, "compare", *files).stdout)
+    assert re.search(r"2.00 \(very wide\) +\| noise", bench(lab, "compare", *files, code=3).stdout)
+
+
+def test_an_undecided_comparison_names_the_rounds_that_decide_it(lab: Lab) -> None:
+    conclusion = compare(lab, measure([1000, 1100]), measure([450, 550]), code=3)["conclusion"]
+    assert "Titles: Throughput may be worse. About 3 rounds" in conclusion
+    compare(lab, measure([980, 1050, 1120]), measure([430, 500, 570]), code=1)
+
+
+def test_a_missing_workload_is_no_pass_but_a_new_one_is(lab: Lab) -> None:
+    series = [{"name": name, "measures": [measure([99, 100, 101])]} for name in ("Titles", "WARC")]
+    write(lab, "both.json", series=series)
+    write(lab, "one.json", series=series[:1])
+    assert "one.json lacks WARC" in bench(lab, "compare", "both.json", "one.json", code=3).stdout
+    assert "No change found" in bench(lab, "compare", "one.json", "both.json").stdout
 
 
 def test_a_planted_slowdown_stands_out_from_noise(lab: Lab) -> None:
@@ -121,7 +142,8 @@ def test_a_planted_slowdown_stands_out_from_noise(lab: Lab) -> None:
         series = [{"name": str(index), "measures": [measure(each)]} for index, each in enumerate(rounds)]
         return write(lab, name, series=series)
 
-    bench(lab, "compare", result("first.json", 1000), result("second.json", 1000))
+    same = bench(lab, "compare", result("first.json", 1000), result("second.json", 1000), "--json", code=3)
+    assert sum(row["verdict"] == "equal" for row in json.loads(same.stdout)["rows"]) >= 190
     done = bench(lab, "compare", "first.json", result("slow.json", 800), "--json", code=1)
     assert sum(row["verdict"] == "worse" for row in json.loads(done.stdout)["rows"]) >= 195
 
