@@ -70,6 +70,19 @@ struct ClientCertificateTests {
         #expect(error.message.hasSuffix("keyPEM is not the key of certificatePEM"))
     }
 
+    @Test("an intermediate vouches only for its purpose", arguments: ["serverAuth", "clientAuth"])
+    func purpose(_ usage: String) async throws {
+        let (root, middle) = (authority.rootPath.dropLast(4), authority.intermediatePath.dropLast(4))
+        _ = try await run(
+            "/usr/bin/openssl",
+            [
+                "req", "-x509", "-key", "\(middle).key", "-subj", "/CN=intermediate", "-CA", "\(root).pem",
+                "-CAkey", "\(root).key", "-addext", "extendedKeyUsage=\(usage)", "-out", "\(middle).limited",
+            ])
+        let result = await outcome(try makeClient { $0.network.caFile = "\(middle).limited" })
+        #expect(usage == "serverAuth" ? result == "[]" : result.hasPrefix("TLS"), "\(result)")
+    }
+
     @Test("an intermediate in the CA file is trusted, and revocation still applies")
     func intermediate() async throws {
         let rows: [(authorities: [String], issuer: TestAuthority.Issuer, revoked: Int, outcome: String)] = [

@@ -79,6 +79,17 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
+    @Test("an unanswered PING does not shorten a POST's timeout")
+    func busyServer() async throws {
+        let origin = try await serve("ok")
+        let client = try await makeTLSClient { $0.retry = .never }
+        #expect(try await client.get(origin.url("ok")).text == "hello")
+        let began = ContinuousClock.now
+        _ = try await failure { try await client.post(origin.url("ok"), timeout: .seconds(27)) }
+        #expect(ContinuousClock.now - began > .seconds(26))
+        withExtendedLifetime(origin) {}
+    }
+
     @Test("white space around a header's value is not sent")
     func trimsValues() async throws {
         let nginx = try await http2Front(of: ScriptedOrigin([:]), directives: "return 200 [$http_x_a];")

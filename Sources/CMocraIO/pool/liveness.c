@@ -8,7 +8,7 @@
 // A peer that has acknowledged none of this many retransmissions is gone.
 #define TIMEOUTS_MIN 2u
 // How long a PING may stay unanswered. The server may only be busy, so requests that cannot be repeated on
-// another connection wait longer.
+// another connection wait for their own timeout, unless TCP gets no acknowledgement either.
 #define PING_NS 7000000000ull
 #define LAST_PING_NS 20000000000ull
 #define PING_CHECK_NS 1000000000u
@@ -29,7 +29,7 @@ static bool is_silent_since(const connection *carrier, uint64_t instant) {
 static void close_idle_siblings(mocra_loop *loop, const connection *lost) {
     for (uint32_t i = 0; lost->pooled && i < loop->connections_made; i++) {
         connection *other = connection_at(loop, i);
-        if (!other->pooled || other->origin != lost->origin) continue;
+        if (!other->pooled || other->origin != lost->origin || other->lingers) continue;
         if (other->http2 != NULL ? other->http2->streams == 0 : other->machine.state == MOCRA_CONNECTION_IDLE)
             connection_event(loop, other, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
     }
@@ -62,7 +62,8 @@ void liveness_test(mocra_loop *loop, fetch *item) {
         if (!is_lost && socket_has_unacknowledged(carrier->fd)) session->pinged_ns = loop->now;
         uint64_t waited_ns = loop->now - session->pinged_ns;
         if (waited_ns >= PING_NS) http2_retire(session);
-        is_lost = waited_ns >= (are_all_repeatable(loop, session) ? PING_NS : LAST_PING_NS);
+        is_lost =
+            are_all_repeatable(loop, session) ? waited_ns >= PING_NS : is_lost && waited_ns >= LAST_PING_NS;
     }
     if (is_lost) {
         give_up(loop, carrier);

@@ -57,6 +57,8 @@ static bool anchor_if_topmost(X509_STORE *store, X509 *certificate) {
     // A certificate may come with its own trust settings.
     if (X509_trusted(certificate) || X509_self_signed(certificate, 0) != 0 || X509_check_ca(certificate) != 1)
         return true;
+    // Explicit trust would override its extended key usage.
+    if (X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 1) != 1) return true;
     X509_STORE_CTX *search = X509_STORE_CTX_new();
     X509 *issuer = NULL;
     int found = search != NULL && X509_STORE_CTX_init(search, store, NULL, NULL) == 1
