@@ -39,6 +39,8 @@ struct InsertTests {
         "<form>\(list("<label><input type=checkbox> ", "</label>"))<button>Press</button></form>",
         "<form>\(list("<input type=checkbox><label for=a>", "</label>"))<button>Press</button></form>",
         "<form><h2>You need</h2>\(list())<input type=email><button>Press</button></form>",
+        "<h2>You need</h2>\(list("<span><input type=checkbox></span><div><label>", "</label></div>"))",
+        "<form><h2>You need</h2><p>\(lines.joined(separator: "<p>"))</p><input type=email></form>",
     ])
     func aButtonGoesAndItsListStays(box: String) {
         for page in [page(middle: box), page(end: box)] {
@@ -78,6 +80,17 @@ struct InsertTests {
     func aControlTakesItsOwnLabelAlong(control: String) {
         #expect(!page(top: "<h1>Bread</h1>\(control)").has("Dropped"))
     }
+
+    @Test func aVerdictWithADateAndAButtonIsNoComment() {
+        let box = "<div class=review><h2 class=review>Verdict</h2>3 March 2026\(list())<button>Press</button>"
+        #expect(page(top: "<h1>Bread</h1>\(box)</div>").has("400 g flour"))
+    }
+
+    @Test func theOptionsOfAFormAreNoChecklist() {
+        let option = "<label><input type=checkbox>Send me offers</label>"
+        let form = "<form><label>Name</label><input>\(option)\(option)<button>Go</button></form>"
+        #expect(!page(top: "<h1>Bread</h1>\(form)").has("offers"))
+    }
 }
 
 struct DeclaredTextTests {
@@ -111,6 +124,9 @@ struct DeclaredTextTests {
         ("<div itemtype=https://schema.org/Product><div itemprop=description>", true),
         ("<div itemtype=https://schema.org/Person><div itemprop=description>", false),
         ("<div itemprop=recipeInstructions hidden>", false),
+        ("<div itemprop=articleBody class=d-none>", false),
+        ("<div itemprop=articleBody class='hidden md:block'>", true),
+        ("<p itemtype=/Product>Pan</p><div itemtype=/Product><div itemprop=description>", false),
     ])
     func microdataKeepsOnlyWhatItNamesAsContent(start: String, isKept: Bool) {
         #expect(page(after: sidebar("\(start)<p>\(Self.text)")).has("Brush the crust") == isKept)
@@ -122,6 +138,25 @@ struct DeclaredTextTests {
             let page = page(end: end, after: sidebar(list() + list()), linkedData: Self.ingredients)
             #expect(lines.map { page.markdown.ranges(of: $0).count } == [1, 1, 1])
         }
+    }
+
+    @Test(arguments: [
+        ("<p>", #"{"recipeIngredient": ["2 eggs", "9 g salt", "9 g salt", "3 apples"]}"#),
+        ("<p itemprop=recipeIngredient>", "{}"),
+    ])
+    func anIngredientThatIsDeclaredTwiceIsKeptTwice(tag: String, json: String) {
+        let lists = "<div>\(tag)2 eggs\(tag)9 g salt</div><div>\(tag)9 g salt\(tag)3 apples</div>"
+        let page = page(after: sidebar(lists), linkedData: json)
+        #expect(page.markdown.ranges(of: "9 g salt").count == 2)
+    }
+
+    @Test(arguments: ["<br>", "<button>Press</button><li>"])
+    func linesMatchBetweenBreaksAndButtons(separator: String) {
+        let json = #"{"recipeIngredient": ["400 g flour", "9 g sea salt", "2 dl crème fraîche"]}"#
+        let page = page(
+            after: sidebar("<ul><li>\(lines.joined(separator: separator))</ul>"), linkedData: json)
+        #expect(lines.allSatisfy(page.has), "\(page.markdown)")
+        #expect(!page.has("Press"))
     }
 
     @Test func aMenuEntryIsNoIngredient() {

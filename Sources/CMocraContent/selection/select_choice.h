@@ -33,6 +33,8 @@ typedef struct select_box_state {
     bool is_mixed;
     // In an insert that is only a piece of an element that microdata names as content.
     bool interrupts_declared;
+    // In another page's product, or in a copy for search engines.
+    bool ignores_microdata;
     // In the readers' comments or reviews.
     bool is_in_comments;
     // The post of a forum or the comment that it is in, or 0.
@@ -72,6 +74,8 @@ typedef struct select_box_state {
     uint32_t items;
     // Fields for an email address, a password or a message.
     uint32_t fields;
+    // Those, and all other fields for text.
+    uint32_t text_fields;
     uint32_t checkboxes;
 } select_box_state;
 

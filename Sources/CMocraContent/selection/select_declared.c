@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "select_bytes.h"
 #include "select_choice.h"
 #include "select_schema.h"
 #include "select_text.h"
@@ -19,7 +20,15 @@ enum { LINE_BLOCKS_MAX = 4, LINE_SIZE_MAX = 100 };
 enum { SLOTS_PER_LETTER = 8, SLOT_BITS_MIN = 14, SLOT_BITS_MAX = 22 };
 
 // What is known about a hash: whether JSON-LD has it, and whether the chosen text has it already.
-enum { RUN_DECLARED = 1, RUN_KEPT = 2, LINE_DECLARED = 4, LINE_KEPT = 8 };
+// A recipe may declare a line several times, so the upper bits count the occurrences that are still missing.
+enum { RUN_DECLARED = 1, RUN_KEPT = 2, LINE_DECLARED = 4, LINE_MISSING = 8 };
+
+// The blocks of a declared line. The slot is NULL if there is no such line.
+typedef struct declared_line {
+    uint8_t *slot;
+    uint32_t start;
+    uint32_t end;
+} declared_line;
 
 typedef struct matcher {
     select_choice *choice;
@@ -49,9 +58,11 @@ static byte_span letters_of(const matcher *matcher, uint32_t first, uint32_t cou
     return (byte_span){matcher->letters + starts[0], starts[count] - starts[0]};
 }
 
+// Runs continue from one passage to the next, because a block may show several, divided by line breaks.
 static void mark_runs(const matcher *matcher, byte_span text, uint8_t mark) {
     uint64_t run = 0;
     for (size_t at = 0; at < text.length; at++) {
+        if (text.data[at] == 0) continue;
         run = (run << RUN_SHIFT) + text.data[at];
         if (at + 1 >= RUN_LETTERS) *slot_of(matcher, run) |= mark;
     }
@@ -105,7 +116,7 @@ static void keep_paragraphs(const matcher *matcher) {
         const select_block *block = &choice->outline->blocks[index];
         if (choice->chosen[index] || select_is_linked(block) || !is_visible_text(choice, index)) continue;
         bool may_match = block->text.size >= PARAGRAPH_SIZE_MIN || select_is_sentence(block) ||
-                         select_is_chosen(choice, index - 1);
+                         block->breaks > 1 || select_is_chosen(choice, index - 1);
         byte_span text = letters_of(matcher, index, 1);
         if (!may_match || marked_percent(matcher, text, RUN_DECLARED) < DECLARED_PERCENT_MIN) continue;
         if (!knows_kept) mark_kept_runs(matcher);
@@ -116,17 +127,48 @@ static void keep_paragraphs(const matcher *matcher) {
     }
 }
 
-// The slot of a box that could be a line, or NULL. Of nested wrappers, only the outermost is one.
-static uint8_t *slot_of_box(const matcher *matcher, const select_box *box) {
-    const select_totals *totals = &box->totals;
-    if (totals->blocks == 0 || totals->blocks > LINE_BLOCKS_MAX || totals->size > LINE_SIZE_MAX ||
-        box->outer != box->parent || !is_visible_text(matcher->choice, box->first_block))
-        return NULL;
-    return slot_of_line(matcher, letters_of(matcher, box->first_block, totals->blocks));
+static declared_line match_line(const matcher *matcher, uint32_t start, uint32_t end) {
+    uint8_t *slot = slot_of_line(matcher, letters_of(matcher, start, end - start));
+    return (declared_line){*slot & LINE_DECLARED ? slot : NULL, start, end};
 }
 
-static bool is_missing(const uint8_t *slot) {
-    return slot != NULL && (*slot & (LINE_DECLARED | LINE_KEPT)) == LINE_DECLARED;
+// The line that a box shows, apart from the buttons around it. Of nested wrappers, only the outermost has
+// one.
+static declared_line line_of_box(const matcher *matcher, const select_box *box) {
+    const select_totals *totals = &box->totals;
+    declared_line line = {0};
+    if (totals->blocks > LINE_BLOCKS_MAX || totals->size > LINE_SIZE_MAX || box->outer != box->parent)
+        return line;
+    uint32_t start = box->first_block, end = start + totals->blocks;
+    while (start < end && !is_visible_text(matcher->choice, start)) start++;
+    // The ingredient's name may be a button itself, so the longest match counts.
+    for (; start < end; end--) {
+        line = match_line(matcher, start, end);
+        if (line.slot != NULL || is_visible_text(matcher->choice, end - 1)) break;
+    }
+    return line;
+}
+
+static bool is_chosen_line(const select_choice *choice, declared_line line) {
+    for (uint32_t block = line.start; block < line.end; block++)
+        if (!choice->chosen[block] && choice->outline->blocks[block].text.size > 0) return false;
+    return true;
+}
+
+static bool is_missing(const select_choice *choice, declared_line line) {
+    return line.slot != NULL && *line.slot >= LINE_MISSING && !is_chosen_line(choice, line);
+}
+
+static void count_chosen_lines(const matcher *matcher) {
+    const select_choice *choice = matcher->choice;
+    for (uint32_t index = 1, counted_end = 0; index < choice->outline->box_count; index++) {
+        const select_box *box = &choice->outline->boxes[index];
+        if (box->first_block < counted_end || select_chosen_size(choice, box) == 0) continue;
+        declared_line line = line_of_box(matcher, box);
+        if (line.slot == NULL || *line.slot < LINE_MISSING || !is_chosen_line(choice, line)) continue;
+        *line.slot -= LINE_MISSING;
+        counted_end = line.end;
+    }
 }
 
 // One line may match by chance, as a menu's "Salt" does, so lines count only together with others.
@@ -134,23 +176,20 @@ static void keep_lines(const matcher *matcher) {
     select_choice *choice = matcher->choice;
     const select_box *first = choice->outline->boxes + 1, *end = first + choice->outline->box_count - 1;
     select_sum_chosen(choice);
-    for (const select_box *box = first; box < end; box++) {
-        if (select_chosen_size(choice, box) < box->totals.size) continue;
-        uint8_t *slot = slot_of_box(matcher, box);
-        if (slot != NULL) *slot |= LINE_KEPT;
-    }
+    count_chosen_lines(matcher);
     for (const select_box *box = first; box < end; box++)
-        if (is_missing(slot_of_box(matcher, box))) matcher->missing_sizes[box->parent] += box->totals.size;
+        if (is_missing(choice, line_of_box(matcher, box)))
+            matcher->missing_sizes[box->parent] += box->totals.size;
     for (const select_box *box = first; box < end; box++) {
         uint32_t missing_size = matcher->missing_sizes[box->parent];
-        uint8_t *slot = missing_size > 0 ? slot_of_box(matcher, box) : NULL;
-        if (!is_missing(slot)) continue;
+        if (missing_size == 0) continue;
+        declared_line line = line_of_box(matcher, box);
+        if (!is_missing(choice, line)) continue;
         const select_box *list = &choice->outline->boxes[box->parent];
         uint32_t known_size = missing_size + select_chosen_size(choice, list);
         if (known_size == box->totals.size || known_size < list->totals.size / 4) continue;
-        *slot |= LINE_KEPT;
-        for (uint32_t block = box->first_block; select_box_has(box, block); block++)
-            choice->chosen[block] = true;
+        *line.slot -= LINE_MISSING;
+        for (uint32_t block = line.start; block < line.end; block++) choice->chosen[block] = true;
     }
 }
 
@@ -174,13 +213,15 @@ static int keep_passages(select_choice *choice, const select_passages *passages)
     bool is_allocated = matcher.slots != NULL && matcher.letters != NULL && matcher.starts != NULL &&
                         matcher.missing_sizes != NULL;
     if (is_allocated) {
+        mark_runs(&matcher, (byte_span){passages->letters, passages->length}, RUN_DECLARED);
         bool has_lines = false;
         for (size_t at = 0; at < passages->length;) {
             byte_span text = {passages->letters + at, strlen((const char *)passages->letters + at)};
-            mark_runs(&matcher, text, RUN_DECLARED);
             at += text.length + 1;
             if (text.length > LINE_SIZE_MAX) continue;
-            *slot_of_line(&matcher, text) |= LINE_DECLARED;
+            uint8_t *slot = slot_of_line(&matcher, text);
+            *slot |= LINE_DECLARED;
+            if (*slot <= UINT8_MAX - LINE_MISSING) *slot += LINE_MISSING;
             has_lines = true;
         }
         read_blocks(&matcher);
@@ -194,16 +235,77 @@ static int keep_passages(select_choice *choice, const select_passages *passages)
     return is_allocated ? 0 : -ENOMEM;
 }
 
+// Whether a utility class hides a box, and no other shows it on wide screens, as in "hidden md:block".
+static bool is_hidden_by_class(const select_outline *outline, const select_box *box) {
+    byte_span names = span_of_attribute(outline->tree, box->node, "class");
+    for (size_t start = 0, end = 0; start < names.length; start = ++end) {
+        while (end < names.length && names.data[end] > ' ') end++;
+        byte_span name = {names.data + start, end - start};
+        if (span_is(name, "hidden") || span_is(name, "d-none") || span_is(name, "sr-only") ||
+            span_is(name, "visually-hidden"))
+            return !span_contains(names, ":") && !span_contains(names, "-block") &&
+                   !span_contains(names, "-flex");
+    }
+    return false;
+}
+
+static bool is_product(const select_box *box) {
+    return box->microdata & MICRODATA_ITEM && box->microdata & MICRODATA_PRODUCT && box->totals.blocks > 0;
+}
+
+// Of several products, the page's own is the one with the headline.
+static void find_ignored_microdata(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    uint32_t products = 0;
+    for (uint32_t index = 1; index < outline->box_count; index++)
+        products += is_product(&outline->boxes[index]);
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &outline->boxes[index];
+        select_box_state *state = &choice->states[index];
+        if (box->totals.blocks == 0 || select_box_has(box, choice->layout->headline)) continue;
+        state->ignores_microdata = choice->states[box->parent].ignores_microdata ||
+                                   (products > 1 && is_product(box)) ||
+                                   (!state->is_disclosure && is_hidden_by_class(outline, box));
+    }
+}
+
 // A marked element still loses the inserts within it, such as an article's row of sharing links.
+static bool is_marked(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box_state *state = &choice->states[block->box];
+    return block->is_declared && !state->interrupts_declared && !state->ignores_microdata &&
+           is_visible_text(choice, index);
+}
+
+static bool is_copy(const select_choice *choice, uint32_t index) {
+    uint32_t original = choice->layout->blocks[index].first_copy;
+    return original != index && choice->chosen[original];
+}
+
+// Keeps the marked blocks that follow one another in a box, and returns their end. A list with any new text
+// keeps its repeated lines, since both a dough and its filling may need butter.
+static uint32_t keep_marked_list(select_choice *choice, uint32_t start) {
+    const select_outline *outline = choice->outline;
+    const select_box *list = &outline->boxes[outline->boxes[outline->blocks[start].box].outer];
+    bool is_new = !is_copy(choice, start);
+    uint32_t end = start + 1;
+    for (; select_box_has(list, end) && is_marked(choice, end); end++) is_new |= !is_copy(choice, end);
+    for (uint32_t index = start; index < end; index++) {
+        const select_text *text = &outline->blocks[index].text;
+        choice->chosen[index] |=
+            !is_copy(choice, index) || text->words <= 1 || (is_new && text->size <= LINE_SIZE_MAX);
+    }
+    return end;
+}
+
 static void keep_microdata(select_choice *choice) {
     const select_outline *outline = choice->outline;
-    for (uint32_t index = 0; index < outline->block_count; index++) {
-        const select_block *block = &outline->blocks[index];
-        if (!block->is_declared || !is_visible_text(choice, index)) continue;
-        if (choice->states[block->box].interrupts_declared) continue;
-        bool is_copy = block->text.words > 1 && choice->chosen[choice->layout->blocks[index].first_copy];
-        choice->chosen[index] |= !is_copy;
-    }
+    uint32_t index = 0;
+    while (index < outline->block_count && !outline->blocks[index].is_declared) index++;
+    if (index == outline->block_count) return;
+    find_ignored_microdata(choice);
+    while (index < outline->block_count)
+        index = is_marked(choice, index) ? keep_marked_list(choice, index) : index + 1;
 }
 
 int mocra_select_keep_declared(select_choice *choice) {

@@ -12,6 +12,7 @@ enum {
     CARD_LINES_MAX = 3,
     LABEL_SIZE_MAX = 60,
     INVITATION_SENTENCES_MAX = 3,
+    INVITATION_PARAGRAPHS_MAX = 2,
     TITLE_BLOCKS_MAX = 4,
     MENU_LINKS_MIN = 8
 };
@@ -251,15 +252,19 @@ static bool holds_comments(const select_choice *choice, uint32_t index) {
     if (is_amid_text(choice, box, box->outer) && choice->states[index].sentences > 0 && box->totals.dates < 2)
         return false;
     const select_totals *totals = &box->totals;
-    return choice->states[index].fields > 0 || (totals->dates > 0 && totals->links + totals->controls > 0) ||
+    // One date and a button may belong to the author's verdict.
+    bool has_posts = (totals->dates > 0 && totals->links > 0) || (totals->dates > 1 && totals->controls > 0);
+    return choice->states[index].fields > 0 || has_posts ||
            (totals->images > 0 && box->inner_hints & MOCRA_HINT(AUTHOR));
 }
 
 // A form to sign up, sign in or comment, with its invitation.
 static bool is_entry_form(const select_box *box, const select_box_state *state) {
-    static const uint64_t names = MOCRA_HINT(FORM) | MOCRA_HINT(SUBSCRIBE) | MOCRA_HINT(COMMENT) |
-                                  MOCRA_HINT(POPUP) | MOCRA_HINT(ACCOUNT);
-    return box->hints & names && state->fields > 0 && state->plain_list_size == 0 &&
+    static const uint64_t names =
+        MOCRA_HINT(SUBSCRIBE) | MOCRA_HINT(COMMENT) | MOCRA_HINT(POPUP) | MOCRA_HINT(ACCOUNT);
+    // A form without such a name may wrap content, such as a list that it offers to send by email.
+    bool is_brief = box->hints & MOCRA_HINT(FORM) && state->paragraphs <= INVITATION_PARAGRAPHS_MAX;
+    return (box->hints & names || is_brief) && state->fields > 0 && state->plain_list_size == 0 &&
            state->sentences <= INVITATION_SENTENCES_MAX && box->totals.headings <= 1;
 }
 

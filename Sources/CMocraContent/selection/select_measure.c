@@ -2,7 +2,7 @@
 #include "select_bytes.h"
 #include "select_choice.h"
 
-enum { PAGER_BLOCKS_MAX = 8, LIST_LINES_MIN = 3 };
+enum { PAGER_BLOCKS_MAX = 8, LIST_LINES_MIN = 3, WRAPPERS_MAX = 4 };
 
 static bool is_text_element(uint8_t element) {
     return element == MOCRA_HTML_P || element == MOCRA_HTML_LI || element == MOCRA_HTML_DT ||
@@ -49,11 +49,34 @@ static bool is_paragraph(const select_choice *choice, uint32_t index) {
 }
 
 static void count_control(const mocra_html_tree *tree, const select_box *box, select_box_state *state) {
-    state->fields += box->element == MOCRA_HTML_TEXTAREA;
+    if (box->element == MOCRA_HTML_TEXTAREA) state->fields = state->text_fields = 1;
     if (box->element != MOCRA_HTML_INPUT) return;
     byte_span type = span_of_attribute(tree, box->node, "type");
-    state->fields += span_is(type, "email") || span_is(type, "password");
-    state->checkboxes += span_is(type, "checkbox");
+    state->fields = span_is(type, "email") || span_is(type, "password");
+    state->text_fields =
+        state->fields > 0 || type.length == 0 || span_is(type, "text") || span_is(type, "tel");
+    state->checkboxes = span_is(type, "checkbox");
+}
+
+// The box that a label shares with its control. Each may have wrappers of its own.
+static uint32_t line_of_label(const select_outline *outline, const select_box *label) {
+    uint32_t line = label->parent;
+    for (unsigned depth = 0; depth < WRAPPERS_MAX && line != label->outer; depth++) {
+        if (outline->boxes[line].totals.controls > 0) break;
+        line = outline->boxes[line].parent;
+    }
+    return line;
+}
+
+// Whether a line belongs to a form to fill in, and not to a list of checkboxes within that form.
+static bool is_form_line(const select_choice *choice, uint32_t index) {
+    for (unsigned depth = 0; depth <= WRAPPERS_MAX && index != 0; depth++) {
+        const select_box_state *state = &choice->states[index];
+        if (state->checkboxes >= LIST_LINES_MIN && state->checkboxes > state->text_fields) return false;
+        if (choice->outline->boxes[index].hints & MOCRA_HINT(FORM)) return state->text_fields > 0;
+        index = choice->outline->boxes[index].parent;
+    }
+    return false;
 }
 
 // The checkbox is in the label or beside it. A single such line is an option, as in "Remember me", and
@@ -61,10 +84,18 @@ static void count_control(const mocra_html_tree *tree, const select_box *box, se
 static bool is_checklist_label(const select_choice *choice, uint32_t index) {
     const select_box *box = &choice->outline->boxes[index];
     const select_box_layout *places = choice->layout->boxes;
-    uint32_t lines = choice->states[box->parent].checkboxes;
+    uint32_t line = line_of_label(choice->outline, box);
+    uint32_t lines = choice->states[line].checkboxes;
     const uint8_t *strengths = select_strengths(choice->layout, index);
     if (lines == 0 || box->element != MOCRA_HTML_OTHER || strengths[HINT_FILTER] != 0) return false;
+    if (is_form_line(choice, line)) return false;
     return lines > 1 || places[index].twins > 1 || strengths[HINT_ITEM] != 0;
+}
+
+// Adjacent labels form one block, which can be as long as a paragraph.
+static bool labels_fields(const select_choice *choice, const select_block *block) {
+    return block->inline_hints & MOCRA_HINT(CONTROL) && !select_is_sentence(block) &&
+           is_form_line(choice, block->box);
 }
 
 static bool is_plain_list(const select_box *box, const select_box_state *state) {
@@ -80,12 +111,14 @@ static void count_controls(select_choice *choice) {
         if (box->totals.controls == 0) continue;
         count_control(choice->outline->tree, box, &choice->states[index]);
         choice->states[box->parent].fields += choice->states[index].fields;
+        choice->states[box->parent].text_fields += choice->states[index].text_fields;
         choice->states[box->parent].checkboxes += choice->states[index].checkboxes;
     }
 }
 
 void mocra_select_measure(select_choice *choice) {
     const select_outline *outline = choice->outline;
+    count_controls(choice);
     for (uint32_t index = 0; index < outline->block_count; index++) {
         const select_block *block = &outline->blocks[index];
         if (is_text_element(outline->boxes[block->container].element) || select_is_sentence(block))
@@ -97,9 +130,8 @@ void mocra_select_measure(select_choice *choice) {
         choice->states[block->box].free_blocks +=
             block->text.words > 0 && block->link_size < block->text.size && !select_is_title(choice, index) &&
             !(block->inline_hints & MOCRA_HINT(CONTROL));
-        choice->states[block->box].paragraphs += is_paragraph(choice, index);
+        choice->states[block->box].paragraphs += is_paragraph(choice, index) && !labels_fields(choice, block);
     }
-    count_controls(choice);
     for (uint32_t index = outline->box_count; index-- > 1;) {
         const select_box *box = &outline->boxes[index];
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
