@@ -2,6 +2,7 @@ import importlib.util
 import tempfile
 
 import pytest
+import scrapy
 from mocra_crawler._scrapy.journal import Journal
 from mocra_crawler._scrapy.risks import risks_of
 
@@ -80,3 +81,17 @@ def test_an_item_that_is_no_data_rules_out_a_replay():
         journal.add({"Store": journal.encode("Store", {"id": object()})}, None)
         journal.end_page("page")
         assert not Journal(file, object, {"Store"}).complete
+
+
+class Row(scrapy.Item):
+    pass
+
+
+def test_a_field_that_an_earlier_worker_declared_is_restored():
+    with tempfile.TemporaryFile() as file:
+        journal = Journal(file, object, {"Store"})
+        Row.fields["size"] = scrapy.Field()
+        journal.add({"Store": journal.encode("Store", Row(size=1))}, None)
+        journal.end_page("page")
+        Row.fields.clear()
+        assert [dict(item) for item in journal.items("Store")] == [{"size": 1}]

@@ -9,12 +9,23 @@ from collections.abc import Iterator
 from typing import IO, Any
 
 from itemadapter import ItemAdapter
+from scrapy import Field, Item
 
-from .._context import ContextCodec
+from .._context import _TAG, ContextCodec, _loaded_class
 
 # The receiver that stands for Scrapy's feed exporters.
 FEEDS = "FEEDS"
 Record = dict[str, Any]
+
+
+class _ItemCodec(ContextCodec):
+    def _read(self, fields: dict[str, Any]) -> object:
+        tag, content = fields.get(_TAG, (None, None))
+        if tag == "item" and (kind := _loaded_class(*content[:2])) and issubclass(kind, Item):
+            # An earlier worker may have declared fields while it ran.
+            for name in content[2]:
+                kind.fields.setdefault(name, Field())
+        return super()._read(fields)
 
 
 class _FeedCodec(ContextCodec):
@@ -43,7 +54,7 @@ class Journal:
         #: The last record about each feed file.
         self.files: dict[str, Record] = {}
         self._file = file
-        self._codec = ContextCodec(spider)
+        self._codec = _ItemCodec(spider)
         self._feed_codec = _FeedCodec(spider)
         self._offsets: dict[str, int] = {}
         self._closed_at = 0
