@@ -23,6 +23,10 @@ class Subject:
         {}
 """
 HOLD = "self.rows.append(item)"
+COMMIT = "self.db.commit()"
+STORE = f"self.db.execute(item); {COMMIT}"
+COUNT = "self.db.execute(item); self.n += 1\n"
+REPLACE = "DataFrame(self.rows).to_sql('rows', self.db, if_exists='replace')"
 
 
 @pytest.mark.parametrize(
@@ -45,16 +49,61 @@ HOLD = "self.rows.append(item)"
         ("", "with self.db: self.db.execute(item)", "self.db.commit()", None),
         ("", "self.page += 1; url = f'/{self.page}'; yield Request(url)", "", "builds"),
         ("", "self.count += 1; print(self.count); yield Request(item)", "", None),
+        ("", f"{COUNT}if self.n % 100 == 0: {COMMIT}", COMMIT, "holds"),
+        ("", f"{COUNT}if self.n >= 100: self.close_spider()", COMMIT, "holds"),
+        ("", f"{COUNT}if self.n < 100: return item\n{COMMIT}", COMMIT, "holds"),
+        ("", f"{COUNT}if self.n % 100 == 0: print(self.n)\n{COMMIT}", COMMIT, None),
+        ("", f"self.n += 1\nif self.n < 100: {STORE}", COMMIT, None),
+        ("", "self.rows = pd.concat([self.rows, item])", REPLACE, "collects"),
+        ("", "self.rows += [item]", REPLACE, "collects"),
+        ("", "self.n += 1", "json.dump(self.n, open('a', 'w'))", None),
+        ("self.options = json.load(file); self.db = connect(self.options)", HOLD, REPLACE, "collects"),
+        ("old = json.load(file); self.rows.extend(old['rows'])", HOLD, REPLACE, "holds"),
+        ("", HOLD, "old = json.load(file); json.dump(old + self.rows, open('a', 'w'))", "holds"),
+        ("os.remove('done.flag')", STORE, "open('done.flag', 'w')", None),
+        ("self.end = Path('end.txt'); self.end.unlink()", STORE, "self.end.write_text('')", None),
+        ("os.remove('a.txt')", "open('a.txt', 'a').write(item)", "", "erases"),
+        ("self.path.unlink(); connect(self.path)", STORE, "", "erases"),
+        ("shutil.rmtree('out')", "open(f'out/{item}', 'w')", "", "erases"),
+        ("os.remove(settings['STORE'])", STORE, "", "removes"),
+        ("", f"self.seen.add(item); {STORE}", f"print(len(self.seen)); {COMMIT}", None),
+        ("", HOLD, "print(self.rows, file=open('a', 'w'))", "collects"),
+        ("", HOLD, "print(self.db.insert_many(self.rows))", "holds"),
     ],
 )
 def test_evidence_of_danger(tmp_path, opening, working, closing, expected):
+    risks = risks_in(tmp_path, opening, working, closing)
+    assert [risk.cause.split()[0] for risk in risks] == [expected] * bool(expected)
+
+
+@pytest.mark.parametrize(
+    ("opening", "working", "closing", "line", "is_replayable"),
+    [
+        ("Database().reset()", STORE, "", 5, True),
+        ("os.remove('a.db'); connect('a.db')", STORE, "", 11, True),
+        ("os.remove('a.db'); connect('b.db')", STORE, "", 11, False),
+        ("", f"{COUNT}if self.n % 100 == 0: {COMMIT}", COMMIT, 14, False),
+        ("", HOLD, REPLACE, 15, True),
+        ("", f"{HOLD}; {STORE}", REPLACE, 15, False),
+        ("", "self.page += 1; yield Request(self.page)", "", 13, False),
+    ],
+)
+def test_a_risk_names_its_line_and_allows_only_a_safe_replay(
+    tmp_path, opening, working, closing, line, is_replayable
+):
+    (risk,) = risks_in(tmp_path, opening, working, closing)
+    assert risk.cause.endswith(f"(subject.py:{line})")
+    assert risk.is_replayable == is_replayable
+
+
+def risks_in(tmp_path, opening, working, closing):
+    working = working.replace("\n", "\n        ")
     path = tmp_path / "subject.py"
     path.write_text(SOURCE.format(*(text or "pass" for text in (opening, working, closing))))
     spec = importlib.util.spec_from_file_location("subject", path)
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
-    risks = risks_of(module.Subject, is_spider="Request" in working)
-    assert [risk.cause.split()[0] for risk in risks] == [expected] * bool(expected)
+    return list(risks_of(module.Subject, is_spider="Request" in working))
 
 
 def test_a_journal_that_is_cut_anywhere_keeps_its_whole_pages():

@@ -45,6 +45,15 @@ DROPS = STORE.replace("OPENING", "self.db.execute('drop table if exists rows')")
     "STORING", "self.db.commit()"
 )
 COMMITS_LATE = STORE.replace("OPENING", "").replace("STORING", "")
+FEED = """
+class Shop(scrapy.Item):
+    n = scrapy.Field()
+SETTINGS = dict(FEEDS={"out/%(name)s.csv": {"format": "csv"}})
+---
+start_urls = [f"{SITE}/{n}" for n in range(4)]
+def parse(self, response):
+    yield Shop(n=response.url[-1])
+"""
 ALL = list(range(0, 20, 2))
 
 
@@ -108,6 +117,39 @@ def test_a_worker_s_crash_stops_the_crawl_unless_a_setting_decides(lab):
     check_complete(lab)
     begin(lab, DROPS, "-s", "MOCRA_RESUME=replay", end="crash-6", code=0)
     check_complete(lab)
+
+
+@pytest.mark.slow
+def test_a_pipeline_that_removes_a_marker_file_resumes_unasked(lab):
+    source = STORE.replace("OPENING", "if os.path.exists('done.flag'): os.remove('done.flag')")
+    begin(lab, source.replace("STORING", "self.db.commit()"), "--max-pages", 6, code=4)
+    resume(lab)
+    check_complete(lab)
+
+
+@pytest.mark.slow
+def test_an_unwritable_feed_is_refused_before_the_first_request(lab):
+    requests = []
+    write(lab, site(lab, requests.append).url, FEED)
+    (lab.directory / "out").touch()
+    assert "cannot write out/lone.csv" in under_mocra(lab, code=2).log
+    assert not requests
+
+
+@pytest.mark.slow
+def test_an_unreadable_item_leaves_the_earlier_feed_until_a_resume(lab):
+    url = site(lab, lambda request: page("")).url
+    feed = lab.directory / "out/lone.csv"
+    write(lab, url, FEED)
+    under_mocra(lab, "--max-pages", 2, code=4)
+    earlier = feed.read_text()
+    write(lab, url, FEED.replace("Shop", "Outlet"))
+    log = resume(lab, code=4).log
+    assert feed.read_text() == earlier
+    assert "export the feeds with --resume" in log
+    write(lab, url, FEED.replace("---", "class Outlet(Shop): pass\n---"))
+    resume(lab)
+    assert sorted(feed.read_text().split()) == [*"0123n"]
 
 
 @pytest.mark.slow

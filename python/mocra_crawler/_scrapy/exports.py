@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from scrapy.exceptions import NotConfigured
 from scrapy.extensions.feedexport import FeedExporter, FileFeedStorage
 
+from .._tracebacks import explain
 from ..errors import SpiderError
 from .components import resolved
 from .journal import FEEDS, Journal
@@ -29,14 +31,42 @@ class Exports(FeedExporter):
         self.feeds = {uri: options for uri, options in self.feeds.items() if uri in names}
         self._starts: dict[str, int] = {}
 
-    async def write(self, journal: Journal) -> None:
+    def check_paths(self) -> None:
+        """Raises if a local feed cannot be written. It creates no file."""
         crawler: Any = self.crawler
+        for uri, options in self.feeds.items():
+            if "%(" in uri:
+                try:
+                    uri %= self._get_uri_params(crawler.spider, options["uri_params"])
+                except Exception:
+                    continue  # The spider may set a placeholder's value while it runs.
+            storage = super()._get_storage(uri, options)
+            if type(storage) is FileFeedStorage and (obstacle := _obstacle(Path(storage.path).absolute())):
+                raise SpiderError(f"FEEDS: cannot write {storage.path}, because {obstacle}")
+
+    async def write(self, journal: Journal, is_resumable: bool) -> None:
+        try:
+            # Opening a feed discards the earlier export, so every item must be readable first.
+            for _ in journal.items(FEEDS):
+                pass
+            await self._export(journal)
+        except Exception as error:
+            if not is_resumable:
+                raise
+            summary, newline, traceback = explain(error).partition("\n")
+            remedy = "fix that, and export the feeds with --resume"
+            raise SpiderError(f"{summary}; {remedy}{newline}{traceback}") from None
+
+    async def _export(self, journal: Journal) -> None:
+        crawler: Any = self.crawler
+        # Older versions of Scrapy return None, and newer ones a coroutine.
+        export_item: Callable[..., object] = self.item_scraped
         self._journal = journal
         self.open_spider(crawler.spider)
         errors = []
         for item in journal.items(FEEDS):
             try:
-                await resolved(self.item_scraped(item, crawler.spider))
+                await resolved(export_item(item, crawler.spider))
             except Exception as error:
                 errors = [error]
         await resolved(self.close_spider(crawler.spider))
@@ -63,6 +93,16 @@ class Exports(FeedExporter):
         self._starts[path] = 0 if storage.write_mode == "wb" else _size(path)
         self._journal.write({"file": path, "start": self._starts[path]})
         return storage
+
+
+def _obstacle(path: Path) -> str | None:
+    existing = next(one for one in (path, *path.parents) if os.path.exists(one))
+    if existing == path and path.is_dir():
+        return "it is a directory"
+    if existing != path and not existing.is_dir():
+        return f"{existing} is not a directory"
+    access = os.W_OK if existing == path else os.W_OK | os.X_OK
+    return None if os.access(existing, access) else f"{existing} is not writable"
 
 
 def _size(path: str) -> int:

@@ -103,7 +103,7 @@ class ScrapyRunner:
                 active.set(crawler)
             self._loop.run_until_complete(self._open())
         elif self._exported:
-            self._exports()
+            self._exports().check_paths()
 
     def _exports(self) -> Any:
         """Raises if Scrapy rejects the feeds."""
@@ -317,8 +317,9 @@ class ScrapyRunner:
     async def _close(self, reason: str) -> None:
         await self._pipelines.close()
         if self._exported and self._guard.journal:
+            is_resumable = "directory" in self._hello and not self._hello["node"]
             try:
-                await self._exports().write(self._guard.journal)
+                await self._exports().write(self._guard.journal, is_resumable)
             except Exception as error:
                 self._output.fail(error)
         try:
