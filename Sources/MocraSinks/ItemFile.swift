@@ -61,7 +61,7 @@ final class ItemFile: Sendable {
         let files = OutputFiles(
             path: path, format: format, rotateBytes: options.rotateBytes, appending: appending)
         self.files = files
-        try files.numbered?.requireNoOtherWriter()
+        try files.requireNoOtherWriter()
         let file = files.canOpenLater ? nil : try Self.open(files.path(1), appending: appending, options)
         let frames = FramePackers.forItems(options.compression).map { FrameQueue($0, path: path) }
         state = Mutex(State(file: file, frames: frames, table: options.columns.map(CSVTable.init)))

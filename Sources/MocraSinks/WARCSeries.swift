@@ -15,7 +15,7 @@ struct WARCSeries: ~Copyable {
 
     /// Changes no existing file before the first page, or `resume`.
     init(_ files: OutputFiles, _ options: WARCFiles.Options) throws(SinkError) {
-        try files.numbered?.requireNoOtherWriter()
+        try files.requireNoOtherWriter()
         let isPostponed = files.canOpenLater || files.isAppending && OutputFiles.exists(files.path)
         var first: WARCFiles?
         if !isPostponed { first = try WARCFiles(path: files.path(1), appending: files.isAppending, options) }

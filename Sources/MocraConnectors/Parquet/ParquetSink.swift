@@ -10,6 +10,7 @@ final class ParquetSink: FileSink, WarningSource {
         let output = ParquetOutput(
             path: try Self.target(of: path), rotateBytes: rotateBytes, appending: context.isResuming,
             schema: ParquetSchema.declaring(context.columns, types: context.fieldTypes))
+        try output.files.requireNoOtherWriter()
         writer = ItemWriter(output, capacity: context.capacity)
     }
 

@@ -39,10 +39,12 @@ enum WriterMark {
     }
 }
 
-extension NumberedFiles {
-    /// Throws if another process is writing the series. A writer has only its last file open, so only that
-    /// one is checked.
-    func requireNoOtherWriter() throws(SinkError) {
-        if let last = numbers().last { try WriterMark.requireNoOther(at: path(last)) }
+extension OutputFiles {
+    /// Throws if another process is writing the series. A writer has only its last part and the manifest
+    /// open.
+    package func requireNoOtherWriter() throws(SinkError) {
+        guard let numbered else { return }
+        try WriterMark.requireNoOther(at: PartManifest.paths(of: path)[0])
+        if let last = numbered.numbers().last { try WriterMark.requireNoOther(at: path(last)) }
     }
 }

@@ -26,6 +26,8 @@ package final class OutputFiles: Sendable {
         var end: FileEnd?
         var announced: [Int: FinishedPart] = [:]
         var unannounced: [FinishedPart] = []
+        /// Stays open for its `WriterMark`, because no other file is between two parts.
+        var manifest: FileDescriptor?
         var isComplete: Bool = false
         var ageMs: Int?
         var hasOpenPart: Bool = false
@@ -236,7 +238,10 @@ package final class OutputFiles: Sendable {
     package func setComplete(_ isComplete: Bool) { state.withLock { $0.isComplete = isComplete } }
 
     /// Writes the last manifest, once the files are closed without an error.
-    package func close() throws(SinkError) { try writeManifest(isComplete: state.withLock { $0.isComplete }) }
+    package func close() throws(SinkError) {
+        defer { state.withLock { $0.manifest = nil } }
+        try writeManifest(isComplete: state.withLock { $0.isComplete })
+    }
 
     private func writeManifest(isComplete: Bool = false, isDelayed: Bool = false) throws(SinkError) {
         guard let numbered, let run else { return }
@@ -244,8 +249,9 @@ package final class OutputFiles: Sendable {
             if isDelayed, timer == nil { return }
             timer.take()?.cancel()
             let parts = state.withLock { $0.announced }.values.sorted { $0.number < $1.number }
-            try PartManifest(parts, in: numbered, run: run, format: format, isComplete: isComplete)
+            let file = try PartManifest(parts, in: numbered, run: run, format: format, isComplete: isComplete)
                 .write(for: path)
+            state.withLock { $0.manifest = file }
         }
     }
 }

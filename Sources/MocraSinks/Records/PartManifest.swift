@@ -72,8 +72,8 @@ package struct PartManifest: Codable {
         }
     }
 
-    /// Replaces the output's manifest in one step.
-    func write(for output: String) throws(SinkError) {
+    /// Replaces the output's manifest in one step. It has this process's `WriterMark` while the result lives.
+    func write(for output: String) throws(SinkError) -> FileDescriptor {
         let paths = Self.paths(of: output)
         let path = paths[complete ? 1 : 0]
         let encoder = JSONEncoder()
@@ -81,11 +81,13 @@ package struct PartManifest: Codable {
         guard let json = try? encoder.encode(self) else { preconditionFailure("a manifest always encodes") }
         do throws(FileDescriptor.Failure) {
             let file = try FileDescriptor(paths[0] + ".new", flags: O_WRONLY | O_CREAT | O_TRUNC)
+            WriterMark.set(on: file.number)
             try file.write(Array(json) + [UInt8(ascii: "\n")])
             try file.sync()
             guard unsafe rename(paths[0] + ".new", path) == 0,
                 unsafe unlink(paths[complete ? 0 : 1]) == 0 || errno == ENOENT
             else { throw FileDescriptor.Failure(errno) }
+            return file
         } catch {
             throw JSONLinesFile.error(error.code, path: path)
         }
