@@ -206,8 +206,12 @@ struct CrawlStateTests {
             expectOneClearLine(result, mentions: [crawl.output, "restore it"])
             #expect(try readBytes(crawl.output) == cut, "it is left as it was found")
         }
-        // More than was committed is the end of a process that died; it is cut off.
-        try Data(whole + Array("{\"url\":\"http://torn".utf8)).write(to: URL(fileURLWithPath: crawl.output))
+        // No item is pending after a stop, so someone else has written these bytes.
+        let longer = whole + Array("{\"url\":\"http://other".utf8)
+        try Data(longer).write(to: URL(fileURLWithPath: crawl.output))
+        expectEnded(try await Mocra.run(crawl.resume(["--max-pages", "99"])), ExitCode.failed)
+        #expect(try readBytes(crawl.output) == longer)
+        try Data(whole).write(to: URL(fileURLWithPath: crawl.output))
         expectEnded(try await Mocra.run(crawl.resume(["--max-pages", "99"])), ExitCode.done)
         #expect(try crawl.urlsOnce() == linkedURLs(origin, 40))
     }
