@@ -81,9 +81,7 @@ final class CrashHarness: Sendable {
         print("crash: \(plan.pages) pages, \(plan.kills) kills, seed \(plan.seed), loops \(loops)")
         for number in 0..<plan.kills {
             let moment = moment(number, using: &random)
-            let start = monotonicNanoseconds()
-            let process = try Mocra.start(arguments())
-            let hasDied = try await kill(process, moment, since: start)
+            let (process, hasDied) = try await startAndKill(moment)
             if plan.tells { print("crash: kill \(number + 1) of \(plan.kills): \(moment)") }
             if !hasDied {
                 // It was complete before its moment came, and the rest of the kills meet what is complete.
@@ -92,8 +90,12 @@ final class CrashHarness: Sendable {
             }
             if plan.cutsLogs { try cutNewestLog(using: &random) }
         }
-        let last = monotonicNanoseconds()
-        let result = try await Mocra.run(arguments(), withinMs: 1_800_000)
+        var last = monotonicNanoseconds()
+        var result = try await Mocra.run(arguments(), withinMs: 1_800_000)
+        if followsRemedy(in: result.standardError) {
+            last = monotonicNanoseconds()
+            result = try await Mocra.run(arguments(), withinMs: 1_800_000)
+        }
         expectEnded(result, ExitCode.done)
         let met = lives.value.count(where: \.wasKilled)
         // A drain may be faster than its kill, and a crawl complete before its last one.
@@ -104,6 +106,27 @@ final class CrashHarness: Sendable {
     }
 
     // MARK: Kills
+
+    private func startAndKill(_ moment: KillMoment, mayBeRefused: Bool = true) async throws -> (
+        RunningProcess, Bool
+    ) {
+        let start = monotonicNanoseconds()
+        let process = try Mocra.start(arguments())
+        do {
+            return (process, try await kill(process, moment, since: start))
+        } catch {
+            guard mayBeRefused, followsRemedy(in: process.standardError) else { throw error }
+            return try await startAndKill(moment, mayBeRefused: false)
+        }
+    }
+
+    /// A cut can take synced commits from the log, whose items are then foreign to the store. The resume
+    /// refuses the output, and says how much of it to keep.
+    private func followsRemedy(in errors: String) -> Bool {
+        guard plan.cutsLogs, errors.contains("or resume with another output") else { return false }
+        let rest = errors.components(separatedBy: "follows its first ").dropFirst().first ?? ""
+        return unsafe truncate(crawl.output, Int(rest.prefix { $0.isNumber }) ?? 0) == 0
+    }
 
     private func arguments() -> [String] {
         ["crawl"] + truth.startUrls + [
