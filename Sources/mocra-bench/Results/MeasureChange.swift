@@ -45,7 +45,8 @@ struct MeasureChange {
             if isSmall || slack >= 0 { return error.oneSidedMargin <= max(0, slack) }
             return error.margin(intervals: intervals) < abs(difference)
         }
-        isUndecided = !decides(error)
+        // A result that is compared with itself has no noise.
+        isUndecided = old.rounds != new.rounds && !decides(error)
         if isSmall {
             verdict = isUndecided ? .noise : .equal
         } else if abs(difference) <= margin {

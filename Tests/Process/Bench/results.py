@@ -82,10 +82,7 @@ def test_results_describe_their_run_and_can_be_compared(lab: Lab) -> None:
         assert result["versions"]["mocra-bench"] in lab.mocra("--version").stdout
         assert result["parameters"][options[0][2:]] == str(options[1])
         assert {len(each["rounds"]) for series in result["series"] for each in series["measures"]} == {2}
-        # Two short rounds may be too noisy for a pass.
-        command = [program(lab), "compare", f"{name}.json", f"{name}.json"]
-        done = subprocess.run(command, cwd=lab.directory, capture_output=True, text=True, timeout=60)
-        assert {0: "No change found", 3: "may be worse"}[done.returncode] in done.stdout
+        assert "No change found" in bench(lab, "compare", f"{name}.json", f"{name}.json").stdout
     # Defaults are parameters too.
     assert saved(lab, "queue.json")["parameters"]["backend"] == "memory"
     assert "one benchmark" in bench(lab, "compare", "codec.json", "parse.json", code=2).stderr
@@ -100,6 +97,7 @@ def test_verdicts(lab: Lab) -> None:
         (measure(base), measure([940, 950, 960]), "equal", 0),
         (measure(base), measure([500, 800, 1100]), "noise", 3),
         (measure(base), measure([500, 1000, 1500]), "noise", 3),
+        (measure([500, 1000, 1500]), measure([500, 1000, 1500]), "equal", 0),
         (measure(base), measure([1050, 1200, 1350]), "noise", 0),
         (measure(base, "lower"), measure([1050, 1200, 1350], "lower"), "noise", 3),
         (measure([970, 1000, 1030]), measure([950, 980, 1010]), "equal", 0),
