@@ -7,6 +7,8 @@ public struct FetchFailure: Error, Sendable, Equatable {
     public var message: String
     /// Whether the same request may succeed later.
     public var isRetryable: Bool
+    /// Such a timeout has the same kind as that of a connection.
+    private var isHandshakeTimeout: Bool = false
 
     public init(kind: ErrorKind, message: String, isRetryable: Bool) {
         self.kind = kind
@@ -16,12 +18,8 @@ public struct FetchFailure: Error, Sendable, Equatable {
 
     public init(_ error: FetchError) {
         self.init(kind: ErrorKind(error.kind), message: error.message, isRetryable: error.isRetryable)
-        switch kind {
-        case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .dns:
-            // The fetch core marks a timeout that the site did not cause (`fetch.c`, `loop.c`).
-            if message.contains("local overload: ") { kind = .internal }
-        default: break
-        }
+        if error.isOverloaded, error.source == .process { kind = .internal }
+        isHandshakeTimeout = kind == .timeoutConnect && error.phase == .handshake
     }
 
     /// Whether the URL may work later. Unlike `isRetryable`, this can be true after its host was abandoned.
@@ -29,8 +27,8 @@ public struct FetchFailure: Error, Sendable, Equatable {
         kind == .dns || kind == .tls || kind == .robots ? isRetryable : kind.isTransient
     }
 
-    /// Whether no TCP connection was established. A TLS handshake timeout has the same kind, but is excluded.
+    /// Whether no TCP connection was established.
     package var isConnectFailure: Bool {
-        kind == .connect || kind == .timeoutConnect && !message.contains("TLS handshake")
+        kind == .connect || kind == .timeoutConnect && !isHandshakeTimeout
     }
 }

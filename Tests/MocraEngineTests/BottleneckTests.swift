@@ -69,7 +69,9 @@ import Testing
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let (id, _) = try frontier.fetch()
         frontier.machine.fetchEnded(id, sentAt: nil, HostReport(status: status, afterMs: 1, at: frontier.now))
-        #expect(frontier.machine.siteLimit(at: frontier.now) == limit)
+        #expect(
+            SiteMachine.limit(of: frontier.machine.hosts, frontier.machine.workingSet, at: frontier.now)
+                == limit)
     }
 
     @Test func aLaneThatWaitsForItsHostsDoesNotHideAnothersLimit() {

@@ -151,14 +151,14 @@ struct DomainOrderTests {
 
     /// Returns the pages in flight after a minute, of which there would be 1,000 without a limit.
     private func settledLoad(responseMs: (_ inFlight: Int) -> Int) -> Int {
-        var (machine, now, inFlight) = (SharedQueueMachine(), start, 40)
+        var (machine, now, inFlight) = (LoadLimitMachine(limitMax: 1_000, .shard), start, 40)
         for step in 0..<120 {
             now = now.advanced(byMs: 500)
             for _ in 0..<32 {
                 machine.responded(
-                    firstByteMs: step < 2 ? 50 : responseMs(inFlight), inFlight: inFlight, at: now)
+                    firstByteMs: step < 2 ? 50 : responseMs(inFlight), running: inFlight, at: now)
             }
-            inFlight = (1...1_000).first { machine.closedUntil(inFlight: $0, at: now) != nil } ?? 1_000
+            inFlight = machine.limit(at: now)?.workers ?? 1_000
         }
         return inFlight
     }

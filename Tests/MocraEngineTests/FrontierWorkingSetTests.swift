@@ -36,7 +36,7 @@ private struct BroadCrawl {
     var waitsForEachPage = false
     /// The pages that the sink took in each second.
     private(set) var delivered: [Int] = []
-    private var gate = SinkGate()
+    private var gate = ProcessMachine(LoadLimitMachine(limitMax: Self.workers, .shard))
     private var lag = SinkLagMachine()
     private var backlog: ArraySlice<LoopInstant> = []
     private(set) var pages: [Int] = []
@@ -78,14 +78,13 @@ private struct BroadCrawl {
                 try finish(response.action)
             }
             if let sinkPagesPerSecond, nowMs % 1_000 == 0 { deliver(sinkPagesPerSecond) }
-            while responses.count < Self.workers, gate.isOpen, start() {}
+            while responses.count < Self.workers, !gate.isSinkFull, start() {}
             nowMs += Self.tickMs
         }
     }
 
     /// Pauses the lane. As it resumes, a sink holds it up for a moment.
     mutating func pause(seconds: Int) {
-        frontier.workingSet.suspend()
         nowMs += seconds * 1_000
         frontier.workingSet.heldBySink(at: now)
     }
@@ -94,9 +93,9 @@ private struct BroadCrawl {
         delivered.append(min(count, backlog.count))
         for queuedAt in backlog.prefix(count) { lag.written(queuedAt: queuedAt, at: now) }
         backlog = backlog.dropFirst(count)
-        let waiting = waitsForEachPage ? backlog.count : lag.isFull ? gate.waitingCount : 0
+        let waiting = waitsForEachPage ? backlog.count : lag.isFull ? gate.sinkWaits : 0
         let now = now
-        while gate.waitingCount > waiting { gate.endWait(&frontier.workingSet, at: now) }
+        while gate.sinkWaits > waiting { gate.endSinkWait(&frontier.workingSet, at: now) }
     }
 
     private mutating func start() -> Bool {
@@ -153,7 +152,7 @@ private struct BroadCrawl {
             guard sinkPagesPerSecond != nil else { return }
             backlog.append(now)
             lag.queued()
-            if waitsForEachPage || lag.isFull { gate.beginWait() }
+            if waitsForEachPage || lag.isFull { gate.beginSinkWait() }
         } else if case .fetchRobots(let ticket) = action {
             let host = frontier.hostIndex(of: ticket.url)
             let text = Array("User-agent: *\nCrawl-delay: \(isDelayed(host) ? 30 : 1)\n".utf8)

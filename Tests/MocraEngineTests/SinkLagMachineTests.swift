@@ -24,11 +24,12 @@ struct SinkLagMachineTests {
     }
 
     @Test func `a few large pages that wait for it stop the lane`() {
-        var (gate, set) = (SinkGate(), WorkingSetMachine(poolSize: 1_024))
-        for _ in 0..<7 { gate.beginWait(bytes: 10 << 20) }
-        #expect(!gate.isOpen)
-        gate.endWait(bytes: 10 << 20, &set)
-        #expect(gate.isOpen)
+        var process = ProcessMachine(LoadLimitMachine(limitMax: 100, .shard))
+        var set = WorkingSetMachine(poolSize: 1_024)
+        for _ in 0..<7 { process.beginSinkWait(bytes: 10 << 20) }
+        #expect(process.hold(.init(busyWorkers: 7), at: start)?.reason == .sink)
+        process.endSinkWait(bytes: 10 << 20, &set, at: start)
+        #expect(process.hold(.init(busyWorkers: 6), at: start) == nil)
     }
 
     @Test func `admits no further hosts while pages wait for it`() {

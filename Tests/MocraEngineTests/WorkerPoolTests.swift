@@ -6,7 +6,7 @@ import Testing
 @Suite struct WorkerPoolTests {
     /// Whether one of the pool's two workers runs again, if `event` happens just before it parks.
     private func resumes(after event: (inout WorkerPool) -> Void) async throws -> Bool {
-        var started = WorkerPool(limit: 2, lanes: 1, handover: nil)
+        var started = WorkerPool(limit: 2)
         for _ in 0..<2 { started.wake { _ in Task {} } }
         let retires = started.retires(0)
         try #require(!retires)

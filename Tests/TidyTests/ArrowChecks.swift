@@ -45,7 +45,7 @@ enum ArrowChecks {
     static let imports: [ImportRule] = [
         ImportRule(
             module: "CMocraIO", within: ["Sources", "Tests"],
-            only: ["Sources/MocraFastPath/IO", "Tests/CMocraIOTests"]),
+            only: ["Sources/MocraFastPath/IO", "Tests/CMocraIOTests", "Tests/MocraEngineTests/Pacing"]),
         ImportRule(
             module: "CXXHash", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/URL"]),
         ImportRule(

@@ -113,12 +113,18 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
     int error = blames_phase ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;
     bool is_short = item->state == FETCH_WAITING && mocra_pool_waits_for_descriptors(loop->pool, item->index);
     if (is_short) error = loop->shortage;
-    // The engine looks for this prefix, and does not count such a timeout against the site.
     const char *cause = is_short ? NULL : local_wait(loop, item, error);
-    if (cause != NULL)
-        snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s", cause);
-    // The engine looks for this text too: a timeout later in the negotiation may be the site's.
-    else if (error == MOCRA_ERR_PROXY_TIMEOUT && item->state != FETCH_ACTIVE)
+    if (cause != NULL) {
+        fetch_note_overload(item, cause);
+    } else if (error == MOCRA_ERR_PROXY_TIMEOUT && item->state != FETCH_ACTIVE) {
+        // A timeout later in the negotiation may be the site's.
+        item->response.is_proxy_unreachable = true;
         snprintf(item->response.reason, sizeof(item->response.reason), "the proxy is unreachable");
+    }
     fetch_end(loop, item, MOCRA_EVENT_DEADLINE, error);
+}
+
+void fetch_note_overload(fetch *item, const char *cause) {
+    item->response.is_overloaded = true;
+    snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s", cause);
 }

@@ -261,8 +261,7 @@ void fetch_resolved(void *context, uint32_t index, int error, const mocra_addres
     if (error != MOCRA_OK) {
         if (error == MOCRA_ERR_DNS_TIMEOUT && item->check == MOCRA_CHECK_NONE &&
             dns_shared_is_overloaded(mocra_resolver_shared(loop->resolver), loop->now))
-            snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s",
-                     MANY_LOOKUPS);
+            fetch_note_overload(item, MANY_LOOKUPS);
         fetch_finish(loop, item, error);
         return;
     }

@@ -175,6 +175,9 @@ typedef struct mocra_response {
     // The peer's address, or for a look-up the first one to try. Its length is 0 if there is none, or with a
     // proxy.
     mocra_address address;
+    // For a timeout: this process's own load has caused it, or the proxy has accepted no connection.
+    bool is_overloaded;
+    bool is_proxy_unreachable;
     char reason[MOCRA_REASON_BYTES];  // details of an error, or empty
 } mocra_response;
 

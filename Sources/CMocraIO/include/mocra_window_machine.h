@@ -5,7 +5,8 @@
 //
 //   transfers  The link queues or drops packets, and too many bodies share it for each to get a useful rate.
 //   connects   SYNs are lost on the way to hosts that are alive, as behind a full NAT table.
-//   delay      Even the fastest TCP handshake takes far longer than it used to.
+//   delay      Even the fastest TCP handshake takes far longer than it used to. Distant sites look the
+//              same, so the nearest address is retested, and compared with its own earlier round trip.
 //   failures   Many fetches fail, and then succeed on a later attempt.
 //
 // The window grows while it is full and every signal is low, and shrinks when one is high. If half the load
@@ -56,6 +57,8 @@ typedef struct mocra_window_sample {
     uint32_t stalls;         // transfers that timed out
     uint32_t responses;      // over new connections
     uint32_t recoveries;     // fetches that failed after `cut_ns`, and have succeeded since
+    bool has_retest;
+    uint64_t retest_ns;  // how much longer than before a handshake with the nearest address has taken
 } mocra_window_sample;
 
 // A ratio of two exponentially decaying counts.
@@ -98,7 +101,13 @@ typedef struct mocra_window {
     uint32_t group_count;
     uint64_t base_ns[2];
     uint64_t epoch_began_ns;
-    uint64_t queue_ns;  // the last group's shortest handshake minus the base
+    uint64_t excess_ns;  // the last group's shortest handshake minus the base
+    uint64_t queue_ns;   // the part of it that distance does not explain
+    // The last two retests. The largest excess since the latest, and the largest before it.
+    uint64_t retests_ns[2];
+    uint64_t peaks_ns[2];
+    uint64_t retested_ns;
+    uint64_t retest_asked_ns;  // equal to `stepped_ns`: the driver is to begin a retest
     uint64_t queue_measured_ns;
     uint64_t queue_at_cut_ns;
     // During a trial of more transfers: the rate before it, and its end time. Otherwise `trial_rate` is 0,

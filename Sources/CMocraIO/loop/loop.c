@@ -342,7 +342,7 @@ static void expire_fetches(mocra_loop *loop, uint64_t busy_ns) {
         fetch *item = fetch_at(loop, expired);
         fetch_deadline(loop, item);
         if (item->state == FETCH_FINISHED && busy_ns >= stall_ns && busy_ns >= item->connect_ns / 4)
-            snprintf(item->response.reason, sizeof(item->response.reason), "local overload: a stalled loop");
+            fetch_note_overload(item, "a stalled loop");
     }
 }
 

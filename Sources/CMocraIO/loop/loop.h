@@ -322,7 +322,8 @@ typedef struct window_share {
     // Since the last sample.
     uint64_t sampled_ns;
     mocra_window_sample sample;
-    uint32_t unanswered;  // connection attempts
+    uint32_t unanswered;    // connection attempts
+    mocra_address nearest;  // that of `sample.handshake_ns`
     uint32_t witness_count;
     mocra_address witnesses[WINDOW_WITNESSES];
 } window_share;
@@ -433,6 +434,8 @@ void fetch_try_again(mocra_loop *loop, fetch *item);
 
 // deadline.c
 void fetch_deadline(mocra_loop *loop, fetch *item);
+// Marks the fetch's timeout as no fault of its site.
+void fetch_note_overload(fetch *item, const char *cause);
 
 // sockets.c
 // Opens a socket for `address`. May fail with DESCRIPTORS, MEMORY or CONNECT_….

@@ -1,6 +1,7 @@
 // The driver of the fetch window (mocra_window_machine.h). A loop without a window skips all of it.
 //   window_path.c    what the loops of a process share about one path
-//   window_probe.c   test connections, which tell dead hosts from a path that drops SYNs
+//   window_probe.c   test connections, which tell dead hosts from a path that drops SYNs, and distance
+//                    from a queue
 //   window_sample.c  what a loop measures
 //   window_queue.c   fetches that wait for a place, and transfers that wait for bandwidth or memory
 #ifndef MOCRA_WINDOW_H
@@ -29,16 +30,25 @@ typedef struct window_prober {
     bool is_blocked;
 } window_prober;
 
+// The address with the shortest recent handshake.
+typedef struct window_nearest {
+    mocra_address address;
+    uint64_t round_trip_ns;
+    uint64_t expires_ns;
+    int fd;  // of a retest, or -1
+} window_nearest;
+
 struct window_path {
     window_path *next;
     uint32_t users;  // guarded by the lock of the list, like `next`
     mocra_address source;
     uint64_t bytes_per_s;  // 0: no cap
 
-    pthread_mutex_t lock;  // guards the next three
+    pthread_mutex_t lock;  // guards the next four
     mocra_window machine;
     mocra_window_sample sample;
     window_prober prober;
+    window_nearest nearest;
 
     // Copies of the machine's state.
     _Atomic uint32_t size;
@@ -74,6 +84,12 @@ void window_prober_count(window_prober *prober, uint32_t unanswered, uint32_t at
 // Reads the open probes, and opens new ones if many attempts go unanswered.
 void window_prober_step(window_prober *prober, const mocra_loop *loop);
 void window_prober_close(window_prober *prober);
+void window_nearest_offer(window_nearest *nearest, const mocra_address *address, uint64_t round_trip_ns,
+                          uint64_t now);
+void window_nearest_retest(window_nearest *nearest, const mocra_loop *loop);
+// Adds the result of a retest that has ended to `sample`.
+void window_nearest_read(window_nearest *nearest, mocra_window_sample *sample);
+void window_nearest_close(window_nearest *nearest);
 
 // window_sample.c
 void window_connected(mocra_loop *loop, const connection *item);

@@ -37,6 +37,7 @@ static const uint64_t lags_ns[MOCRA_SIGNAL_COUNT] = {2 * SECOND_NS, 12 * SECOND_
 #define TRIAL_NS (6 * SECOND_NS)
 #define TRIAL_PAUSE_NS_MAX (200 * SECOND_NS)
 #define EPOCH_NS (300 * SECOND_NS)
+#define RETEST_NS (3 * SECOND_NS)
 
 typedef struct reading {
     double target;  // transfers
@@ -75,8 +76,8 @@ static double level_of(const mocra_window_ratio *ratio, double threshold) {
 }
 
 // A standing queue delays even the fastest of several handshakes.
-static void measure_queue(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
-    if (now >= window->queue_measured_ns + 3 * SECOND_NS) window->queue_ns = 0;
+static void measure_excess(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
+    if (now >= window->queue_measured_ns + 3 * SECOND_NS) window->excess_ns = 0;
     uint32_t count = sample->connects - sample->connects_late;
     if (count == 0) return;
     if (now >= window->epoch_began_ns + EPOCH_NS) {
@@ -90,10 +91,36 @@ static void measure_queue(mocra_window *window, const mocra_window_sample *sampl
     window->group_count += count;
     if (window->group_count < 4 || now < window->group_began_ns + SECOND_NS / 2) return;
     uint64_t base = window->base_ns[0] < window->base_ns[1] ? window->base_ns[0] : window->base_ns[1];
-    window->queue_ns = window->group_ns > base ? window->group_ns - base : 0;
+    window->excess_ns = window->group_ns > base ? window->group_ns - base : 0;
     window->queue_measured_ns = now;
     window->group_count = 0;
     window->group_ns = UINT64_MAX;
+}
+
+static uint64_t larger(uint64_t left, uint64_t right) {
+    return left > right ? left : right;
+}
+
+// The queue is at most what the retests have met, plus whatever the excess has grown by since.
+static void measure_queue(mocra_window *window, const mocra_window_sample *sample, uint64_t now) {
+    measure_excess(window, sample, now);
+    uint64_t excess = window->queue_ns = window->excess_ns;
+    window->peaks_ns[0] = larger(window->peaks_ns[0], excess);
+    if (sample->has_retest) {
+        window->retests_ns[1] = window->retests_ns[0];
+        window->retests_ns[0] = sample->retest_ns;
+        window->peaks_ns[1] = window->peaks_ns[0];
+        window->peaks_ns[0] = 0;
+        window->retested_ns = now;
+    }
+    if (now < window->retested_ns + 3 * RETEST_NS) {
+        uint64_t growth = excess > window->peaks_ns[1] ? excess - window->peaks_ns[1] : 0;
+        uint64_t bound = larger(window->retests_ns[0], window->retests_ns[1]) + growth;
+        if (bound < excess) window->queue_ns = bound;
+    }
+    bool matters = excess >= QUEUE_NS && (sample->is_full || sample->transfers >= TRANSFERS_MIN / 2);
+    if (matters && (window->retest_asked_ns == 0 || now >= window->retest_asked_ns + RETEST_NS))
+        window->retest_asked_ns = now;
 }
 
 // Whether transfers time out more often than a few bad sites explain.

@@ -36,6 +36,7 @@ window_path *window_path_acquire(const mocra_address *source, uint64_t bytes_per
     if (path == NULL && (path = calloc(1, sizeof(*path))) != NULL) {
         path->source = *source;
         path->bytes_per_s = bytes_per_s;
+        path->nearest.fd = -1;
         pthread_mutex_init(&path->lock, NULL);
         mocra_window_init(&path->machine, now);
         publish(path, now);
@@ -58,6 +59,7 @@ void window_path_release(window_path *path) {
     pthread_mutex_unlock(&all_lock);
     if (!is_unused) return;
     window_prober_close(&path->prober);
+    window_nearest_close(&path->nearest);
     pthread_mutex_destroy(&path->lock);
     free(path);
 }
@@ -84,6 +86,8 @@ bool window_path_report(mocra_loop *loop, uint32_t transfers) {
     path->sample.transfers = path->sample.transfers - own->sample.transfers + transfers;
     for (uint32_t i = 0; i < own->witness_count; i++)
         window_prober_add_witness(&path->prober, &own->witnesses[i], loop->now);
+    if (own->sample.connects > own->sample.connects_late)
+        window_nearest_offer(&path->nearest, &own->nearest, own->sample.handshake_ns, loop->now);
     window_prober_count(&path->prober, own->unanswered, own->unanswered + own->sample.connects, loop->now);
     // A loop's samples are at least a step apart, but it may read the clock a little earlier each time.
     if (loop->now >= path->machine.stepped_ns + MOCRA_WINDOW_STEP_NS / 10 * 9) {
@@ -93,10 +97,12 @@ bool window_path_report(mocra_loop *loop, uint32_t transfers) {
         if (sample.transfers > sample.in_flight) sample.transfers = sample.in_flight;
         sample.is_blocked = path->prober.is_blocked;
         sample.debt_ns = window_path_debt_ns(path, loop->now);
+        window_nearest_read(&path->nearest, &sample);
         mocra_window_step(&path->machine, &sample, loop->now);
+        if (path->machine.retest_asked_ns == loop->now) window_nearest_retest(&path->nearest, loop);
         publish(path, loop->now);
     }
-    bool is_probing = path->prober.began_ns != 0;
+    bool is_probing = path->prober.began_ns != 0 || path->nearest.fd >= 0;
     pthread_mutex_unlock(&path->lock);
     own->sample = (mocra_window_sample){.transfers = transfers};
     own->witness_count = own->unanswered = 0;

@@ -11,6 +11,7 @@
 // expiry also ends the probing of a path that stays down.
 #define WITNESS_NS (30 * SECOND_NS)
 #define PAUSE_NS (2 * SECOND_NS)
+#define NEAREST_NS (600 * SECOND_NS)
 #define UNANSWERED_SHARE 0.2
 
 void window_prober_add_witness(window_prober *prober, const mocra_address *address, uint64_t now) {
@@ -92,4 +93,36 @@ void window_prober_step(window_prober *prober, const mocra_loop *loop) {
     if (prober->is_blocked ||
         (unanswered->part >= 2.5 && unanswered->part >= UNANSWERED_SHARE * unanswered->whole))
         open_probes(prober, loop);
+}
+
+void window_nearest_offer(window_nearest *nearest, const mocra_address *address, uint64_t round_trip_ns,
+                          uint64_t now) {
+    if (nearest->fd >= 0 || (now < nearest->expires_ns && round_trip_ns > nearest->round_trip_ns)) return;
+    *nearest = (window_nearest){
+        .address = *address, .round_trip_ns = round_trip_ns, .expires_ns = now + NEAREST_NS, .fd = -1};
+}
+
+void window_nearest_close(window_nearest *nearest) {
+    if (nearest->fd >= 0) close(nearest->fd);
+    nearest->fd = -1;
+}
+
+void window_nearest_retest(window_nearest *nearest, const mocra_loop *loop) {
+    window_nearest_close(nearest);
+    int fd = -1;
+    if (nearest->expires_ns == 0 || connection_open_socket(loop, &nearest->address, &fd) != MOCRA_OK) return;
+    nearest->fd = fd;
+    (void)connect(fd, &nearest->address.any, nearest->address.length);
+}
+
+void window_nearest_read(window_nearest *nearest, mocra_window_sample *sample) {
+    if (nearest->fd < 0) return;
+    tcp_facts facts = tcp_facts_read(nearest->fd);
+    if (facts.is_connecting && facts.retransmissions < 2) return;
+    window_nearest_close(nearest);
+    // An address that has gone makes way for another.
+    if (!facts.is_established) nearest->expires_ns = 0;
+    sample->has_retest = facts.is_established && facts.retransmissions == 0;
+    if (facts.round_trip_ns > nearest->round_trip_ns)
+        sample->retest_ns = facts.round_trip_ns - nearest->round_trip_ns;
 }

@@ -194,7 +194,8 @@ static bool extends_transfer(const mocra_loop *loop, fetch *item) {
     if (item->phase != PHASE_IDLE || loop->now - response->started_ns >= TOTAL_TIMEOUTS_MAX * item->total_ns)
         return false;
     if (loop->now >= item->total_deadline) {
-        if (path->busy_ns < response->started_ns ||
+        // Once the link is free, the transfer has one more timeout.
+        if (path->busy_ns < response->started_ns || path->busy_ns + item->total_ns < loop->now ||
             response->wire_bytes < item->progress_bytes + PROGRESS_BYTES)
             return false;
         item->progress_bytes = response->wire_bytes;

@@ -25,10 +25,12 @@ void window_connected(mocra_loop *loop, const connection *item) {
     // The kernel's measurement does not include the time that this loop was busy.
     tcp_facts facts = tcp_facts_read(item->fd);
     mocra_window_sample *sample = &own->sample;
-    if (facts.retransmissions > 0)
+    if (facts.retransmissions > 0) {
         sample->connects_late++;
-    else if (sample->connects == sample->connects_late || facts.round_trip_ns < sample->handshake_ns)
+    } else if (sample->connects == sample->connects_late || facts.round_trip_ns < sample->handshake_ns) {
         sample->handshake_ns = facts.round_trip_ns;
+        own->nearest = item->address;
+    }
     sample->connects++;
 }
 

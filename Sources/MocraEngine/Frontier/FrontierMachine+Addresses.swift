@@ -10,7 +10,8 @@ extension FrontierMachine {
 
     /// Takes a turn in the host's rate group and a slot at its address, or says why it cannot start yet.
     mutating func beginAtAddress(_ host: Int) -> AddressAnswer {
-        if let groups = rateGroups, groups.isActive, !hosts[host].isDropped, !hosts[host].politeness.isLost,
+        if let groups = sites.rateGroups, groups.isActive, !hosts[host].isDropped,
+            !hosts[host].politeness.isLost,
             places == nil || !hosts[host].address.needsLookup, case let now = latest,
             let turn = groups.takeTurn(&hosts[host], at: now)
         {

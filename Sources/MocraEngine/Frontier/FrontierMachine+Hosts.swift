@@ -19,7 +19,7 @@ extension FrontierMachine {
     private mutating func hostIndex(named host: Substring) -> Int {
         if let known = hosts.indicesByName[host] { return known }
         let index = hosts.create(host)
-        failureBudget?.add(host: host)
+        sites.failureBudget?.add(host: host)
         workingSet.register(index, domain: workingSet.weights == nil ? 0 : WebURL.domainKey(ofHost: host))
         cacheIfIdle(index)
         return index
@@ -60,6 +60,15 @@ extension FrontierMachine {
         }
     }
 
+    /// Fails the queued URLs of the hosts whose failure budget is used up, and returns their names. Call it
+    /// once a second.
+    mutating func abandonExpiredHosts(isLaneHeld: Bool, at now: LoopInstant) -> [String] {
+        if isLaneHeld { sites.failureBudget?.busy(until: now) }
+        let abandoned = sites.abandonExpired(&hosts, table, at: now)
+        for host in abandoned { reschedule(host) }
+        return abandoned.map { hosts[$0].name }
+    }
+
     /// Whether the idle hosts exceed their budget. Complexity: O(1).
     var hasExcessHosts: Bool { idleHosts.excess != nil }
 
@@ -72,7 +81,7 @@ extension FrontierMachine {
         }
         guard let evicted = hosts.evict(host, at: now) else { return nil }
         idleHosts.remove(host)
-        failureBudget?.forget(host)
+        sites.failureBudget?.forget(host)
         reschedule(host)
         return evicted
     }

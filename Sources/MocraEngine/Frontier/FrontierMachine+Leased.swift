@@ -34,12 +34,21 @@ extension FrontierMachine {
         if let report {
             hosts[host].politeness.heard(report, startedAt: startedAt, isFirst: table[id].starts == 1)
             hosts[host].budget.received(bytes: report.bytes)
-            if let failure = report.failure { noteFailure(failure, of: id, startedAt: startedAt) }
+            if let failure = report.failure {
+                sites.failed(table[id], &hosts[host], with: failure, startedAt: startedAt)
+            }
             if limits.failsHostsEarly { hosts[host].countTimeout(report) }
         }
         table[id].hasLeft = false
         endAtAddress(host)
         reschedule(host)
+    }
+
+    /// As `SiteMachine.amend`.
+    mutating func amend(
+        _ step: ResponseClassifier.Step, of id: RequestID, after response: SiteResponse, at now: LoopInstant
+    ) -> (step: ResponseClassifier.Step, pauseMs: Int?) {
+        sites.amend(step, of: table[id], &hosts[table[id].host], after: response, at: now)
     }
 
     /// As `fetchEnded`, for a page that was served without contacting its host. No delay follows.

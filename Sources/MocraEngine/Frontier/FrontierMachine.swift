@@ -38,10 +38,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private(set) var sentAway: [Payload] = []
     private(set) var admission: AdmissionRules
     var waste: WasteMachine = WasteMachine()
-    /// Nil if hosts back off only on their own.
-    var rateGroups: RateGroups?
-    /// Nil if every host gets the retry policy's full patience.
-    var failureBudget: FailureBudget?
+    var sites: SiteMachine
     /// Nil without a per-address limit.
     let places: AddressLimiters?
     let lane: Int
@@ -63,6 +60,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         self.places = places
         self.lane = lane
         self.limits = limits
+        sites = SiteMachine(limits)
         self.seenElsewhere = seenElsewhere
         // A store keeps the URLs beyond a budget, so it must get them first.
         admission = AdmissionRules(limits, domains: seenElsewhere ? nil : domains)
@@ -234,9 +232,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 }
                 return readyAt.map { .wait(until: $0) } ?? .idle
             }
-            if workingSet.dismisses(host, at: now)
-                || limits.reopensHosts && hosts[host].politeness.reopen(at: now)
-            {
+            if limits.reopensHosts && hosts[host].politeness.reopen(at: now) {
                 reschedule(host)
                 continue
             }
@@ -286,7 +282,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         case .fail(let id, let failure, let wasTried):
             // Each page of a dead host waits for another robots.txt.
             if failure.isRetryable, !hosts[host].politeness.isLost {
-                noteFailure(failure, of: id, startedAt: now)
+                sites.failed(table[id], &hosts[host], with: failure, startedAt: now)
             }
             lease(id)
             return .fail(id, failure, wasTried: wasTried)

@@ -127,7 +127,7 @@ public struct FetchBatch: ~Copyable {
         let tag = UInt32(truncatingIfNeeded: completion.tag)
         let response = unsafe mocra_fetch_response(loop.state.loop, completion.token)
         if completion.error != 0 {
-            let error = unsafe FetchError(code: completion.error, detail: loop.reasonText(response))
+            let error = unsafe FetchError(code: completion.error, of: response)
             loop.release(completion.token)
             return FetchBatchCompletion(tag: tag, error: error)
         }

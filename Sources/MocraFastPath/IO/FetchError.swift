@@ -54,6 +54,9 @@ public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
     public var message: String
     /// Whether the same request may succeed when it is tried again.
     public var isRetryable: Bool
+    /// What the fetch core knows of a timeout beyond its code.
+    package var isOverloaded: Bool = false
+    var isProxyUnreachable: Bool = false
 
     /// Creates an error.
     public init(kind: FetchErrorKind, code: String, message: String, isRetryable: Bool) {
@@ -73,6 +76,17 @@ public struct FetchError: Error, Sendable, Equatable, CustomStringConvertible {
             code: unsafe String(cString: mocra_error_name(code)),
             message: detail.isEmpty ? text : "\(text): \(detail)",
             isRetryable: mocra_error_retryable(code))
+    }
+
+    /// The error with which a fetch has ended.
+    init(code: Int32, of response: UnsafePointer<mocra_response>?) {
+        let ended = unsafe response?.pointee ?? mocra_response()
+        let detail = unsafe withUnsafePointer(to: ended.reason) { reason in
+            unsafe String(cString: UnsafeRawPointer(reason).assumingMemoryBound(to: CChar.self))
+        }
+        self.init(code: code, detail: detail)
+        isOverloaded = unsafe ended.is_overloaded
+        isProxyUnreachable = unsafe ended.is_proxy_unreachable
     }
 
     static func configuration(_ message: String) -> FetchError {

@@ -236,7 +236,7 @@ extension RingLoop {
         let response = unsafe mocra_fetch_response(state.loop, completion.token)
         if completion.error != 0 {
             let failed = endUpload(completion.token)
-            let error = unsafe failed ?? FetchError(code: completion.error, detail: reasonText(response))
+            let error = unsafe failed ?? FetchError(code: completion.error, of: response)
             release(completion.token)
             finish(tag, .failed(error))
         } else {
@@ -246,13 +246,6 @@ extension RingLoop {
                 .response(
                     token: completion.token, status: Int(completion.status),
                     address: UInt(bitPattern: response)))
-        }
-    }
-
-    func reasonText(_ response: UnsafePointer<mocra_response>?) -> String {
-        guard let response = unsafe response else { return "" }
-        return unsafe withUnsafePointer(to: response.pointee.reason) { reason in
-            unsafe String(cString: UnsafeRawPointer(reason).assumingMemoryBound(to: CChar.self))
         }
     }
 

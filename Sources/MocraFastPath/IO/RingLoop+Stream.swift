@@ -68,7 +68,7 @@ extension RingLoop {
             let failed = endUpload(completion.token)
             let error =
                 completion.error == 0
-                ? nil : unsafe failed ?? FetchError(code: completion.error, detail: reasonText(response))
+                ? nil : unsafe failed ?? FetchError(code: completion.error, of: response)
             if stream.detaches, let response = unsafe response {
                 stream.mailbox.detach(unsafe TransferEnding(response))
             }

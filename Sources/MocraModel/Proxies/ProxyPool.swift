@@ -132,7 +132,7 @@ public final class ProxyPool: Sendable {
     package func failed(_ turn: Turn, _ error: FetchError) {
         switch error.kind {
         // A healthy proxy also refuses a connection if the site is down, so it may not be at fault.
-        case .proxy where error.code == "PROXY_REFUSED": ended(turn, .doubtful)
+        case .proxy where error.cause == .proxyRefused: ended(turn, .doubtful)
         case .proxy, .connect, .timeoutConnect: ended(turn, .failed)
         case .reset, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow, .protocol, .tls:
             ended(turn, .doubtful)

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Limits how fast a working set grows, and shrinks one that is too large for a slow sink.
+/// Limits how fast a working set grows.
 ///
 /// A new member adds no load until its first delay has passed. Without a limit, an idle lane would admit far
 /// more hosts than it can serve.
@@ -8,7 +8,7 @@ struct GrowthLimitMachine: Sendable {
     private static let stepMs: Int = 100
     private static let pauseMs: Int = 1_000
     /// Neither a pause nor a slow sink limits the set to fewer.
-    private static let membersMin: Int = 256
+    static let membersMin: Int = 256
     /// How long growth stays slow after a sink last held up a set that it has shrunk. It exceeds the time in
     /// which the sink's backlog fills again.
     private static let slowGrowthMs: Int = 15_000
@@ -20,18 +20,12 @@ struct GrowthLimitMachine: Sendable {
     private var growsAt: LoopInstant = LoopInstant(nanoseconds: 0)
     private var slowUntil: LoopInstant = LoopInstant(nanoseconds: 0)
     /// Until this time, a member's lateness is blamed on a slow sink.
-    private var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
-    private var shrunkAt: LoopInstant = LoopInstant(nanoseconds: 0)
-    /// When the lane last resumed after a pause or an outage. Nil while it is suspended.
-    private var resumedAt: LoopInstant? = LoopInstant(nanoseconds: 0)
-    /// How many late members are still to leave.
-    private var surplus: Int = 0
+    private(set) var heldUntil: LoopInstant = LoopInstant(nanoseconds: 0)
 
     init(poolSize: Int) { self.poolSize = poolSize }
 
     /// Whether a further host may join. Call it only while no member is ready.
     mutating func admits(members: Int, at now: LoopInstant) -> Bool {
-        surplus = 0
         guard now >= growsAt else { return members < capacity }
         if now < slowUntil {
             capacity = min(capacity + capacity / Self.slowStepDivisor, 2 * max(members, Self.membersMin))
@@ -49,7 +43,7 @@ struct GrowthLimitMachine: Sendable {
 
     /// Until a second after `instant`, admits hosts only in place of those that leave.
     mutating func pause(members: Int, at instant: LoopInstant) {
-        capacity = max(members - surplus, Self.membersMin)
+        capacity = max(members, Self.membersMin)
         growsAt = instant.advanced(byMs: Self.pauseMs)
     }
 
@@ -60,27 +54,10 @@ struct GrowthLimitMachine: Sendable {
         if now < slowUntil { slowUntil = now.advanced(byMs: Self.slowGrowthMs) }
     }
 
-    /// The time from now until the next call of `dismisses` is not blamed on a sink.
-    mutating func suspend() { resumedAt = nil }
-
-    /// Whether the member that is next, and has been ready since `dueAt`, is to leave instead of fetching.
-    ///
-    /// Behind a slow sink, a member waits while the sink takes one page from every other member. The set
-    /// shrinks until that wait is `WorkingSetMachine.lateMs`, short enough for idle connections to stay open.
-    mutating func dismisses(dueAt: LoopInstant, members: Int, at now: LoopInstant) -> Bool {
-        let runningSince = resumedAt ?? now
-        resumedAt = runningSince
-        guard now < heldUntil, members > Self.membersMin else { return false }
-        let lateMs = max(dueAt, runningSince).milliseconds(to: now)
-        guard lateMs > WorkingSetMachine.lateMs else { return false }
-        // Only a member that became ready afterwards shows whether the last cut was enough.
-        if dueAt >= shrunkAt {
-            surplus = members - max(Self.membersMin, members * WorkingSetMachine.lateMs / lateMs)
-            (shrunkAt, slowUntil) = (now, now.advanced(byMs: Self.slowGrowthMs))
-            pause(members: members, at: now)
-        }
-        guard surplus > 0 else { return false }
-        surplus -= 1
-        return true
+    /// A member has left because it was served late.
+    mutating func shrunk(members: Int, at now: LoopInstant) {
+        guard now < heldUntil else { return }
+        pause(members: members, at: now)
+        slowUntil = now.advanced(byMs: Self.slowGrowthMs)
     }
 }

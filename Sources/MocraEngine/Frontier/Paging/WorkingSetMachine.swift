@@ -4,8 +4,8 @@ import MocraFastPath
 ///
 /// A member of the working set is on a *visit*. The other hosts wait in arrival order, or in an open
 /// crawl by their domain's rank. The frontier admits one only when a worker is free and no member is ready,
-/// so a slow or paused member keeps nobody out. A visit ends only if another host waits, or a sink is too
-/// slow for all members. The set can only delay a request; `HostPoliteness` decides the earliest time.
+/// so a slow or paused member keeps nobody out. A visit ends only if another host waits, or the members
+/// are served late. The set can only delay a request; `HostPoliteness` decides the earliest time.
 struct WorkingSetMachine: Sendable {
     private enum State: Sendable {
         /// It has no requests in memory.
@@ -80,7 +80,7 @@ struct WorkingSetMachine: Sendable {
     private static let cpuPressureStep: Int = 10
     private static let cpuPressureMax: Int = 60
     /// With the default delay, a member that is this late nears the idle timeout of many servers, 5 s.
-    static let lateMs: Int = 2_000
+    private static let lateMs: Int = 2_000
 
     /// Whether other hosts wait in the store. A host whose visit ends must then queue behind them.
     var hasHostsOnDisk = false
@@ -163,7 +163,7 @@ struct WorkingSetMachine: Sendable {
     /// - Parameter isWasteful: The host has only URLs left that were put behind its others.
     mutating func fetched(_ host: Int, isWasteful: Bool = false, at now: LoopInstant) {
         let dueAt = hosts[host].dueAt.take() ?? now
-        let isSurplus = weights != nil && isSurplus(host, dueAt: dueAt, at: now)
+        let isSurplus = isSurplus(host, dueAt: dueAt, at: now)
         let startedAt = hosts[host].startedAt ?? now
         hosts[host].startedAt = startedAt
         hosts[host].pages += 1
@@ -175,9 +175,10 @@ struct WorkingSetMachine: Sendable {
             hosts[host].pages >= hosts[host].visitPages || now >= startedAt.advanced(byMs: Self.visitMs)
                 || isSurplus || isWasteful && weights != nil
         else { return }
-        if waitingCount > 0 || hasHostsOnDisk {
+        if waitingCount > 0 || hasHostsOnDisk || isSurplus {
             hosts[host].state = .finishing
             memberCount -= 1
+            if isSurplus { growth.shrunk(members: memberCount, at: now) }
         } else {
             (hosts[host].pages, hosts[host].startedAt) = (0, now)
         }
@@ -251,19 +252,6 @@ struct WorkingSetMachine: Sendable {
     /// A sink has kept the lane from starting jobs until now.
     mutating func heldBySink(at now: LoopInstant) { growth.heldBySink(members: memberCount, at: now) }
 
-    /// A pause or an outage keeps the lane from starting jobs.
-    mutating func suspend() { growth.suspend() }
-
-    /// Ends the visit of the member that is next, if the set is too large for a slow sink. A visit always
-    /// gets its first page.
-    mutating func dismisses(_ host: Int, at now: LoopInstant) -> Bool {
-        guard contains(host), hosts[host].pages > 0, hosts[host].leased == 0, roundRobinHosts != .max,
-            growth.dismisses(dueAt: hosts[host].dueAt ?? now, members: memberCount, at: now)
-        else { return false }
-        expire(host)
-        return true
-    }
-
     /// Starts the visit of a host now, if it waits.
     mutating func expedite(_ host: Int) {
         guard hosts[host].state == .waiting else { return }
@@ -321,7 +309,9 @@ struct WorkingSetMachine: Sendable {
     private mutating func isSurplus(_ host: Int, dueAt: LoopInstant, at now: LoopInstant) -> Bool {
         let isLate = now > dueAt.advanced(byMs: Self.lateMs)
         let wasLate = exchange(&hosts[host].wasLate, with: isLate)
-        guard isLate, wasLate, memberCount > roundRobinHosts else { return false }
+        let isBehindSink = now < growth.heldUntil && roundRobinHosts != .max
+        let membersMin = min(roundRobinHosts, isBehindSink ? GrowthLimitMachine.membersMin : .max)
+        guard isLate, wasLate, memberCount > membersMin else { return false }
         dismissesLateMember.toggle()
         return dismissesLateMember
     }

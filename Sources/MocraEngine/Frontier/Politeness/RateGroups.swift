@@ -75,20 +75,3 @@ final class RateGroups: Sendable {
         return host.rateGroup.address.map { [domain, $0] } ?? [domain]
     }
 }
-
-extension FrontierMachine {
-    /// Tells a host's groups of a response. Returns whether the request is repeated without counting.
-    ///
-    /// - Parameter freeAttemptsUsed: The request's earlier attempts that did not count.
-    mutating func isGroupRefusal(
-        status: Int, from host: Int, freeAttemptsUsed: Int, startedAt: LoopInstant, at now: LoopInstant
-    ) -> Bool {
-        guard let groups = rateGroups else { return false }
-        guard status == 429 else {
-            if groups.isActive { groups.served(&hosts[host], startedAt: startedAt, at: now) }
-            return false
-        }
-        return groups.refused(&hosts[host], startedAt: startedAt, at: now)
-            && freeAttemptsUsed < RateGroups.freeAttemptsMax
-    }
-}

@@ -23,8 +23,8 @@ final class InMemoryCommitPath: CommitPath {
 
     func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
         let items = items(of: page)
-        lane.sinkGate.beginWait()
-        defer { lane.sinkGate.endWait(&lane.frontier.workingSet) }
+        lane.admission.process.beginSinkWait()
+        defer { lane.admission.process.endSinkWait(&lane.frontier.workingSet, at: .now()) }
         do throws(SinkError) {
             for index in context.sinks.indices where !items.isEmpty {
                 if context.routing.sink(at: index, takes: items),

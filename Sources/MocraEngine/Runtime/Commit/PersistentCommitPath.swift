@@ -40,8 +40,8 @@ final class PersistentCommitPath: CommitPath {
         backlog.add(urlCount)?.resume(())
         let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
-            lane.storeWaits.commits += 1
-            defer { lane.storeWaits.commits -= 1 }
+            lane.admission.process.commitWaits += 1
+            defer { lane.admission.process.commitWaits -= 1 }
             try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
             backlog.add(-urlCount)?.resume(())
             endSpan?(false)
@@ -50,7 +50,9 @@ final class PersistentCommitPath: CommitPath {
             endSpan?(true)
             return .failRun(.store(error))
         }
-        lane.workers.pageEnded(committedAt: commit.admission.endedAt ?? .now())
+        lane.admission.process.load.pageEnded(
+            committedAt: commit.admission.endedAt ?? .now(), running: lane.workers.busyCount,
+            isDuringHandover: context.lifeCycle.handover?.isOpen == true, at: .now())
         if page.entry.holdsSession { await awaitDeliveries(on: lane) }
         finish(page, consume commit, on: lane)
         return nil
@@ -58,9 +60,9 @@ final class PersistentCommitPath: CommitPath {
 
     @inline(never)
     private func waitForBacklog(on lane: isolated CrawlLane) async {
-        lane.storeWaits.backlog += 1
+        lane.admission.process.backlogWaits += 1
         await Awaiter<Void>.wait { backlog.wait($0) }
-        lane.storeWaits.backlog -= 1
+        lane.admission.process.backlogWaits -= 1
     }
 
     /// Starts what a committed page has led to.

@@ -40,7 +40,8 @@ import MocraFastPath
     let subrequests: SubrequestClient
     let reachability: Reachability
     let bottlenecks: BottleneckWatch
-    private let window: WindowGate
+    /// Nil for a downloader that has no network of ours.
+    private let loop: RingLoop?
     var robots: RobotsFetcher { RobotsFetcher(context: context) }
     var pages: PageProcessor { PageProcessor(context: context) }
     var failures: FailureHandler { FailureHandler(context: context) }
@@ -53,14 +54,7 @@ import MocraFastPath
     var blockedHosts = BlockedHostWatch()
     /// Leased pages that have failed, and whose step must still hear of that.
     var unreported: [(id: RequestID, failure: FetchFailure)] = []
-    /// How many stages can take no more pages for now.
-    var saturatedStages: Int = 0
-    /// The pages that wait for their commit, and those that wait to begin one.
-    var storeWaits: (commits: Int, backlog: Int) = (0, 0)
-    var sinkGate: SinkGate = SinkGate()
-    /// Limits the fetches in flight by their time to first byte. It gets samples only if domains have
-    /// weights.
-    var sharedQueue: SharedQueueMachine = SharedQueueMachine()
+    var admission: AdmissionMachine
     var workers: WorkerPool
     private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
@@ -97,8 +91,8 @@ import MocraFastPath
             idleBytesMax: limits.idleHostBytes)
         frontier.hosts.rules.lists = context.plan.blockLists?.current ?? []
         frontier.hasOneModule = context.modules.count == 1
-        frontier.rateGroups = politeness.rateGroups
-        frontier.failureBudget = politeness.failureBudget
+        frontier.sites.rateGroups = politeness.rateGroups
+        frontier.sites.failureBudget = politeness.failureBudget
         frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
         classifier = context.classifier
@@ -108,9 +102,12 @@ import MocraFastPath
         subrequests = SubrequestClient(context)
         reachability = Reachability(context, lane)
         bottlenecks = BottleneckWatch(lane)
-        window = WindowGate(lane)
-        workers = WorkerPool(
-            limit: limits.workersMax, lanes: limits.laneCount, handover: context.lifeCycle.handover)
+        loop = (lane as? any NetworkLane)?.ringLoop
+        workers = WorkerPool(limit: limits.workersMax)
+        let load = LoadLimitMachine(
+            limitMax: limits.workersMax,
+            context.lifeCycle.handover == nil ? .run(lanes: limits.laneCount) : .shard)
+        admission = AdmissionMachine(process: ProcessMachine(load))
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
         memory = context.queueMemory.map(MemoryBudget.Share.init)
@@ -125,12 +122,6 @@ import MocraFastPath
         hostAlarm.action = { [weak self] in
             self?.assumeIsolated { lane in
                 lane.hostAlarm.fired()
-                lane.pump()
-            }
-        }
-        window.action = { [weak self] in
-            self?.assumeIsolated { lane in
-                lane.window.opened()
                 lane.pump()
             }
         }
@@ -190,13 +181,12 @@ import MocraFastPath
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
         tellServed()
-        if let hold = currentHold {
+        if let hold = admission.hold(facts, at: .now()) {
             // The window wakes the lanes in turn, so only one with work may join its queue.
-            if hold != .window || hasWork() { wait(for: hold) }
+            if hold.reason != .window || hasWork() { wait(for: hold) }
             return
         }
         guard hasWork() else { return }
-        if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
         }
@@ -209,27 +199,22 @@ import MocraFastPath
         for served in frontier.takeServedElsewhere() { send(.served(served.host), to: peers[served.lane]) }
     }
 
-    /// Nil if the lane may start a job.
-    var currentHold: LaneHold? {
-        if context.isPaused { return .paused }
-        if reachability.holdsBack { return .outage }
-        if isStopping { return .stopping }
-        if !sinkGate.isOpen { return .sink }
-        if storeWaits.backlog > 0 { return .store }
-        if saturatedStages > 0 { return .stage }
-        if let end = sharedQueue.closedUntil(inFlight: statistics.inFlight, at: .now()) {
-            return .sharedQueue(until: end)
-        }
-        return window.isOpen ? nil : .window
+    var facts: AdmissionMachine.Facts {
+        AdmissionMachine.Facts(
+            isSuspended: isStopping || context.isPaused, busyWorkers: workers.busyCount,
+            handoverEnd: context.lifeCycle.handover?.end, isPathDown: reachability.holdsBack,
+            hasWindowQueue: loop?.hasWindowQueue == true)
     }
 
     /// Arranges a `pump` for the end of a hold, unless its cause does that.
     private func wait(for hold: LaneHold) {
-        switch hold {
-        case .paused, .outage: frontier.workingSet.suspend()
-        case .sharedQueue(let end): hostAlarm.set(at: end)
-        case .window: window.wait()
-        case .stopping, .sink, .store, .stage: break
+        if let end = hold.until { hostAlarm.set(at: end) }
+        guard hold.reason == .window, admission.path.waitForWindow() else { return }
+        loop?.whenWindowQueueEmpties { [weak self] in
+            self?.assumeIsolated { lane in
+                lane.admission.path.windowOpened()
+                lane.pump()
+            }
         }
     }
 
@@ -237,8 +222,8 @@ import MocraFastPath
     private func tick() {
         bottlenecks.sample(on: self)
         let now = LoopInstant.now()
-        if currentHold != nil || reachability.outage != nil { frontier.failureBudget?.busy(until: now) }
-        let abandoned = frontier.abandonExpiredHosts(at: now)
+        let isHeld = admission.hold(facts, at: now) != nil || reachability.outage != nil
+        let abandoned = frontier.abandonExpiredHosts(isLaneHeld: isHeld, at: now)
         for host in abandoned { statistics.warn(.hostAbandoned(host)) }
         if !abandoned.isEmpty { pump() }
     }
@@ -310,18 +295,20 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        if let hold = currentHold {
+        var facts = facts
+        facts.busyWorkers -= 1
+        if let hold = admission.hold(facts, at: .now()) {
             wait(for: hold)
             return nil
         }
-        guard workers.isWithinLoadLimit() else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
         if job != nil {
             context.coordinator.began()
             reachability.jobStarted()
-            window.jobStarted(&frontier)
+            admission.path.jobStarted()
+            if let share = loop?.windowState?.share { frontier.robotsQueue.priorityMax = max(1, share / 8) }
             bottlenecks.jobStarted()
         }
         // This must follow `began`, or the run would seem drained before its last page.

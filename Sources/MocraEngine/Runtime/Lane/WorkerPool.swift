@@ -15,9 +15,6 @@ struct WorkerPool {
     var streamingCount = 0
 
     private let limit: Int
-    private var load: WorkerLimitMachine
-    /// Nil unless the lane is a shard's.
-    private let handover: HandoverWindow?
     private var tasks: [Int: Task<Void, Never>] = [:]
     private var nextNumber = 0
     private var freeNumbers: [Int] = []
@@ -32,18 +29,14 @@ struct WorkerPool {
     private var isClosed = false
     /// Work arrived while all workers were running, and no more could be started.
     private var hasMissedWake = false
-    /// The load limit has kept a worker from work.
-    private var hasHeldBackWork = false
 
-    /// - Parameter lanes: The number of lanes in the run.
-    init(limit: Int, lanes: Int, handover: HandoverWindow?) {
-        (self.limit, self.handover) = (limit, handover)
-        load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run(lanes: lanes) : .shard)
-    }
+    init(limit: Int) { self.limit = limit }
+
+    /// The workers that have a job, or are looking for one.
+    var busyCount: Int { runningCount - parkingCount - streamingCount }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
     mutating func wake(orStart start: (_ number: Int) -> Task<Void, Never>) {
-        guard isWithinLoadLimit(adding: 1) else { return }
         if let worker = parked.popLast() { return worker.resume() }
         guard runningCount == tasks.count else { return }
         guard tasks.count - streamingCount < limit else {
@@ -80,7 +73,6 @@ struct WorkerPool {
     mutating func park(_ worker: Waiter) {
         runningCount -= 1
         parkingCount -= 1
-        if hasHeldBackWork, isWithinLoadLimit(adding: 1) { (hasMissedWake, hasHeldBackWork) = (true, false) }
         if isClosed || hasMissedWake { worker.resume() } else { parked.append(worker) }
         hasMissedWake = false
     }
@@ -93,36 +85,6 @@ struct WorkerPool {
         tasks[number] = nil
         if abandoned[number] == nil { freeNumbers.append(number) }
         if tasks.isEmpty { closer.take()?.resume() }
-    }
-
-    // MARK: Overload
-
-    var busyCount: Int { runningCount - streamingCount }
-
-    /// Whether the limit on workers has been reached.
-    var isExhausted: Bool { busyCount >= load.limit ?? limit }
-
-    /// Whether the loop can take the running workers, and `extra` more.
-    mutating func isWithinLoadLimit(adding extra: Int = 0) -> Bool {
-        guard var limit = load.limit else { return true }
-        if handover?.isOpen == true { limit = HandoverWindow.workersMax }
-        guard runningCount - streamingCount + extra > limit else { return true }
-        hasHeldBackWork = true
-        return false
-    }
-
-    mutating func pageEnded(committedAt: LoopInstant) {
-        load.pageEnded(
-            committedAt: committedAt, running: runningCount - streamingCount,
-            isDuringHandover: handover?.isOpen == true, at: .now())
-    }
-
-    /// Raises the load limit if that is due. Returns when to call this again, or nil if there is no limit.
-    mutating func relaxLoadLimit() -> LoopInstant? {
-        guard load.limit != nil else { return nil }
-        if let handover, handover.isOpen { return handover.end }
-        load.tick(at: .now())
-        return load.doublesAt
     }
 
     // MARK: Hung modules

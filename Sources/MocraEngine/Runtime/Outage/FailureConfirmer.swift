@@ -60,7 +60,7 @@ final class FailureConfirmer {
         -> ProvisionalFailure
     {
         let isOverloaded = loop?.windowState.map { $0.troubledAt >= startedAt } ?? false
-        if isOverloaded || error.code == "CONNECTION_LOST" {
+        if isOverloaded || error.cause == .connectionLost {
             return ProvisionalFailure(startedAt: startedAt, isExcused: true, isInCluster: false)
         }
         let site = address?.hashValue ?? (url.registrableDomain ?? url.host).hashValue

@@ -36,7 +36,7 @@ struct PathCheck: Sendable {
         let secureErrors = await failures(of: 1, staggerMs: 0) { _ throws(FetchError) in
             try await loop.checkConnection(to: secure, proxy: .direct)
         }
-        return secureErrors?.first?.code == "CONNECT_REFUSED"
+        return secureErrors?.first?.cause == .refused
     }
 
     /// A resolver works if it answers for at least half of a few random names: one in the top-level domain
@@ -50,7 +50,7 @@ struct PathCheck: Sendable {
                         try await loop.checkResolver(near: url, isTopLevel: index == 0)
                         return nil
                     } catch {
-                        return error.code == "DNS_NAME" ? nil : error
+                        return error.cause == .unknownName ? nil : error
                     }
                 }
             }
@@ -82,7 +82,7 @@ struct PathCheck: Sendable {
         if errors.count >= 3 { return false }
         // A refusal normally shows that the network works. Only three or more failing witnesses, as tested
         // above, point to a local firewall.
-        if failure.isRefusal || errors.contains(where: { $0.code == "CONNECT_REFUSED" }) { return true }
+        if failure.isRefusal || errors.contains(where: { $0.cause == .refused }) { return true }
         return recentCount > 0 ? false : await resolverWorks(asking: [])
     }
 
@@ -98,10 +98,8 @@ struct PathCheck: Sendable {
             try await loop.checkConnection(
                 to: urls[index % urls.count], proxy: proxies[index % proxies.count])
         }
-        guard let errors, errors.allSatisfy({ $0.kind == .proxy }) else { return true }
-        let isUnreachable = errors.allSatisfy {
-            $0.code == "PROXY_CONNECT" || $0.message.hasSuffix("the proxy is unreachable")
-        }
+        guard let errors, errors.allSatisfy({ $0.source == .proxy }) else { return true }
+        let isUnreachable = errors.allSatisfy { $0.phase == .connect }
         // Otherwise the proxy accepts connections, and may only be reporting hosts that are gone.
         return !isUnreachable && witnesses.count < 3 && recentCount < 2
     }

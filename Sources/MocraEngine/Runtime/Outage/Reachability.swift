@@ -82,7 +82,7 @@ final class Reachability {
             lane.frontier.found(host, at: try await loop.address(of: url))
             if !paused.isEmpty { trials += 1 }
         } catch {
-            if error.kind == .dns, FetchFailure(error).kind == .internal {
+            if error.kind == .dns, error.source == .process {
                 // The resolver was overloaded.
                 return lane.frontier.postponeLookup(host, until: Self.retryTime())
             }
@@ -143,7 +143,7 @@ final class Reachability {
         let failure = suspect(error, url, at: place?.address, module: module)
         let failedAt = LoopInstant.now()
         if let failure, await isOutage(failure, startedAt: startedAt, loop, on: lane) { return .outage }
-        if error.code == "CONNECT_REFUSED", let page, url.origin == page.request.url.origin,
+        if error.cause == .refused, let page, url.origin == page.request.url.origin,
             lane.pipeline.giveUp.contains(where: { $0.fallsBackToHTTP(page) }),
             path(to: url, at: place?.address, module: module).part == .network,
             await PathCheck.acceptsOnlyHTTP(url, at: place?.address, on: loop)
@@ -222,12 +222,12 @@ final class Reachability {
             path = OutageWatch.Path(part: .resolver, identity: context.limits.fetch.dnsServers.hashValue)
             witnessPaths = [false, true].map(directPath)
         case .connect, .reset, .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow: break
-        case .proxy where error.code != "PROXY_AUTH", .internal where error.code == "NO_PROXY": break
+        case .proxy where error.cause != .proxyAuthentication, .internal where error.cause == .noProxy: break
         default: return nil
         }
         return OutageWatch.Failure(
             path: path, url: url, address: address,
-            isRefusal: error.kind == .reset || error.code == "CONNECT_REFUSED",
+            isRefusal: error.kind == .reset || error.cause == .refused,
             proxyPool: context.fetchRouter.proxies(of: module), witnessPaths: witnessPaths,
             loops: context.loopSettings)
     }

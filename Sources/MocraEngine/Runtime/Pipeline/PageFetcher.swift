@@ -79,8 +79,8 @@ struct PageFetcher: Sendable {
         }
         notePenalty(host, before: penaltyMs, on: lane)
         if context.politeness.weights != nil, download.origin != .cache, timing.totalUs > 0 {
-            lane.sharedQueue.responded(
-                firstByteMs: timing.firstByteUs / 1_000, inFlight: lane.statistics.inFlight + 1, at: now)
+            lane.admission.process.load.responded(
+                firstByteMs: timing.firstByteUs / 1_000, running: lane.workers.busyCount, at: now)
         }
         // Behind proxies all hosts would seem to be at one address.
         if context.fetchRouter.proxies(of: module) == nil {

@@ -78,9 +78,9 @@ struct PageProcessor: Sendable {
         lane.settle(attempt, .commit)
         // The page is committed and its lease has ended, so slow sinks hold up only this worker.
         guard let outbox = context.durable?.outbox, !outbox.hasRoom else { return }
-        lane.sinkGate.beginWait()
+        lane.admission.process.beginSinkWait()
         await outbox.waitForRoom()
-        lane.sinkGate.endWait(&lane.frontier.workingSet)
+        lane.admission.process.endSinkWait(&lane.frontier.workingSet, at: .now())
     }
 
     @inline(never)
@@ -95,8 +95,8 @@ struct PageProcessor: Sendable {
     @inline(never)
     private func failureOfWrites(_ attempt: Attempt, on lane: isolated CrawlLane) async -> SinkError? {
         let bytes = attempt.record.bytes
-        lane.sinkGate.beginWait(bytes: bytes)
-        defer { lane.sinkGate.endWait(bytes: bytes, &lane.frontier.workingSet) }
+        lane.admission.process.beginSinkWait(bytes: bytes)
+        defer { lane.admission.process.endSinkWait(bytes: bytes, &lane.frontier.workingSet, at: .now()) }
         for write in exchange(&attempt.writes, with: []) {
             if let error = await write() { return error }
         }

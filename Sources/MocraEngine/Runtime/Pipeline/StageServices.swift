@@ -38,7 +38,7 @@ struct StageServices: Sendable {
     /// Backpressure: the lane starts no job from a call with true until the matching call with false.
     func setSaturated(_ isSaturated: Bool) {
         lane.assumeIsolated { lane in
-            lane.saturatedStages += isSaturated ? 1 : -1
+            lane.admission.process.saturatedStages += isSaturated ? 1 : -1
             lane.pump()
         }
     }

@@ -89,9 +89,10 @@ struct RobotsFetcher: Sendable {
         }
         var step = nextStep(withCookies(ticket, of: download), answer, on: lane)
         let host = lane.frontier.hostIndex(of: ticket.url)
-        if lane.frontier.isGroupRefusal(
-            status: download.status, from: host, freeAttemptsUsed: ticket.localRetries, startedAt: startedAt,
-            at: .now())
+        let sites = lane.frontier.sites
+        if sites.isGroupRefusal(
+            SiteResponse(status: download.status, retryAfterMs: nil, startedAt: startedAt),
+            from: &lane.frontier.hosts[host], freeAttemptsUsed: ticket.localRetries, at: .now())
         {
             var free = ticket
             free.localRetries += 1

@@ -116,8 +116,9 @@ extension ShardCalls.Reply {
     }
 
     init(_ error: FetchError) {
+        let kind = FetchFailure(error).kind == .internal ? .internal : error.kind
         self = .failure(
-            kind: error.kind.rawValue, code: error.code, message: error.message,
+            kind: kind.rawValue, code: error.code, message: error.message,
             isRetryable: error.isRetryable)
     }
 

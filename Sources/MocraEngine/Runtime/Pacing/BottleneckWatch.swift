@@ -63,33 +63,18 @@ final class BottleneckWatch {
         case .proxy?: return .proxy
         case nil: break
         }
-        switch lane.currentHold {
-        case .paused?, .stopping?, .outage?: return nil
-        case .sink?: return .sink
-        case .store?: return storeLimit(on: lane)
-        case .stage?: return .cpu
-        // A window that is still growing limits nothing for long.
-        case .window?: return windowLimit ?? (isLoopBusy ? .cpu : nil)
-        case .sharedQueue?: return windowLimit ?? (isLoopBusy ? .cpu : .link)
-        case nil: return waitOfPages(isLinkBusy: isLinkBusy, on: lane)
+        let now = LoopInstant.now()
+        var sample = AdmissionMachine.Sample(
+            inFlight: lane.statistics.inFlight, queued: lane.frontier.ledger.queued, pathLimit: windowLimit,
+            isLoopBusy: isBusy(us: (loop?.busyUs ?? 0) - busyUs),
+            isProcessBusy: isBusy(us: (clock() - processUs) / lane.context.limits.laneCount))
+        if sample.pathLimit == nil, !sample.isLoopBusy {
+            if lane.frontier.lookups.isBackedUp, loop?.hasWindowQueue != true { sample.pathLimit = .resolver }
+            if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { sample.pathLimit = .proxy }
         }
-    }
-
-    /// The lane may start jobs, so the limit is where its leased pages wait, or else its queued ones.
-    private func waitOfPages(isLinkBusy: Bool, on lane: isolated CrawlLane) -> Bottleneck? {
-        let (inFlight, queued) = (lane.statistics.inFlight, lane.frontier.ledger.queued)
-        if lane.sinkGate.waitingCount > inFlight { return .sink }
-        if let windowLimit { return windowLimit }
-        if isLoopBusy { return .cpu }
-        if lane.context.fetchRouter.proxies(of: nil)?.isExhausted == true { return .proxy }
-        if lane.frontier.lookups.isBackedUp { return .resolver }
-        if lane.workers.isExhausted || queued == 0, 2 * lane.storeWaits.commits > lane.workers.busyCount {
-            return storeLimit(on: lane)
+        let limit = lane.admission.limit(lane.facts, sample, at: now) {
+            isLinkBusy ? .link : SiteMachine.limit(of: lane.frontier.hosts, lane.frontier.workingSet, at: now)
         }
-        // The other workers without a fetch are parsing.
-        if lane.workers.isExhausted { return 2 * inFlight >= lane.workers.busyCount ? .connections : .cpu }
-        if isLinkBusy { return .link }
-        let limit = lane.frontier.siteLimit(at: .now())
         // A module's rate postpones requests as a retry does.
         return limit == .backoff && lane.context.politeness.hasModuleRates ? .politeness : limit
     }
@@ -102,13 +87,6 @@ final class BottleneckWatch {
         case .memory?: .memory
         case nil: nil
         }
-    }
-
-    private var isLoopBusy: Bool { isBusy(us: (loop?.busyUs ?? 0) - busyUs) }
-
-    /// The store's threads share the cores of the loops.
-    private func storeLimit(on lane: isolated CrawlLane) -> Bottleneck {
-        isBusy(us: (clock() - processUs) / lane.context.limits.laneCount) ? .cpu : .store
     }
 
     private func isBusy(us: Int) -> Bool {

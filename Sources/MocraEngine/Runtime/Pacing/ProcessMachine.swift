@@ -1,0 +1,51 @@
+import MocraFastPath
+
+/// Holds a lane back while the process cannot take more pages. Pages that wait for a sink or the store make
+/// their hosts look busy, so the lane would otherwise answer with ever more hosts and connections.
+struct ProcessMachine {
+    /// Enough for the pages of one disk sync.
+    private static let sinkWaitsMax: Int = 128
+    private static let sinkBytesMax: Int = 64 << 20
+
+    var load: LoadLimitMachine
+    /// How many stages can take no more pages for now.
+    var saturatedStages: Int = 0
+    /// The pages that wait for their commit, and those that wait to begin one.
+    var commitWaits: Int = 0
+    var backlogWaits: Int = 0
+    private(set) var sinkWaits: Int = 0
+    private var sinkBytes: Int = 0
+
+    init(_ load: LoadLimitMachine) { self.load = load }
+
+    /// - Parameter bytes: The size of the body that the sink holds meanwhile.
+    mutating func beginSinkWait(bytes: Int = 0) {
+        sinkWaits += 1
+        sinkBytes += bytes
+    }
+
+    mutating func endSinkWait(
+        bytes: Int = 0, _ workingSet: inout WorkingSetMachine, at now: @autoclosure () -> LoopInstant
+    ) {
+        if isSinkFull { workingSet.heldBySink(at: now()) }
+        sinkWaits -= 1
+        sinkBytes -= bytes
+    }
+
+    var isSinkFull: Bool { sinkWaits >= Self.sinkWaitsMax || sinkBytes >= Self.sinkBytesMax }
+
+    func hold(_ facts: AdmissionMachine.Facts, at now: @autoclosure () -> LoopInstant) -> LaneHold? {
+        if facts.isSuspended { return LaneHold(reason: .suspended) }
+        if isSinkFull { return LaneHold(reason: .sink) }
+        if backlogWaits > 0 { return LaneHold(reason: .store) }
+        if saturatedStages > 0 { return LaneHold(reason: .stage) }
+        guard load.cause != nil, case let now = now(), var (limit, end) = load.limit(at: now) else {
+            return nil
+        }
+        if let handoverEnd = facts.handoverEnd, now < handoverEnd {
+            limit = HandoverWindow.workersMax
+            end = handoverEnd
+        }
+        return facts.busyWorkers < limit ? nil : LaneHold(reason: .load, until: end)
+    }
+}
