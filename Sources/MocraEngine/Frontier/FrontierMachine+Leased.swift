@@ -12,6 +12,12 @@ extension FrontierMachine {
         reschedule(host)
     }
 
+    /// Whether a fetch that has waited may still send its request. Another may have got Retry-After
+    /// meanwhile.
+    func maySend(_ id: RequestID, at now: LoopInstant) -> Bool {
+        table.contains(id) && !hosts[table[id].host].politeness.isBlocked(at: now)
+    }
+
     /// Whether the request's host has a delay, and therefore needs `requestLeft`.
     func isPaced(_ id: RequestID) -> Bool { hosts[table[id].host].politeness.isPaced }
 

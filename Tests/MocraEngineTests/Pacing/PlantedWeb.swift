@@ -1,6 +1,6 @@
 import TestSupport
 
-/// A web of sites whose latencies, rate limits and faults are known.
+/// A web of sites whose latencies, rate limits and faults are known, and the machine that crawls it.
 struct PlantedWeb {
     /// A token bucket, or with `windowMs` a sliding window.
     struct Limit {
@@ -29,7 +29,9 @@ struct PlantedWeb {
 
     enum Fault: Equatable {
         case always(status: Int)
-        case hangs, resets
+        case hangs, resets, dropsSYNs
+        /// The share of its connections that break.
+        case lossy(share: Double)
         case random(status: Int, share: Double)
         case outage(ms: Range<Int>)
     }
@@ -38,15 +40,19 @@ struct PlantedWeb {
         var name: String
         var address: Int
         var pages: Int
+        /// Until the first byte, with the round trips.
         var latencyMs = 100
+        var roundTripMs = 10
+        /// The time for a body on an idle link.
+        var bodyMs = 0
         var fault: Fault?
         /// An index into `limits`.
         var limit: Int?
 
         var isHealthy: Bool {
             switch fault {
-            case .always, .hangs, .resets: false
-            case .random, .outage, nil: true
+            case .always, .hangs, .resets, .dropsSYNs: false
+            case .random, .outage, .lossy, nil: true
             }
         }
     }
@@ -56,10 +62,17 @@ struct PlantedWeb {
     var delayMs = 0
     var concurrency = 1
     var lanes = 1
+    var answersRetests = true
+    var pageBytes = 50_000.0
+    /// The pages per second that the link, the disk and the sink can take.
+    var linkRate = Double.infinity
+    var diskRate = Double.infinity
+    var sinkRate = Double.infinity
 
     /// Adds sites with addresses of their own, or at one address if they have a `platform` or a `limit`.
     mutating func add(
-        _ count: Int, pages: Int, latencyMs: Int = 100, platform: String? = nil, limit: Limit? = nil,
+        _ count: Int, pages: Int, latencyMs: Int = 100, roundTripMs: Int = 10, bodyMs: Int = 0,
+        platform: String? = nil, limit: Limit? = nil,
         fault: (Int) -> Fault? = { _ in nil }
     ) {
         let first = sites.count
@@ -68,27 +81,47 @@ struct PlantedWeb {
             Site(
                 name: "s\(first + index).\(platform.map { $0 + "." } ?? "")test",
                 address: first + (platform == nil && limit == nil ? index : 0), pages: pages,
-                latencyMs: latencyMs,
+                latencyMs: latencyMs, roundTripMs: roundTripMs, bodyMs: bodyMs,
                 fault: fault(index), limit: limit.map { _ in limits.count - 1 })
         }
     }
 
-    /// When 99% of the healthy pages could have arrived, for a crawler that knows all limits.
+    /// When 99% of the healthy pages could have arrived, for a crawler that knows all limits. It cannot
+    /// know the sites' sizes, so they share a limit equally.
     var idealMs: Int {
-        var arrivals: [Double] = []
+        var counts: [[Double]: Double] = [:]
         for site in sites where site.isHealthy {
-            var periodMs = max(Double(delayMs), Double(site.latencyMs) / Double(concurrency))
+            var periodMs = max(Double(delayMs), Double(site.latencyMs + site.bodyMs) / Double(concurrency))
             if case .random(_, let share) = site.fault { periodMs /= 1 - share }
+            if case .lossy(let share) = site.fault { periodMs /= 1 - share }
             if let limit = site.limit {
                 periodMs = max(
                     periodMs, Double(sites.count { $0.limit == limit }) * 1_000 / limits[limit].perSecond)
             }
-            arrivals += (1...site.pages).map { Double($0) * periodMs }
+            counts[[1_000 / periodMs, Double(site.pages)], default: 0] += 1
         }
-        return Int(arrivals.sorted()[(arrivals.count - 1) * 99 / 100])
+        var kinds = counts.map { (rate: $0.key[0], left: $0.key[1], sites: $0.value) }.sorted {
+            $0.rate < $1.rate
+        }
+        var wanted = 0.99 * kinds.map { $0.left * $0.sites }.reduce(0, +)
+        var tenths = 0
+        while wanted > 0 {
+            tenths += 1
+            var capacity = min(linkRate, diskRate, sinkRate) / 10
+            var sharers = kinds.map(\.sites).reduce(0, +)
+            for (index, kind) in kinds.enumerated() {
+                let pages = min(kind.rate / 10, kind.left, capacity / sharers)
+                kinds[index].left -= pages
+                capacity -= pages * kind.sites
+                wanted -= pages * kind.sites
+                sharers -= kind.sites
+            }
+            kinds.removeAll { $0.left <= 0 }
+        }
+        return 100 * tenths
     }
 
-    /// Sites of every kind, each with enough pages for two to four minutes.
+    /// Sites of every kind, with enough pages for several minutes. Three of five have a slow machine.
     static func mixture(seed: UInt64) -> PlantedWeb {
         var random = SeededRandom(seed: seed)
         func pick<Value>(_ values: Value...) -> Value {
@@ -98,13 +131,15 @@ struct PlantedWeb {
         let (delayMs, concurrency) = (web.delayMs, web.concurrency)
         func pages(periodMs: Int) -> Int { pick(130_000, 180_000, 240_000) / max(delayMs, periodMs) }
         for latencyMs in [20, 350, 4_000] {
-            web.add(pick(1, 3), pages: pages(periodMs: latencyMs / concurrency), latencyMs: latencyMs)
+            web.add(
+                pick(1, 3), pages: pages(periodMs: latencyMs / concurrency), latencyMs: latencyMs,
+                roundTripMs: min(300, latencyMs / 2))
         }
         web.add(pick(0, 2), pages: pages(periodMs: 0)) { _ in
             .random(status: pick(429, 503), share: pick(0.05, 0.1))
         }
         web.add(pick(0, 10), pages: 20) { _ in
-            pick(.hangs, .resets, .always(status: 503), .always(status: 429))
+            pick(.hangs, .resets, .dropsSYNs, .always(status: 503), .always(status: 429))
         }
         web.add(pick(0, 30), pages: pages(periodMs: 0) / 8, platform: "blogs") {
             $0 % 10 == 3 ? .always(status: 429) : nil
@@ -118,6 +153,16 @@ struct PlantedWeb {
                 platform: pick(nil, "shops\(count)"),
                 limit: limit)
         }
+        web.add(pick(0, 3), pages: pages(periodMs: 0) / 2, bodyMs: 100) { _ in .lossy(share: 0.03) }
+        web.add(pick(0, 20), pages: 20, latencyMs: 300, roundTripMs: 120, bodyMs: 5_000)
+        let gateway: Fault? = pick(nil, nil, nil, .random(status: pick(429, 503), share: 0.05))
+        let distanceMs = pick(20, 120, 330)
+        web.add(
+            pick(100, 400), pages: pick(5, 10), latencyMs: 100 + 2 * distanceMs, roundTripMs: distanceMs,
+            bodyMs: 2 * distanceMs
+        ) { _ in gateway }
+        let parts: [WritableKeyPath<PlantedWeb, Double>] = [\.linkRate, \.diskRate, \.sinkRate]
+        if seed % 5 < 3 { web[keyPath: parts[Int(seed % 5)]] = pick(10, 25, 50) }
         return web
     }
 }

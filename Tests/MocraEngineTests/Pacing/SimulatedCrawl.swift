@@ -1,48 +1,68 @@
+import CMocraIO
 import MocraFastPath
 import TestSupport
-import Testing
 
 @testable import MocraEngine
 @testable import MocraModel
 
-/// Crawls a planted web in virtual time. The frontiers, rate groups and retry policy make every decision.
-struct SimulatedCrawl {
-    private struct Event: Comparable, Sendable {
-        enum Kind: Equatable {
-            case wake, tick
-            case response(RequestID, status: Int, retryAfterMs: Int?, startedAt: LoopInstant)
-            case failure(RequestID, FetchFailure)
-        }
+/// Crawls a planted web in virtual time. The product's machines make every decision.
+final class SimulatedCrawl {
+    private final class Lane {
+        var frontier: FrontierMachine<Int>
+        var admission: AdmissionMachine
+        var classifier = ResponseClassifier(
+            errors: ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3), budget: RunContext.retryBudget),
+            maxRedirects: 5)
+        var backlog = CommitBacklog<Fetch>()
+        var facts = AdmissionMachine.Facts(busyWorkers: 0)
+        var history = BottleneckHistory()
+        var inFlight = 0
+        var alarm: LoopInstant?
 
-        let at: LoopInstant
-        let sequence: Int
-        let lane: Int
-        let kind: Kind
-
-        static func < (left: Event, right: Event) -> Bool {
-            (left.at, left.sequence) < (right.at, right.sequence)
+        init(_ frontier: FrontierMachine<Int>, of lanes: Int) {
+            self.frontier = frontier
+            admission = AdmissionMachine(
+                process: ProcessMachine(
+                    LoadLimitMachine(limitMax: RunContext.workersLimit, .run(lanes: lanes))))
         }
     }
 
-    /// When each healthy page arrived.
+    private struct Fetch {
+        let lane: Lane
+        let id: RequestID
+        let entry: RequestEntry<Int>
+        var startedAt: LoopInstant
+        var isNewConnection = false
+        var firstByteMs = 0
+    }
+
+    private static let linksPerPage = 400
+
+    /// When each healthy page reached the sink.
     private(set) var arrivalsMs: [Int] = []
     private(set) var wrongErrors = 0
     private(set) var earlyRequests = 0
     /// The responses of rate-limited sites after the first minute.
     private(set) var limited = (served: 0, refused: 0)
-    private(set) var web: PlantedWeb
-    private var frontiers: [FrontierMachine<Int>] = []
-    private var classifiers: [ResponseClassifier] = []
-    private var alarms: [LoopInstant?]
+    private(set) var elapsedMs = 0
+    private var web: PlantedWeb
+    private var lanes: [Lane] = []
+    private var link: SimulatedLink<Fetch>
+    private var windowQueue: ArraySlice<Fetch> = []
+    private var confirmation = ConfirmationMachine()
+    private var failed: [WebURL: (count: Int, at: LoopInstant)] = [:]
+    private var sinkLag = SinkLagMachine()
+    private var sinkWaiters: [Lane] = []
+    private var freeAtMs = (disk: 0.0, sink: 0.0)
     private var allowedAtMs: [Int]
-    private var events = MinHeap<Event>()
-    private var sequence = 0
+    private var connectedUntilMs: [Int]
+    private var addresses: [Substring: Int] = [:]
+    private var events: [Int: [() -> Void]] = [:]
     private var pagesLeft = 0
     private var random: SeededRandom
     private let start = LoopInstant(nanoseconds: 1_000_000_000_000)
-    private var now: LoopInstant
 
-    var elapsedMs: Int { start.milliseconds(to: now) }
+    private var now: LoopInstant { start.advanced(byMs: elapsedMs) }
 
     /// The ideal time over the time until 99% of the healthy pages had arrived.
     var efficiency: Double {
@@ -50,152 +70,266 @@ struct SimulatedCrawl {
         return index < arrivalsMs.count ? Double(web.idealMs) / Double(arrivalsMs[index]) : 0
     }
 
+    var limitedBy: Bottleneck? { lanes.reduce(into: BottleneckHistory()) { $0.add($1.history) }.main }
+
     /// Runs until every page has ended, or for two hours.
     init(_ web: PlantedWeb, seed: UInt64 = 1) throws {
         self.web = web
-        now = start
         random = SeededRandom(seed: seed)
-        alarms = Array(repeating: nil, count: web.lanes)
+        link = SimulatedLink(web, at: start)
         allowedAtMs = Array(repeating: 0, count: web.sites.count)
+        connectedUntilMs = allowedAtMs
         let limits = FrontierLimits(
-            delayMs: web.delayMs, perHostConcurrency: web.concurrency, obeysRobots: false, guardsTraps: false)
-        let (groups, addresses) = (RateGroups(), AddressLimiters(fetchesMax: 1_000))
-        let budget = FailureBudget()
-        for lane in 0..<web.lanes {
-            frontiers.append(FrontierMachine(limits, places: addresses, lane: lane))
-            frontiers[lane].rateGroups = groups
-            frontiers[lane].failureBudget = budget
-            let errors = ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3), budget: RunContext.retryBudget)
-            classifiers.append(ResponseClassifier(errors: errors, maxRedirects: 5))
-            schedule(.tick, lane: lane, at: now)
-        }
+            delayMs: web.delayMs, perHostConcurrency: web.concurrency, obeysRobots: false, guardsTraps: false,
+            poolSize: 8_192)
+        let places = AddressLimiters(fetchesMax: .max)
+        var sites = SiteMachine(limits)
+        sites.rateGroups = RateGroups()
+        sites.failureBudget = FailureBudget()
+        lanes = (0..<web.lanes).map { Lane(FrontierMachine(limits, places: places, lane: $0), of: web.lanes) }
+        for lane in lanes { lane.frontier.sites = sites }
         for (index, site) in web.sites.enumerated() {
+            addresses[site.name[...]] = site.address
             for page in 0..<site.pages {
                 let url = try WebURL("http://\(site.name)/\(page)")
-                _ = frontiers[index % web.lanes].discover(
+                _ = lanes[index % web.lanes].frontier.discover(
                     FrontierCandidate(url: url, identity: nil, depth: page / 10, priority: 0, payload: index))
             }
             pagesLeft += site.pages
         }
-        while pagesLeft > 0, elapsedMs < 7_200_000, let event = events.first {
-            _ = events.removeFirst()
-            now = event.at
-            handle(event.kind, event.lane)
-            pump(event.lane)
+        for lane in lanes { pump(lane) }
+        while pagesLeft > 0, elapsedMs < 7_200_000 {
+            elapsedMs += 1
+            while let due = events.removeValue(forKey: elapsedMs) { for event in due { event() } }
+            guard elapsedMs % SimulatedLink<Fetch>.tickMs == 0 else { continue }
+            for fetch in link.tick(at: now) { responded(fetch, status: 200) }
+            continueWindow()
+            if elapsedMs % 1_000 == 0 {
+                for lane in lanes where lane.frontier.requestsHeld > 0 { tick(lane) }
+            }
         }
+        events = [:]
     }
 
-    private mutating func schedule(_ kind: Event.Kind, lane: Int, at instant: LoopInstant) {
-        sequence += 1
-        events.insert(Event(at: instant, sequence: sequence, lane: lane, kind: kind))
+    private func after(ms: Int, _ event: @escaping () -> Void) {
+        events[elapsedMs + max(1, ms), default: []].append(event)
     }
 
-    private mutating func pump(_ lane: Int) {
-        while true {
-            switch frontiers[lane].next(at: now) {
-            case .fetch(let id): send(id, lane)
-            case .fail(let id, _, _): end(id, lane, hasArrived: false)
+    // MARK: Lanes
+
+    private func tick(_ lane: Lane) {
+        let sample = AdmissionMachine.Sample(
+            inFlight: lane.inFlight, queued: lane.frontier.ledger.queued, pathLimit: link.limit(at: now))
+        lane.history.record(
+            lane.admission.limit(lane.facts, sample, at: now) {
+                SiteMachine.limit(of: lane.frontier.hosts, lane.frontier.workingSet, at: now)
+            })
+        let isHeld = lane.admission.hold(lane.facts, at: now) != nil
+        if !lane.frontier.abandonExpiredHosts(isLaneHeld: isHeld, at: now).isEmpty { pump(lane) }
+    }
+
+    private func pump(_ lane: Lane) {
+        while lane.facts.busyWorkers < RunContext.workersLimit {
+            if let hold = lane.admission.hold(lane.facts, at: now) { return wake(lane, at: hold.until) }
+            switch lane.frontier.next(at: now) {
+            case .fetch(let id):
+                let fetch = Fetch(lane: lane, id: id, entry: lane.frontier.entry(id), startedAt: now)
+                if fetch.entry.starts == 1 { lane.classifier.errors.began(at: now) }
+                lane.facts.busyWorkers += 1
+                lane.inFlight += 1
+                lane.facts.hasWindowQueue = !link.hasPlace || !windowQueue.isEmpty
+                if lane.facts.hasWindowQueue { windowQueue.append(fetch) } else { send(fetch) }
+            case .fail(let id, _, _): giveUp(id, lane)
             case .lookup(let url, let host):
-                let number = web.sites.first { $0.name == url.host }?.address ?? 0
-                frontiers[lane].found(host, at: InternetAddress("11.0.\(number / 256).\(number % 256)"))
-            case .wait(let instant):
-                guard alarms[lane].map({ $0 <= now || instant < $0 }) ?? true else { return }
-                alarms[lane] = instant
-                return schedule(.wake, lane: lane, at: instant)
+                let number = addresses[url.host] ?? 0
+                lane.frontier.found(host, at: InternetAddress("11.0.\(number / 256).\(number % 256)"))
+            case .wait(let instant): return wake(lane, at: instant)
             case .idle: return
             case .fetchRobots, .skip, .setAside: preconditionFailure("nothing here asks for that")
             }
         }
     }
 
-    private mutating func send(_ id: RequestID, _ lane: Int) {
-        let entry = frontiers[lane].entry(id)
-        let (site, nowMs) = (web.sites[entry.payload], elapsedMs)
-        if entry.starts == 1 { classifiers[lane].errors.began(at: now) }
-        frontiers[lane].requestLeft(id, at: now)
-        if nowMs < allowedAtMs[entry.payload] { earlyRequests += 1 }
-        allowedAtMs[entry.payload] = nowMs + web.delayMs
+    private func wake(_ lane: Lane, at instant: LoopInstant?) {
+        guard let instant, lane.alarm.map({ $0 <= now || instant < $0 }) ?? true else { return }
+        lane.alarm = instant
+        after(ms: now.milliseconds(to: instant)) { self.pump(lane) }
+    }
+
+    private func continueWindow() {
+        while link.hasPlace, let fetch = windowQueue.popFirst() {
+            if fetch.lane.frontier.maySend(fetch.id, at: now) { send(fetch) } else { putBack(fetch) }
+            fetch.lane.facts.hasWindowQueue = false
+            pump(fetch.lane)
+        }
+        if !windowQueue.isEmpty { link.sample.is_full = true }
+    }
+
+    private func putBack(_ fetch: Fetch) {
+        fetch.lane.frontier.fetchEnded(fetch.id, sentAt: now)
+        fetch.lane.frontier.putBack(fetch.id)
+        fetch.lane.inFlight -= 1
+        fetch.lane.facts.busyWorkers -= 1
+    }
+
+    // MARK: Sites
+
+    private func send(_ leased: Fetch) {
+        var fetch = leased
+        let index = fetch.entry.payload
+        let site = web.sites[index]
+        link.inFlight += 1
+        fetch.lane.frontier.requestLeft(fetch.id, at: now)
+        if elapsedMs < allowedAtMs[index] { earlyRequests += 1 }
+        allowedAtMs[index] = elapsedMs + web.delayMs
+        fetch.firstByteMs = site.latencyMs * Int.random(in: 90...110, using: &random) / 100 + link.queueMs
+        fetch.isNewConnection = elapsedMs >= connectedUntilMs[index]
+        if fetch.isNewConnection, site.fault != .dropsSYNs { link.connected(to: site) }
+        let chance = Double.random(in: 0..<1, using: &random)
         var status = 200
         var retryAfterMs: Int?
         switch site.fault {
-        case .hangs, .resets:
-            let failure = FetchFailure(
-                kind: site.fault == .hangs ? .timeoutFirstByte : .reset, message: "", isRetryable: true)
-            let waitMs = site.fault == .hangs ? 15_000 : site.latencyMs
-            return schedule(.failure(id, failure), lane: lane, at: now.advanced(byMs: waitMs))
+        case .hangs: return after(ms: 15_000) { self.fail(fetch, .timeoutFirstByte) }
+        case .dropsSYNs: return after(ms: 5_000) { self.fail(fetch, .timeoutConnect) }
+        case .lossy(let share) where chance >= share: break
+        case .resets, .lossy: return after(ms: fetch.firstByteMs) { self.fail(fetch, .reset) }
         case .always(let refusal): status = refusal
-        case .random(let refusal, let share):
-            if Double.random(in: 0..<1, using: &random) < share { status = refusal }
-        case .outage(let range): if range.contains(nowMs) { status = 503 }
+        case .random(let refusal, let share): if chance < share { status = refusal }
+        case .outage(let range): if range.contains(elapsedMs) { status = 503 }
         case nil: break
         }
         if let limit = site.limit {
-            if !web.limits[limit].allows(atMs: nowMs) {
-                (status, retryAfterMs) = (429, web.limits[limit].retryAfterMs)
+            if !web.limits[limit].allows(atMs: elapsedMs) {
+                status = 429
+                retryAfterMs = web.limits[limit].retryAfterMs
             }
-            if nowMs >= 60_000 { if status == 200 { limited.served += 1 } else { limited.refused += 1 } }
+            if elapsedMs >= 60_000 { if status == 200 { limited.served += 1 } else { limited.refused += 1 } }
         }
-        let latencyMs = site.latencyMs * Int.random(in: 90...110, using: &random) / 100
-        schedule(
-            .response(id, status: status, retryAfterMs: retryAfterMs, startedAt: now), lane: lane,
-            at: now.advanced(byMs: latencyMs))
-    }
-
-    private mutating func handle(_ kind: Event.Kind, _ lane: Int) {
-        switch kind {
-        case .wake: break
-        case .tick:
-            _ = frontiers[lane].abandonExpiredHosts(at: now)
-            if frontiers[lane].requestsHeld > 0 { schedule(.tick, lane: lane, at: now.advanced(byMs: 1_000)) }
-        case .failure(let id, let failure):
-            frontiers[lane].fetchEnded(id, sentAt: now, HostReport(failure, at: now))
-            let (progress, jitter) = (progress(id, lane), random.next())
-            follow(classifiers[lane].failed(failure, progress, random: jitter, at: now).step, id, lane)
-        case .response(let id, let status, let retryAfterMs, let startedAt):
-            let report = HostReport(status: status, afterMs: Double(startedAt.milliseconds(to: now)), at: now)
-            frontiers[lane].fetchEnded(id, sentAt: nil, report)
-            if let retryAfterMs {
-                let site = frontiers[lane].entry(id).payload
-                allowedAtMs[site] = max(allowedAtMs[site], elapsedMs + retryAfterMs)
-            }
-            let (progress, jitter) = (progress(id, lane), random.next())
-            let verdict = classifiers[lane].answered(
-                status, redirectTarget: nil, retryAfterMs: retryAfterMs, progress, random: jitter, at: now)
-            let response = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: startedAt)
-            let (step, pauseMs) = frontiers[lane].amend(verdict.step, of: id, after: response, at: now)
-            for case let ms? in [retryAfterMs, pauseMs] { hold(id, lane, forMs: ms) }
-            follow(step, id, lane)
+        after(ms: fetch.firstByteMs) { [self] in
+            if status == 200, link.carries(fetch, from: site) { return }
+            responded(fetch, status: status, retryAfterMs: retryAfterMs)
         }
     }
 
-    private func progress(_ id: RequestID, _ lane: Int) -> ResponseClassifier.Progress {
-        let entry = frontiers[lane].entry(id)
-        return .init(host: entry.url.host, retries: entry.retries, localRetries: entry.localRetries)
+    private func responded(_ fetch: Fetch, status: Int, retryAfterMs: Int? = nil) {
+        let (lane, site) = (fetch.lane, fetch.entry.payload)
+        connectedUntilMs[site] = elapsedMs + 5_000
+        if fetch.isNewConnection {
+            link.sample.responses += 1
+            confirmation.responded(startedAt: fetch.startedAt, at: now)
+        }
+        if let earlier = failed.removeValue(forKey: fetch.entry.url),
+            confirmation.recovered(site: site, failures: earlier.count),
+            earlier.at.nanoseconds >= link.window.cut_ns
+        {
+            link.sample.recoveries += 1
+        }
+        lane.frontier.fetchEnded(
+            fetch.id, sentAt: nil, HostReport(status: status, afterMs: Double(fetch.firstByteMs), at: now))
+        if let retryAfterMs { allowedAtMs[site] = max(allowedAtMs[site], elapsedMs + retryAfterMs) }
+        let verdict = lane.classifier.answered(
+            status, redirectTarget: nil, retryAfterMs: retryAfterMs, progress(fetch), random: random.next(),
+            at: now)
+        let response = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: fetch.startedAt)
+        let (step, pauseMs) = lane.frontier.amend(verdict.step, of: fetch.id, after: response, at: now)
+        for case let ms? in [retryAfterMs, pauseMs] {
+            lane.frontier.block(hostOf: fetch.entry.url, until: now.advanced(byMs: ms))
+        }
+        follow(step, fetch)
     }
 
-    private mutating func follow(_ step: ResponseClassifier.Step, _ id: RequestID, _ lane: Int) {
+    private func fail(_ fetch: Fetch, _ kind: ErrorKind) {
+        let (lane, entry) = (fetch.lane, fetch.entry)
+        connectedUntilMs[entry.payload] = 0
+        let failure = FetchFailure(kind: kind, message: "", isRetryable: true)
+        let isExcused = link.window.troubled_ns >= fetch.startedAt.nanoseconds
+        if !isExcused { failed[entry.url] = (1 + (failed[entry.url]?.count ?? 0), fetch.startedAt) }
+        let provisional = ProvisionalFailure(
+            startedAt: fetch.startedAt, isExcused: isExcused,
+            isInCluster: !isExcused
+                && confirmation.failed(site: entry.payload, startedAt: fetch.startedAt, at: now),
+            isConnectFailure: failure.isConnectFailure)
+        lane.frontier.fetchEnded(
+            fetch.id, sentAt: now, provisional.concernsHost ? HostReport(failure, at: now) : nil)
+        if let ms = provisional.freeRetryMs(freeAttemptsUsed: entry.localRetries) {
+            return follow(.retryLocally(afterMs: ms), fetch)
+        }
+        var step = lane.classifier.failed(failure, progress(fetch), random: random.next(), at: now).step
+        if case .fail = step,
+            case .retry(let ms) = provisional.verdict(
+                &confirmation, retries: entry.retries, freeAttemptsUsed: entry.localRetries, at: now)
+        {
+            step = .retryLocally(afterMs: ms)
+        }
+        follow(step, fetch)
+    }
+
+    private func progress(_ fetch: Fetch) -> ResponseClassifier.Progress {
+        .init(
+            host: fetch.entry.url.host, retries: fetch.entry.retries, localRetries: fetch.entry.localRetries)
+    }
+
+    private func follow(_ step: ResponseClassifier.Step, _ fetch: Fetch) {
+        let lane = fetch.lane
+        link.inFlight -= 1
+        lane.inFlight -= 1
         switch step {
-        case .retry(let afterMs, let blocksHost):
-            if blocksHost { hold(id, lane, forMs: afterMs) }
-            frontiers[lane].retry(id, notBefore: now.advanced(byMs: afterMs))
-        case .retryLocally(let afterMs):
-            frontiers[lane].retry(id, notBefore: now.advanced(byMs: afterMs), after: .machine)
-        default: end(id, lane, hasArrived: step == .parse)
+        case .retry(let ms, let blocksHost):
+            if blocksHost { lane.frontier.block(hostOf: fetch.entry.url, until: now.advanced(byMs: ms)) }
+            lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: ms))
+        case .retryLocally(let ms):
+            lane.frontier.retry(fetch.id, notBefore: now.advanced(byMs: ms), after: .machine)
+        case .parse:
+            lane.admission.process.backlogWaits += 1
+            if lane.backlog.isFull { lane.backlog.wait(fetch) } else { commit(fetch) }
+        default: giveUp(fetch.id, lane)
         }
+        if step != .parse { lane.facts.busyWorkers -= 1 }
+        continueWindow()
+        pump(lane)
     }
 
-    private mutating func hold(_ id: RequestID, _ lane: Int, forMs ms: Int) {
-        let url = frontiers[lane].entry(id).url
-        frontiers[lane].block(hostOf: url, until: now.advanced(byMs: ms))
-    }
-
-    private mutating func end(_ id: RequestID, _ lane: Int, hasArrived: Bool) {
-        if hasArrived {
-            arrivalsMs.append(elapsedMs)
-        } else if web.sites[frontiers[lane].entry(id).payload].isHealthy {
-            wrongErrors += 1
-        }
-        frontiers[lane].finish(id)
+    private func giveUp(_ id: RequestID, _ lane: Lane) {
+        if web.sites[lane.frontier.entry(id).payload].isHealthy { wrongErrors += 1 }
+        lane.frontier.bury(id)
         pagesLeft -= 1
+    }
+
+    // MARK: The disk and the sink
+
+    private func commit(_ fetch: Fetch?) {
+        guard let fetch, case let lane = fetch.lane else { return }
+        lane.admission.process.backlogWaits -= 1
+        lane.admission.process.commitWaits += 1
+        freeAtMs.disk = max(freeAtMs.disk, Double(elapsedMs)) + 1_000 / web.diskRate
+        after(ms: Int(freeAtMs.disk) - elapsedMs) { [self] in
+            lane.admission.process.commitWaits -= 1
+            commit(lane.backlog.add(-Self.linksPerPage))
+            lane.frontier.finish(fetch.id)
+            deliver(from: lane)
+            pump(lane)
+        }
+        commit(lane.backlog.add(Self.linksPerPage))
+    }
+
+    private func deliver(from lane: Lane) {
+        sinkLag.queued()
+        if sinkLag.isFull {
+            lane.admission.process.beginSinkWait()
+            sinkWaiters.append(lane)
+        } else {
+            lane.facts.busyWorkers -= 1
+        }
+        freeAtMs.sink = max(freeAtMs.sink, Double(elapsedMs)) + 1_000 / web.sinkRate
+        after(ms: Int(freeAtMs.sink) - elapsedMs) { [self, queuedAt = now] in
+            arrivalsMs.append(elapsedMs)
+            pagesLeft -= 1
+            sinkLag.written(queuedAt: queuedAt, at: now)
+            while !sinkLag.isFull, let waiter = sinkWaiters.popLast() {
+                waiter.admission.process.endSinkWait(&waiter.frontier.workingSet, at: now)
+                waiter.facts.busyWorkers -= 1
+                pump(waiter)
+            }
+        }
     }
 }

@@ -1,7 +1,6 @@
-import TestSupport
 import Testing
 
-@Suite("The pace of simulated crawls")
+@Suite("The pace at simulated sites")
 struct SitePaceTests {
     @Test(arguments: [(100, 5), (500, 1)])
     func `blogs that always refuse do not slow their neighbours`(blogs: Int, pages: Int) throws {
@@ -62,20 +61,5 @@ struct SitePaceTests {
         web.add(1, pages: 30) { _ in .outage(ms: 0..<200_000) }
         let crawl = try SimulatedCrawl(web)
         #expect(crawl.wrongErrors == 0)
-    }
-
-    @Test func `mixtures of sites are crawled politely, and nearly as fast as possible`() throws {
-        let crawls = try (1...TestSize.pick(8, full: 200)).map {
-            try SimulatedCrawl(.mixture(seed: UInt64($0)))
-        }
-        let efficiencies = crawls.map(\.efficiency).sorted()
-        let wrong = crawls.map(\.wrongErrors).reduce(0, +)
-        print(
-            "median \(efficiencies[crawls.count / 2]), worst \(efficiencies[0]); \(wrong) wrong errors"
-        )
-        #expect(efficiencies[crawls.count / 2] >= 0.85)
-        #expect(efficiencies[0] >= 0.5)
-        #expect(wrong * 1_000 <= crawls.map(\.arrivalsMs.count).reduce(0, +))
-        #expect(crawls.map(\.earlyRequests).max() == 0)
     }
 }

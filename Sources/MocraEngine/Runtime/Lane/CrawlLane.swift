@@ -206,6 +206,10 @@ import MocraFastPath
             hasWindowQueue: loop?.hasWindowQueue == true)
     }
 
+    var mayWaitForWindow: Bool {
+        loop?.windowState.map { $0.limit != nil || 2 * statistics.inFlight > $0.share } ?? false
+    }
+
     /// Arranges a `pump` for the end of a hold, unless its cause does that.
     private func wait(for hold: LaneHold) {
         if let end = hold.until { hostAlarm.set(at: end) }

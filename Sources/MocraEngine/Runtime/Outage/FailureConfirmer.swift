@@ -23,6 +23,18 @@ struct ProvisionalFailure: Sendable {
         isExcused && freeAttemptsUsed < ConfirmationMachine.freeAttemptsMax
             ? 1_000 << (2 * freeAttemptsUsed) : nil
     }
+
+    /// Judges it as the last attempt that the retry policy allows.
+    func verdict(
+        _ machine: inout ConfirmationMachine, retries: Int, freeAttemptsUsed: Int, at now: LoopInstant
+    ) -> ConfirmationMachine.Verdict {
+        let used = min(freeAttemptsUsed, ConfirmationMachine.freeAttemptsMax)
+        // An operator who allows no retry wants a quick result.
+        let left = retries == 0 ? 0 : ConfirmationMachine.freeAttemptsMax - used
+        return machine.verdict(
+            attempts: 1 + retries + used, freeAttemptsLeft: left, startedAt: startedAt, at: now,
+            isPathTested: isConnectFailure)
+    }
 }
 
 /// Keeps a lane's transient failures provisional until an attempt under good conditions confirms them; the
@@ -79,13 +91,8 @@ final class FailureConfirmer {
         after failure: ProvisionalFailure, _ url: WebURL, retries: Int, freeAttemptsUsed: Int,
         on lane: isolated CrawlLane
     ) -> Int? {
-        // An operator who allows no retry wants a quick result.
-        let left = retries == 0 ? 0 : max(0, ConfirmationMachine.freeAttemptsMax - freeAttemptsUsed)
-        let attempts = 1 + retries + min(freeAttemptsUsed, ConfirmationMachine.freeAttemptsMax)
         let verdict = record.machine.withLock {
-            $0.verdict(
-                attempts: attempts, freeAttemptsLeft: left, startedAt: failure.startedAt, at: .now(),
-                isPathTested: failure.isConnectFailure)
+            failure.verdict(&$0, retries: retries, freeAttemptsUsed: freeAttemptsUsed, at: .now())
         }
         if case .retry(let afterMs) = verdict { return afterMs }
         failed[url.href.hashValue] = nil

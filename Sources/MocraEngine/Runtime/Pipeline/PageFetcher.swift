@@ -51,10 +51,17 @@ struct PageFetcher: Sendable {
         lane.statistics.counters.requests += 1
         if attempt.entry.starts == 1 { lane.statistics.meter.began(module: attempt.module) }
         lane.statistics.inFlight += 1
-        let request = lane.pipeline.sending(
+        var request = lane.pipeline.sending(
             lane.requestBuilder.request(for: attempt.page, isPaced: lane.frontier.isPaced(attempt.id)),
             for: attempt)
         attempt.sent = request
+        if lane.frontier.hosts[attempt.entry.host].politeness.active > 1,
+            attempt.page.request.downloader == nil, lane.mayWaitForWindow
+        {
+            request.maySend = { [weak lane, id = attempt.id] in
+                lane?.assumeIsolated { $0.frontier.maySend(id, at: .now()) } ?? false
+            }
+        }
         return request
     }
 

@@ -63,7 +63,9 @@ final class LaneFetcher {
     ) async throws(FetchError) -> Download {
         var request = request
         // The lease can also expire while the fetch resolves its host or connects.
-        if let fence = context.fence { request.maySend = { fence.holdsLease() } }
+        if let fence = context.fence {
+            request.maySend = { [other = request.maySend] in fence.holdsLease() && other?() != false }
+        }
         let host = String(request.url.host)
         // The wait must not count towards the time of a module's login.
         let call = lane.deadlines.end()
