@@ -13,8 +13,15 @@ public struct RobotsRules: Sendable, Equatable {
     package struct Rule: Codable, Sendable, Equatable {
         package var start: UInt32
         package var end: UInt32
-        var isAllowed: Bool
-        var isAnchored: Bool
+        package var isAllowed: Bool
+        package var isAnchored: Bool
+
+        package init(start: UInt32, end: UInt32, isAllowed: Bool, isAnchored: Bool) {
+            self.start = start
+            self.end = end
+            self.isAllowed = isAllowed
+            self.isAnchored = isAnchored
+        }
 
         /// The pattern's length including `$`, which decides the most specific rule (§2.2.2).
         var specificity: UInt32 { end - start + (isAnchored ? 1 : 0) }

@@ -8,6 +8,12 @@ import Synchronization
 ///
 /// Isolation: any thread.
 final class Mirrors: Sendable {
+    struct Verdict: Sendable {
+        /// A hash of the name without `www`, the scheme and the port.
+        let site: UInt64
+        let keepsWWW: Bool
+    }
+
     private struct Site: Sendable {
         /// Pages that only one name has served so far.
         var samples: [(target: UInt32, body: UInt64, hasWWW: Bool)] = []
@@ -43,7 +49,7 @@ final class Mirrors: Sendable {
 
     /// Compares a page with the same path under the site's other name. Returns both names if this page
     /// completes the proof, and otherwise nil.
-    func compare(_ page: borrowing Response) -> (mirror: String, original: String)? {
+    func compare(_ page: borrowing Response) -> (mirror: String, original: String, verdict: Verdict)? {
         let (key, hasWWW) = Self.site(of: page.url)
         guard sites[key]?.wantsSample(hasWWW: hasWWW) ?? true else { return nil }
         let body = page.withBody { body in
@@ -58,7 +64,13 @@ final class Mirrors: Sendable {
         guard isProven else { return nil }
         hasProof.store(true, ordering: .relaxed)
         let bare = String(page.url.host.dropFirst(hasWWW ? 4 : 0))
-        return prefersWWW ? (bare, "www." + bare) : ("www." + bare, bare)
+        let verdict = Verdict(site: key, keepsWWW: prefersWWW)
+        return prefersWWW ? (bare, "www." + bare, verdict) : ("www." + bare, bare, verdict)
+    }
+
+    func restore(_ verdict: Verdict) {
+        sites.update(verdict.site, default: Site()) { $0 = Site(keepsWWW: verdict.keepsWWW) }
+        hasProof.store(true, ordering: .relaxed)
     }
 
     /// The same URL under the name that stays; nil unless its host is a mirror. It must have no credentials.

@@ -30,6 +30,9 @@ struct RobotsMemory: Sendable {
         min(ttlMs, freshMsMax, max(freshMs ?? .max, freshMsMin))
     }
 
+    /// Takes rules from the store. They apply only if the next fetch fails.
+    mutating func restore(_ rules: RobotsRules) { known = known ?? .rules(rules) }
+
     /// Records the outcome of a fetch at `now`.
     ///
     /// - Parameters:

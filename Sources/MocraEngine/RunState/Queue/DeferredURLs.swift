@@ -47,10 +47,8 @@ package struct DeferredURLs {
         async throws(StoreError)
     {
         var last: FrontierKey?
-        while case let rows = try read(after: last), !rows.isEmpty {
-            last = rows.last?.key
-            var chosen: [Row] = []
-            for row in rows where try isWanted(row.row.request.url) { chosen.append(row) }
+        while case (let chosen, let end?) = try choose(after: last, where: isWanted) {
+            last = end
             guard !chosen.isEmpty else { continue }
             try await writer.commit { [self, chosen] batch throws(StoreError) in
                 _ = try requeue(chosen, &batch)
@@ -58,17 +56,37 @@ package struct DeferredURLs {
         }
     }
 
-    /// The next rows whose host key is in `hosts` and is wanted. From any thread.
-    func read(
+    /// Examines the next rows of `hosts`, and returns the wanted ones. From any thread.
+    ///
+    /// A block or a budget covers a whole host, so the other rows of an unwanted host are not read.
+    ///
+    /// Returns: also the key to continue after, or nil if there was no row.
+    func choose(
         after last: FrontierKey?, hosts: ClosedRange<UInt64> = 0...UInt64.max,
-        where isWanted: (UInt64) -> Bool = { _ in true }
-    ) throws(StoreError) -> [Row] {
+        where isWanted: (WebURL) throws(StoreError) -> Bool
+    ) throws(StoreError) -> (rows: [Row], last: FrontierKey?) {
+        let isByHost = reason == .budget || reason == .blocked
+        var rows = try read(isByHost ? 1 : Self.batchMax, after: last, hosts: hosts)
+        if isByHost, let (key, row) = rows.first {
+            guard try isWanted(row.request.url) else {
+                return ([], FrontierKey(host: key.host, order: .max, depth: .max, sequence: .max))
+            }
+            rows += try read(Self.batchMax, after: key, hosts: hosts)
+        }
+        var chosen: [Row] = []
+        for each in rows where try isWanted(each.row.request.url) { chosen.append(each) }
+        return (chosen, rows.last?.key)
+    }
+
+    private func read(_ count: Int, after last: FrontierKey?, hosts: ClosedRange<UInt64>) throws(StoreError)
+        -> [Row]
+    {
         var rows: [Row] = []
         try scan(from: last ?? FrontierKey(host: hosts.lowerBound, order: 0, depth: 0, sequence: 0)) {
             key, value throws(RowError) in
             guard key.host <= hosts.upperBound else { return false }
-            if key != last, isWanted(key.host) { rows.append((key, try FrontierRow(value))) }
-            return rows.count < Self.batchMax
+            if key != last { rows.append((key, try FrontierRow(value))) }
+            return rows.count < count
         }
         return rows
     }

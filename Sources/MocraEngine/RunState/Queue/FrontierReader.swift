@@ -24,7 +24,7 @@ struct FrontierReader {
     /// The response to a `Query`, part for part.
     struct QueryResult: Sendable {
         var rows: [Rows] = []
-        var hosts: [(name: String, row: StoredHost?, domain: StoredDomain?)] = []
+        var hosts: [(name: String, row: StoredHost?, domain: StoredDomain?, site: StoredSite)] = []
         var page: HostPage?
     }
 
@@ -47,7 +47,7 @@ struct FrontierReader {
             let value = try frontier.store.value(.hosts, Array(name.utf8))
             let row = try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }
             let domain = try StoredDomain(DomainBudgets.domain(ofHost: name[...]), in: frontier.store)
-            result.hosts.append((name, row, domain))
+            result.hosts.append((name, row, domain, try StoredSite(name, in: frontier.store)))
         }
         if let scan = query.scan {
             result.page = try hosts(scan) { frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane }

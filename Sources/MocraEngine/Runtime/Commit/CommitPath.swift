@@ -82,6 +82,9 @@ protocol CommitPath: AnyObject {
     /// Changes what a later process will know about a host.
     func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void)
 
+    /// Keeps an origin's robots.txt for when the file fails, after a resume or the host's eviction.
+    func save(_ rules: RobotsRules, of home: WebURL)
+
     /// Whether a host has queued URLs that are not in memory.
     func hasStoredURLs(host: String) -> Bool
 

@@ -9,7 +9,7 @@ struct DeferredRequeue: Sendable {
     let lane: Int
     let laneCount: Int
 
-    /// Complexity: O(the URLs that are deferred for `reason` in the domain's shard, or else in the run).
+    /// Complexity: O(the hosts with URLs deferred for `reason` in the domain's shard, or else in the run).
     func run(_ check: DeferralCheck) async throws(StoreError) {
         // An empty commit, so that the scan sees the URLs that the lane has already skipped.
         try await requeue([])
@@ -28,15 +28,17 @@ struct DeferredRequeue: Sendable {
         try await BlockingPool.disk.run { () throws(StoreError) in
             let frontier = durable.frontier
             let hosts = domain.map(QueueReport(frontier: frontier).hostKeys) ?? 0...UInt64.max
-            let rows = try DeferredURLs(frontier: frontier, reason: reason).read(after: start, hosts: hosts) {
-                frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane
+            var check = check
+            let (rows, last) = try DeferredURLs(frontier: frontier, reason: reason).choose(
+                after: start, hosts: hosts
+            ) { url throws(StoreError) in
+                guard KeyLayout.lane(ofHost: url.host, count: laneCount) == lane else { return false }
+                return try check.allows(url, deferredFor: reason)
             }
-            var (check, allowed): (DeferralCheck, [DeferredURLs.Row]) = (check, [])
             // A row without an identity waits for a resume, since two concurrent scans could both queue it.
-            for each in rows where each.row.identity != nil && frontier.modules.isRegistered(each.row.node) {
-                if try check.allows(each.row.request.url, deferredFor: reason) { allowed.append(each) }
-            }
-            return (allowed, rows.last?.key)
+            return (
+                rows.filter { $0.row.identity != nil && frontier.modules.isRegistered($0.row.node) }, last
+            )
         }
     }
 

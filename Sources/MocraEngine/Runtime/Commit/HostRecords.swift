@@ -5,9 +5,13 @@ struct HostRecords {
     private let durable: DurableRun
     private let restartedAt: LoopInstant?
     private let sharedHosts: SharedHosts?
+    private let agent: String
+    private let mirrors: Mirrors?
     private var rows: [String: StoredHost] = [:]
 
-    init(_ durable: DurableRun, _ politeness: RunPoliteness) {
+    init(_ durable: DurableRun, _ politeness: RunPoliteness, mirrors: Mirrors?) {
+        self.mirrors = mirrors
+        agent = politeness.productToken
         self.durable = durable
         restartedAt = politeness.restartedAt
         sharedHosts = politeness.sharedHosts?.hosts
@@ -38,6 +42,20 @@ struct HostRecords {
         row.timeMs = budget.timeMs(at: .now())
         rows[name] = row
         return (name, row)
+    }
+
+    func save(_ rules: RobotsRules, of home: WebURL) {
+        let row = StoredSite.row(rules, of: home, for: agent, at: .now())
+        durable.submit(host: home.host) { _, batch in batch.put(.meta, row.key, row.value) }
+    }
+
+    func loaded(_ site: StoredSite, _ frontier: inout LaneFrontier) {
+        for verdict in site.mirrors { mirrors?.restore(verdict) }
+        for (home, rules) in site.fallbacks(for: agent, at: .now()) {
+            let host = frontier.hostIndex(of: home)
+            let origin = frontier.hosts[host].originIndex(of: home, obeysRobots: true)
+            frontier.hosts[host].origins[origin].robotsMemory.restore(rules)
+        }
     }
 
     /// Takes the rows of a host and its domain from the store, or their absence.
@@ -80,7 +98,8 @@ struct HostRecords {
                     milliseconds: WallClockInstant.now().milliseconds + waitMs)
             }
         }
-        if rows.removeValue(forKey: host.name) != nil { frontier.hosts.hasStoredHosts = true }
+        rows[host.name] = nil
+        frontier.hosts.hasStoredHosts = true
     }
 }
 

@@ -215,6 +215,7 @@ final class InMemoryCommitPath: CommitPath {
     func pageHosts(on lane: isolated CrawlLane) {}
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}
     func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier) {}
+    func save(_ rules: RobotsRules, of home: WebURL) {}
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {}
     func requestsPostponed(_ frontier: inout LaneFrontier) {}
     func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {}

@@ -26,7 +26,7 @@ final class PersistentCommitPath: CommitPath {
         builder = CandidateBuilder(context, filtersOnlyLane: nil)
         router = StepRouter(context, encodesInputs: true)
         pager = FrontierPager(durable, lane: lane, context)
-        hosts = HostRecords(durable, context.politeness)
+        hosts = HostRecords(durable, context.politeness, mirrors: context.urlRules.mirrors)
         submitted = SubmittedURLs(context.limits)
         leases = board.map(ModuleLeases.init)
     }
@@ -302,7 +302,10 @@ final class PersistentCommitPath: CommitPath {
             followUp(admission, on: lane)
             context.coordinator.removeOutstanding(1)
         case .delivery(.result(let result)):
-            for (name, row, domain) in result.hosts { hosts.loaded(name, row, domain, &lane.frontier) }
+            for (name, row, domain, site) in result.hosts {
+                hosts.loaded(site, &lane.frontier)
+                hosts.loaded(name, row, domain, &lane.frontier)
+            }
             pager.loaded(result, &lane.frontier)
         }
     }
@@ -400,6 +403,8 @@ final class PersistentCommitPath: CommitPath {
     func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {
         hosts.update(name, &frontier, change)
     }
+
+    func save(_ rules: RobotsRules, of home: WebURL) { hosts.save(rules, of: home) }
 
     func hasStoredURLs(host: String) -> Bool { pager.hasStoredURLs(host: host) }
 

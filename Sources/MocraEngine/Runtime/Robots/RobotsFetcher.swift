@@ -295,12 +295,14 @@ struct RobotsFetcher: Sendable {
         client.cache.add(entry, in: client.scope)
     }
 
-    /// Applies an origin's robots.txt on the lane that owns the origin, and stores its crawl delay.
+    /// Applies an origin's robots.txt on the lane that owns the origin, and stores it.
     func apply(
         _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int, on lane: isolated CrawlLane
     ) {
         lane.frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
+        if case .allowAll = outcome { lane.commitPath.save(.allowAll, of: home) }
         guard case .rules(let rules) = outcome else { return }
+        lane.commitPath.save(rules, of: home)
         if rules.isTruncated { lane.statistics.warn(.robotsTruncated(home)) }
         guard let delay = rules.crawlDelay else { return }
         let ms = min(delay.millisecondsRoundedUp, context.limits.frontier.crawlDelayMaxMs)

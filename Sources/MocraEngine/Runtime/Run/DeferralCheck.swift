@@ -14,7 +14,9 @@ struct DeferralCheck: Sendable {
         filter = URLFilter(include: settings.include, exclude: settings.exclude)
     }
 
-    /// Queues what a resumed run allows. Call it before the lanes start. Complexity: O(deferred URLs).
+    /// Queues what a resumed run allows. Call it before the lanes start.
+    ///
+    /// Complexity: O(blocked and over-budget hosts + excluded URLs), plus the URLs that it queues.
     static func requeue(
         _ plan: RunPlan, _ orders: [String: HostOrder], _ frontier: FrontierStore, _ writer: StoreWriter
     ) async throws(StoreError) {

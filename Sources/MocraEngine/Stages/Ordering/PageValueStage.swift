@@ -22,7 +22,9 @@ final class PageValueStage: Feature, ResponseStage {
         if attempt.page.isStart, response.robots.nofollow, response.scan.links.count > 0 {
             attempt.gaps.add(.seedForbidsLinks(attempt.url))
         }
-        if let (mirror, original) = context.urlRules.mirrors?.compare(response) {
+        if let (mirror, original, verdict) = context.urlRules.mirrors?.compare(response) {
+            let row = StoredSite.row(verdict, of: attempt.url.host)
+            attempt.changes.append { _, batch, _ in batch.put(.meta, row.key, row.value) }
             attempt.services.count { $0.warn(.mirror(mirror, of: original)) }
         }
         let (url, summary) = (attempt.url, response.scan.summary)
