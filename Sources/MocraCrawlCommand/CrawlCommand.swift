@@ -101,7 +101,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     /// Validates the crawl and builds its engine. Outputs in `continued` are appended to. `held` is the state
     /// directory, if this process has already locked it.
     func prepare(
-        continued: [String] = [], held: CrawlState? = nil
+        continued: [String] = [], held: CrawlState? = nil, scheduleDirectory: String? = nil
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
         var list = try StartList(
             urls: urls, from: seeds.from, isList: seeds.list, isPersistent: !storage.noState)
@@ -136,6 +136,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             // nothing yet creates them.
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             let outputs = try CrawlOutputs(plan)
+            if isBegun { try state?.requireUnrecordedArchives(outputs.localArchives) }
             var appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
             if plan.continuesArchives == true { appended += outputs.localArchives }
             options.outputDirectories = [plan.content?.markdownDirectory].compactMap(\.self)
@@ -144,6 +145,9 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 appending: appended, capacity: configuration.channel.capacity,
                 directory: state?.path, incarnation: goesOn ? try state?.incarnation() : nil)
             for sink in sinks { try engine.add(sink) }
+            for case let sink as any FileSink in sinks where continued.contains(sink.files.path) {
+                if let scheduleDirectory { try sink.files.countParts(in: scheduleDirectory) }
+            }
         } catch let error as EngineError {
             throw Ending(Ending.wrongUse, error.description)
         } catch let error as SinkError {
@@ -322,25 +326,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         _ engine: Engine, _ options: RunOptions, _ plan: CrawlPlan, _ state: CrawlState?
     ) async throws {
         let isQuiet = reporting.quiet
-        let signals = Signals { count in
-            switch count {
-            case 1:
-                engine.stop()
-                // Limits the wait for slow pages, or for an output that is not being read.
-                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.drainSeconds)) {
-                    Self.breakOff(engine)
-                }
-                if !isQuiet {
-                    Terminal.printError(
-                        "\nstopping: waiting up to \(Self.drainSeconds) s for requests in flight;"
-                            + " press Ctrl-C again to stop at once"
-                    )
-                }
-            case 2: Self.breakOff(engine)
-            default:
-                _exit(Ending.forced)
-            }
-        }
+        let signals = Self.signals(stopping: engine, isQuiet: isQuiet)
         defer { withExtendedLifetime(signals) {} }
         let steering = state?.watchOverrides(for: engine, options, isQuiet: isQuiet)
         defer { steering?.cancel() }
@@ -349,11 +335,15 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 engine, options,
                 reporting.quiet
                     ? .faults : Terminal.isInteractive && !itemsGoToTerminal(plan) ? .live : .lines)
+        let areOutputsRefused = CallbackSlot<Bool>()
+        var options = options
+        options.onOutputsRefused = { areOutputsRefused.callback = true }
         var summary: RunSummary
         do throws(EngineError) {
             summary = try await engine.run(options)
         } catch {
             await progress.end()
+            if areOutputsRefused.callback == true { try state?.restorePaths(in: plan) }
             if case .stuck = error {
                 // An orderly exit would wait for the thread that is stuck.
                 Terminal.printError("mocra: \(error.description + Self.wayOn(error, state))")
@@ -380,6 +370,28 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         let code = links?.exitCode(after: summary) ?? summary.exitCode
         if code != Ending.done { throw Ending(code) }
+    }
+
+    private static func signals(stopping engine: Engine, isQuiet: Bool) -> Signals {
+        Signals { count in
+            switch count {
+            case 1:
+                engine.stop()
+                // Limits the wait for slow pages, or for an output that is not being read.
+                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.drainSeconds)) {
+                    Self.breakOff(engine)
+                }
+                if !isQuiet {
+                    Terminal.printError(
+                        "\nstopping: waiting up to \(Self.drainSeconds) s for requests in flight;"
+                            + " press Ctrl-C again to stop at once"
+                    )
+                }
+            case 2: Self.breakOff(engine)
+            default:
+                _exit(Ending.forced)
+            }
+        }
     }
 
     /// Prints the commands that can follow for the crawl in `path`.

@@ -245,6 +245,8 @@ package final class CrawlState {
     /// Whether the new crawl is the next pass of the old one, and keeps its history.
     var keepsHistory = false
     private let lock: Int32
+    /// The stored plan that a resume has replaced.
+    private var previous: CrawlPlan?
 
     /// `.mocra/HOST` for the first seed, with `_PORT` for a non-default port.
     static func defaultPath(_ starts: [WebURL]) -> String? {
@@ -347,11 +349,46 @@ package final class CrawlState {
     }
 
     /// Stores the plan, which is durable on return.
-    package func write(_ plan: CrawlPlan) throws {
+    package func write(_ plan: CrawlPlan) throws { try write(plan, home: URL(fileURLWithPath: path).path) }
+
+    /// Takes back the outputs and the relocated paths of a resume whose outputs were refused. The rest of
+    /// its plan stays, because the store may already have its seeds.
+    func restorePaths(in refused: CrawlPlan) throws {
+        guard let previous else { return }
+        var plan = MovedFolder(previous, state: path)?.revert(refused, to: previous) ?? refused
+        plan.output = previous.output
+        plan.moreOutputs = previous.moreOutputs
+        plan.fields = previous.fields
+        plan.rotate = previous.rotate
+        plan.rotateTime = previous.rotateTime
+        plan.outputSecret = previous.outputSecret
+        plan.outputArray = previous.outputArray
+        plan.upsert = previous.upsert
+        try write(plan, home: previous.home)
+    }
+
+    /// Earlier versions stored nothing about an archive, so only its files tell where it continues.
+    func requireUnrecordedArchives(_ archives: [String]) throws {
+        guard let stored = try plan(), stored.home == nil, try incarnation() == nil else { return }
+        let known = stored.outputs.compactMap(OutputFiles.resolved)
+        for archive in archives where OutputFiles.resolved(archive).map(known.contains) == true {
+            if stored.rotates ? !NumberedFiles(archive).numbers().isEmpty : OutputFiles.exists(archive) {
+                continue
+            }
+            let cause =
+                stored.rotates
+                ? "its parts are gone, and the older mocra that wrote them did not store their numbers:"
+                    + " move the last part back"
+                : "it is gone, with the pages already written: restore it"
+            throw Ending(Ending.failed, "\(archive): \(cause), or resume with another output")
+        }
+    }
+
+    private func write(_ plan: CrawlPlan, home: String?) throws {
         var plan = plan
         // Paths become absolute, because the crawl may resume from another directory.
         plan.changePaths { URL(fileURLWithPath: $0).path }
-        plan.home = URL(fileURLWithPath: path).path
+        plan.home = home
         plan.checksum = nil
         do {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))
@@ -377,6 +414,7 @@ package final class CrawlState {
 
     /// Stores the plan of a starting crawl. With `isReplaced`, it first deletes the earlier crawl's state.
     func begin(_ plan: CrawlPlan) throws {
+        previous = isReplaced ? nil : try Self.plan(in: path)
         if isReplaced {
             try clear(for: plan)
             try remove(path + "/" + Incarnation.crawlFileName)

@@ -10,7 +10,7 @@ struct MovedFolder {
     private let rotated: [String]
 
     init?(_ plan: CrawlPlan, state: String) {
-        guard let home = plan.home,
+        guard let home = plan.home ?? Self.original(of: state, outputs: plan.outputs),
             let relocation = Relocation(from: home, to: URL(fileURLWithPath: state).path),
             FilePaths.resolved(home) != FilePaths.resolved(state)
         else { return nil }
@@ -20,12 +20,46 @@ struct MovedFolder {
     }
 
     /// The plan with the new paths of the files that came along. The others keep theirs.
-    func apply(to plan: CrawlPlan) -> CrawlPlan {
+    func apply(to plan: CrawlPlan) -> CrawlPlan { Self.changingPaths(of: plan, place) }
+
+    /// The plan with the stored paths in place of those that `apply` has made of them.
+    func revert(_ plan: CrawlPlan, to stored: CrawlPlan) -> CrawlPlan {
+        var originals: [String: String] = [:]
+        _ = Self.changingPaths(of: stored) { path in
+            originals[place(of: path)] = path
+            return path
+        }
+        return Self.changingPaths(of: plan) { originals[$0] ?? $0 }
+    }
+
+    /// Earlier versions did not store the state's place. If it was copied together with an output, the same
+    /// database is at the same relative place from the original output.
+    private static func original(of state: String, outputs: [String]) -> String? {
+        let own = URL(fileURLWithPath: state).standardized.path
+        let names = own.split(separator: "/")
+        let identity = "/store/IDENTITY"
+        for output in outputs where output.hasPrefix("/") {
+            let folders = output.split(separator: "/").dropLast()
+            let homes = folders.indices.reversed().flatMap { last in
+                names.indices.map { "/" + (Array(folders[...last]) + names[$0...]).joined(separator: "/") }
+            }
+            let nearest = homes.first {
+                FileManager.default.contentsEqual(atPath: $0 + identity, andPath: own + identity)
+            }
+            guard let nearest, let moved = Relocation(from: nearest, to: own)?.path(for: output) else {
+                continue
+            }
+            if hasFiles(moved) { return nearest }
+        }
+        return nil
+    }
+
+    private static func changingPaths(of plan: CrawlPlan, _ place: (String) -> String) -> CrawlPlan {
         var moved = plan
         moved.changePaths(place)
         moved.files?.directory = plan.files?.directory.map(place)
         moved.content?.markdownDirectory = plan.content?.markdownDirectory.map(place)
-        if let cache = plan.cache { moved.cache?.path = place(of: cache.path) }
+        if let cache = plan.cache { moved.cache?.path = place(cache.path) }
         return moved
     }
 

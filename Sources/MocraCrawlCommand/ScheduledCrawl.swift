@@ -57,7 +57,7 @@ actor ScheduledCrawl {
                 one.items.output = command.items.output.map {
                     $0.replacing(Self.placeholder, with: run.timeText)
                 }
-                return try await self.prepare(run, one)
+                return try await self.prepare(run, one, in: path)
             }
         } catch {
             throw Ending(Ending.failed, error.description)
@@ -145,7 +145,7 @@ actor ScheduledCrawl {
     /// Builds a run's engine, and holds its resources until the run ends.
     ///
     /// - Parameter one: The command with this run's directory and outputs.
-    private func prepare(_ run: ScheduledRun, _ one: CrawlCommand) throws -> Engine {
+    private func prepare(_ run: ScheduledRun, _ one: CrawlCommand, in directory: String) throws -> Engine {
         // Outputs without the time placeholder are shared by all runs, and are appended to.
         let continued =
             command.items.output.isEmpty
@@ -157,7 +157,8 @@ actor ScheduledCrawl {
             (one.storage.state, one.storage.resume) = goesOn ? (nil, shared.path) : (shared.path, nil)
         }
         CrawlPlan.forgetSpiders()
-        var (engine, options, plan, state) = try one.prepare(continued: continued, held: shared)
+        var (engine, options, plan, state) = try one.prepare(
+            continued: continued, held: shared, scheduleDirectory: directory)
         let wanted = exchange(&options.hostOrders, with: orders)?.all ?? [:]
         for name in Set(orders.all.keys).union(wanted.keys) { orders.set(name, wanted[name]) }
         let steering = state?.watchOverrides(for: engine, options, isQuiet: command.reporting.quiet)

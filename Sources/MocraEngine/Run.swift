@@ -321,11 +321,17 @@ final class Run: Sendable {
         guard !sinks.isEmpty, context.outputHold?.keepsFiles != true else { return nil }
         let uploading = sinks.compactMap { $0 as? any UploadingSink }
         let rotated = sinks.compactMap { ($0 as? any FileSink)?.files }.filter { $0.numbered != nil }
-        if !uploading.isEmpty || !rotated.isEmpty, let end,
-            reporter.summary(end, await reporter.progress()).outcome == .completed
-        {
-            for sink in uploading { sink.runHasCompleted() }
-            for files in rotated { files.setComplete(true) }
+        let archives = sinks.compactMap { $0 as? WARCSink }
+        if !uploading.isEmpty || !rotated.isEmpty || !archives.isEmpty, let end {
+            let outcome = reporter.summary(end, await reporter.progress()).outcome
+            if outcome == .completed {
+                for sink in uploading { sink.runHasCompleted() }
+                for files in rotated { files.setComplete(true) }
+            }
+            // A node never resumes a cancelled run.
+            if outcome == .stopped || outcome == .cancelled && options.dataRoot == nil {
+                for archive in archives { archive.runIsInterrupted() }
+            }
         }
         return await Self.close(sinks)
     }

@@ -13,7 +13,10 @@ package struct WARCFiles: ~Copyable {
 
     /// The longest torn tail that a crash can leave. Recovery never truncates more.
     static let tornBytesMax = 64 << 20
+    /// About the most of an index that a stop sorts, or a resume reads.
+    static let quickIndexBytes: Int = 4 << 20
 
+    private(set) var checkpoint: IndexCheckpoint?
     private let path: String
     private var options: Options
     private let file: JSONLinesFile
@@ -26,11 +29,14 @@ package struct WARCFiles: ~Copyable {
     /// first page replaces it.
     ///
     /// Errors: `SinkError`; `unfit` if the file is not WARC or is corrupt before its tail.
-    package init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
+    package init(path: String, appending: Bool, _ options: Options, after stored: IndexCheckpoint? = nil)
+        throws(SinkError)
+    {
         let file = try JSONLinesFile(
             path: path, appending: appending, bufferBytes: 1 << 20, takesFrames: true)
         let index = try JSONLinesFile(path: Self.indexPath(path), appending: appending)
-        offset = appending ? try Self.recover(path, file, index) : 0
+        let valid = try stored?.matches(ExistingFile(index.path)) == true ? stored : nil
+        offset = appending ? try Self.recover(path, file, index, after: valid) : 0
         self.path = path
         self.options = options
         self.file = file
@@ -47,6 +53,8 @@ package struct WARCFiles: ~Copyable {
 
     /// The length of the current file.
     package var byteCount: Int { offset }
+
+    var indexByteCount: Int { index.length }
 
     /// Adds `warcinfo` fields for files that have not been started yet.
     mutating func tell(_ facts: [(name: String, value: String)]) {
@@ -87,11 +95,24 @@ package struct WARCFiles: ~Copyable {
         try index.flush()
     }
 
-    /// Closes the archive and sorts its index.
-    package mutating func close() throws(SinkError) {
+    /// Syncs the index and renews `checkpoint`, if enough lines follow it. Call it after `commit`.
+    mutating func advanceCheckpoint() throws(SinkError) {
+        guard index.length - (checkpoint?.length ?? 0) > Self.quickIndexBytes else { return }
+        _ = try index.commit()
+        try setCheckpoint()
+    }
+
+    package mutating func close(sortingIndex: Bool = true) throws(SinkError) {
         try file.close()
+        if !sortingIndex { _ = try index.commit() }
         try index.close()
-        try LineSorter().sort(index.path)
+        if sortingIndex { try LineSorter().sort(index.path) }
+        try setCheckpoint()
+    }
+
+    private mutating func setCheckpoint() throws(SinkError) {
+        let synced = try ExistingFile(index.path)
+        checkpoint = IndexCheckpoint(length: synced.size, digest: try synced.digest(), archiveLength: offset)
     }
 
     private mutating func write(_ bytes: [UInt8]?) throws(SinkError) {
@@ -125,14 +146,14 @@ package struct WARCFiles: ~Copyable {
     /// Truncates a torn last record and completes the index, reading only unindexed records. Returns the
     /// file's length.
     private static func recover(
-        _ path: String, _ file: JSONLinesFile, _ index: JSONLinesFile
+        _ path: String, _ file: JSONLinesFile, _ index: JSONLinesFile, after checkpoint: IndexCheckpoint?
     ) throws(SinkError) -> Int {
-        let known = try WARCIndex.end(ofFile: index.path)
+        let indexedFile = WARCIndex.File(name: name(path))
+        let known = try WARCIndex.end(ofFile: index.path, for: indexedFile, after: checkpoint)
         let length = file.length
         // An index that points past the end belongs to another file, and is rebuilt.
         let isRight = known.offset <= length
         try index.rewind(to: UInt64(isRight ? known.bytes : 0))
-        let indexedFile = WARCIndex.File(name: name(path))
         var end = isRight ? known.offset : 0
         do throws(WARCError) {
             // The index needs only each record's headers.

@@ -140,9 +140,17 @@ enum WARCIndex {
     // MARK: Files
 
     /// The length of the index's complete lines, and the archive offset at which its last record ends.
-    static func end(ofFile path: String) throws(SinkError) -> (bytes: Int, offset: Int) {
-        var blocks = try LineBlocks(path: path, blockBytes: 1 << 20)
-        var (bytes, offset) = (0, 0)
+    /// Both are 0 if the index names another file, as it does after a rename.
+    static func end(ofFile path: String, for file: File, after checkpoint: IndexCheckpoint?) throws(SinkError)
+        -> (bytes: Int, offset: Int)
+    {
+        var head = try LineBlocks(path: path, blockBytes: 4_096)
+        guard let lines = try head.next(), let feed = lines.firstIndex(of: 0x0A),
+            lines[...feed].suffix(file.end.count).elementsEqual(file.end)
+        else { return (0, 0) }
+        var bytes = checkpoint?.length ?? 0
+        var offset = checkpoint?.archiveLength ?? 0
+        var blocks = try LineBlocks(path: path, blockBytes: 1 << 20).part(bytes..<Int.max)
         while let block = try blocks.next() {
             let known = end(of: block)
             (bytes, offset) = (bytes + known.bytes, max(offset, known.offset))

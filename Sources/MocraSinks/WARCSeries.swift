@@ -12,6 +12,7 @@ struct WARCSeries: ~Copyable {
     private var part: WARCFiles?
     private var number: Int = 0
     private var hasBegun: Bool = false
+    private(set) var hasSkippedSort: Bool = false
 
     /// Changes no existing file before the first page, or `resume`.
     init(_ files: OutputFiles, _ options: WARCFiles.Options) throws(SinkError) {
@@ -71,7 +72,7 @@ struct WARCSeries: ~Copyable {
         self.number = number
         if number > 1 { part = nil }
         if part == nil, number <= 1 || OutputFiles.exists(files.path(number)) {
-            part = try WARCFiles(path: files.path(number), appending: true, options)
+            part = try WARCFiles(path: files.path(number), appending: true, options, after: files.end?.index)
         }
         if part?.byteCount ?? 0 > 0 { files.noteContent() }
         try files.begin(at: number)
@@ -111,14 +112,23 @@ struct WARCSeries: ~Copyable {
     }
 
     /// - Parameter hasFailed: Whether the open part may end in a torn record, and so is not finished.
-    mutating func close(hasFailed: Bool) throws(SinkError) {
+    /// - Parameter isInterrupted: Whether a large index may stay unsorted until a resume ends.
+    mutating func close(hasFailed: Bool, isInterrupted: Bool = false) throws(SinkError) {
         guard !hasFailed else {
             if hasBegun { try part?.close() }
             return
         }
         if !hasBegun { try begin(at: files.firstNumber()) }
         if files.endPart() { try finishPartIfFull() } else { try record(.boundary, isDurable: false) }
-        try part?.close()
+        let isLarge = files.end != nil && part?.indexByteCount ?? 0 > WARCFiles.quickIndexBytes
+        let skipsSort = isLarge && isInterrupted
+        try part?.close(sortingIndex: !skipsSort)
+        hasSkippedSort = skipsSort
+        if isLarge, var end = files.end {
+            end.index = part?.checkpoint
+            files.committed(end)
+            try files.store(.boundary)
+        }
         try files.close()
     }
 
@@ -142,6 +152,8 @@ struct WARCSeries: ~Copyable {
         guard files.onUpdate.callback != nil, part?.isRegular != false else { return }
         var end = FileEnd(number: number, length: part?.byteCount ?? 0)
         end.digest = try part?.endDigest() ?? 0
+        try part?.advanceCheckpoint()
+        end.index = part?.checkpoint
         files.committed(end)
         try files.store(update)
     }

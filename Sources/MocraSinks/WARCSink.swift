@@ -28,6 +28,8 @@ public final class WARCSink: Sink, ArchiveSink, FileSink {
         var isWriting = false
         var isClosed = false
         var isDurable = false
+        var isInterrupted: Bool = false
+        var hasSkippedSort: Bool = false
         var failure: SinkError?
     }
 
@@ -67,6 +69,14 @@ public final class WARCSink: Sink, ArchiveSink, FileSink {
         }
     }
 
+    /// A stop has a deadline, so `close` must not sort a large index.
+    package func runIsInterrupted() { state.withLock { $0.isInterrupted = true } }
+
+    /// The index's path, if `close` has not sorted it.
+    package var unsortedIndex: String? {
+        state.withLock { $0.hasSkippedSort } ? WARCFiles.indexPath(path) : nil
+    }
+
     /// Does nothing, since an archive stores pages and not items.
     public func write(_ items: ItemBatch) async throws(SinkError) {}
 
@@ -82,7 +92,12 @@ public final class WARCSink: Sink, ArchiveSink, FileSink {
                 var failure = state.withLock { $0.failure }
                 do throws(SinkError) {
                     let hasFailed = failure != nil
-                    try series.withLock { series throws(SinkError) in try series.close(hasFailed: hasFailed) }
+                    let isInterrupted = state.withLock { $0.isInterrupted }
+                    let hasSkippedSort = try series.withLock { series throws(SinkError) in
+                        try series.close(hasFailed: hasFailed, isInterrupted: isInterrupted)
+                        return series.hasSkippedSort
+                    }
+                    state.withLock { $0.hasSkippedSort = hasSkippedSort }
                 } catch {
                     failure = failure ?? error
                 }

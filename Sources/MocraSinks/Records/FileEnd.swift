@@ -20,6 +20,8 @@ package struct FileEnd: Sendable, Equatable {
     package var items: Int?
     /// What all parts have in common: a CSV header row or a Parquet schema.
     package var columns: [UInt8] = []
+    /// Only for WARC.
+    package var index: IndexCheckpoint?
 
     package init(number: Int, length: Int) {
         self.number = number
@@ -37,6 +39,26 @@ package struct FileEnd: Sendable, Equatable {
     static func digest(of last: [UInt8]) -> UInt64 { last.isEmpty ? 0 : URLFingerprint(last.span).low | 1 }
 }
 
+/// The synced start of an archive's index, which a resume need not read.
+package struct IndexCheckpoint: Sendable, Equatable {
+    package let length: Int
+    /// As `FileEnd.digest`.
+    package let digest: UInt64
+    /// How much of the archive it covers.
+    package let archiveLength: Int
+
+    package init(length: Int, digest: UInt64, archiveLength: Int) {
+        self.length = length
+        self.digest = digest
+        self.archiveLength = archiveLength
+    }
+
+    func matches(_ index: ExistingFile) throws(SinkError) -> Bool {
+        guard index.size >= length else { return false }
+        return FileEnd.digest(of: try index.lastBytes(before: length)) == digest
+    }
+}
+
 /// Reads an output file without changing it. Anything but a regular file counts as empty.
 package struct ExistingFile {
     package let path: String
@@ -45,9 +67,7 @@ package struct ExistingFile {
 
     package init(_ path: String) throws(SinkError) {
         self.path = path
-        var status = stat()
-        let hasContent =
-            unsafe stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG && status.st_size > 0
+        let hasContent = Self.hasContent(path)
         do throws(FileDescriptor.Failure) {
             let file = hasContent && path != "-" ? try FileDescriptor(path, flags: O_RDONLY) : nil
             self.file = file
@@ -55,6 +75,11 @@ package struct ExistingFile {
         } catch {
             throw .cannotOpen(path: path, reason: error.reason)
         }
+    }
+
+    package static func hasContent(_ path: String) -> Bool {
+        var status = stat()
+        return unsafe stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG && status.st_size > 0
     }
 
     package func read(_ range: Range<Int>) throws(SinkError) -> [UInt8] {

@@ -55,6 +55,7 @@ package final class OutputFiles: Sendable {
     private let state: Mutex<State> = Mutex(State())
     /// Orders the writes of the manifest, and holds the timer for the next one.
     private let manifestTimer: Mutex<Task<Void, Never>?> = Mutex(nil)
+    private let counter: Mutex<PartCounter?> = Mutex(nil)
 
     package init(path: String, format: String, rotateBytes: Int?, appending: Bool) {
         self.path = path
@@ -107,6 +108,13 @@ package final class OutputFiles: Sendable {
 
     package func setPartAge(ms: Int?) { state.withLock { $0.ageMs = ms } }
 
+    /// Continues the part numbers of the earlier runs that were given this directory.
+    package func countParts(in directory: String) throws(SinkError) {
+        guard numbered != nil else { return }
+        let stored = try PartCounter(of: path, in: directory)
+        counter.withLock { $0 = stored }
+    }
+
     /// Gives the files to a run, with what its store knows. Call it before the first write.
     package func assign(to run: String, end: FileEnd? = nil, parts: [FinishedPart] = []) {
         state.withLock { state in
@@ -149,13 +157,15 @@ package final class OutputFiles: Sendable {
         guard let numbered else { return 0 }
         guard isAppending else { return 1 }
         let listed = PartManifest(of: path)?.finishedParts(in: numbered).map(\.number) ?? []
-        let finished = listed + state.withLock { Array($0.announced.keys) }
+        let counted = counter.withLock { $0?.last ?? 0 }
+        let finished = listed + [counted] + state.withLock { Array($0.announced.keys) }
         return max((numbered.numbers() + others).max() ?? 1, (finished.max() ?? 0) + 1)
     }
 
     /// Writes the run's first manifest, which lists all parts before the open one.
     package func begin(at number: Int) throws(SinkError) {
         guard let numbered, run != nil else { return }
+        try counter.withLock { counter throws(SinkError) in try counter?.raise(to: number - 1) }
         var parts = state.withLock { $0.announced }
         if parts.count < number - 1 {
             for part in PartManifest(of: path)?.finishedParts(in: numbered) ?? [] {
@@ -218,6 +228,8 @@ package final class OutputFiles: Sendable {
 
     /// Adds the finished parts to the manifest.
     package func announce() throws(SinkError) {
+        let last = unannounced.last?.number ?? 0
+        try counter.withLock { counter throws(SinkError) in try counter?.raise(to: last) }
         let count = state.withLock { state -> Int? in
             guard !state.unannounced.isEmpty else { return nil }
             for part in exchange(&state.unannounced, with: []) { state.announced[part.number] = part }

@@ -96,7 +96,7 @@ struct OutputCheck {
         throws(SinkError)
     {
         if let path = (sink as? any DatabaseFileSink)?.databasePath, record.items > 0,
-            !OutputFiles.exists(path)
+            !ExistingFile.hasContent(path)
         {
             throw .refused(
                 place: path.debugDescription,
@@ -186,8 +186,17 @@ struct OutputCheck {
 
     private func isSame(_ old: String, as name: String, _ sink: any Sink) -> Bool {
         let type = String(old.prefix { $0 != ":" }) + ":"
-        guard let record = records[old], name.hasPrefix(type) else { return false }
-        if record.movedName(old, to: home) == name { return true }
+        guard name.hasPrefix(type) else { return false }
+        if records[old]?.movedName(old, to: home) == name { return true }
+        // Earlier versions stored no record, and so no relative place.
+        let mayHaveMoved =
+            records[old] == nil && old.split(separator: "/").last == name.split(separator: "/").last
+        // Closing a database file would release the locks of a node's other runs.
+        if let path = (sink as? any DatabaseFileSink)?.databasePath, !home.isEmpty {
+            return (mayHaveMoved || !OutputFiles.exists(SinkNames.subject(of: old)))
+                && [path, path + "-wal"].contains(where: endsWithOwnRows)
+        }
+        guard let record = records[old] else { return mayHaveMoved && reachesPosition(of: old, sink) }
         guard let files = (sink as? any FileSink)?.files, let end = record.end,
             (end.number > 0) == (files.numbered != nil)
         else { return false }
@@ -196,6 +205,26 @@ struct OutputCheck {
             return false
         }
         return end.digest == 0 ? (try? file.digest()) == record.wholeDigest : (try? file.require(end)) != nil
+    }
+
+    /// `check` still refuses such a file if the run did not write what follows the position.
+    private func reachesPosition(of old: String, _ sink: any Sink) -> Bool {
+        guard !ownFilesMayBeAhead,
+            let files = (sink as? any FileSink)?.files, let stored = position.sinks[old]?.position
+        else { return false }
+        let end = FileEnd(position: stored, isRotated: files.numbered != nil)
+        return [files.path(end.number), files.path(end.number) + ".partial"].contains { path in
+            OutputFiles.exists(path) && (try? ExistingFile(path).size) ?? 0 >= end.length
+        }
+    }
+
+    /// Whether the last pages of a database file have an item's id, which begins with the run's.
+    private func endsWithOwnRows(_ path: String) -> Bool {
+        guard let file = try? ExistingFile(path),
+            let bytes = try? file.read(max(0, file.size - (4 << 20))..<file.size)
+        else { return false }
+        let run = Array("\(opening.run)".utf8)
+        return bytes.indices.contains { bytes[$0...].starts(with: run) }
     }
 
     /// Gives a new pass's archives the parts of the earlier passes.

@@ -83,6 +83,11 @@ struct OutputRecord: Sendable {
         end.digest = try reader.number()
         end.items = try Self.optional(&reader)
         end.columns = try reader.blob()
+        if !reader.isAtEnd {
+            end.index = IndexCheckpoint(
+                length: Int(clamping: try reader.number()), digest: try reader.number(),
+                archiveLength: Int(clamping: try reader.number()))
+        }
         self.end = end
     }
 
@@ -100,6 +105,10 @@ struct OutputRecord: Sendable {
         writer.number(end.digest)
         writer.number(1 + (end.items ?? -1))
         writer.blob(end.columns)
+        guard let index = end.index else { return writer.bytes }
+        writer.number(index.length)
+        writer.number(index.digest)
+        writer.number(index.archiveLength)
         return writer.bytes
     }
 

@@ -8,12 +8,14 @@ import Synchronization
 final class OutputRecords: Sendable {
     private let records: Mutex<[String: OutputRecord]>
     private let restartedArchives: [String]
+    private let archives: [WARCSink]
     private let writer: StoreWriter
 
     /// Stores the records of outputs that have passed their check.
     init(_ check: OutputCheck, _ writer: StoreWriter) {
         records = Mutex(check.records)
         restartedArchives = check.restartedArchives
+        archives = check.sinks.compactMap { $0.sink as? WARCSink }
         self.writer = writer
         var batch = check.changes
         for (name, record) in check.records { batch.put(.meta, OutputRecord.key(name), record.bytes) }
@@ -71,6 +73,16 @@ final class OutputRecords: Sendable {
     }
 
     func warnings(_ counters: RunCounters) -> [CrawlWarning] {
+        let unsorted = archives.compactMap(\.unsortedIndex).map {
+            CrawlWarning(
+                code: "index_unsorted", subject: $0, count: 1,
+                cause: "it is too large to sort during a stop, and replay tools need it sorted",
+                remedy: "resume the crawl until it ends, or run `LC_ALL=C sort -o FILE FILE` on it")
+        }
+        return unsorted + incompleteOutputs(counters)
+    }
+
+    private func incompleteOutputs(_ counters: RunCounters) -> [CrawlWarning] {
         let all = records.withLock { $0 }
         // A restored run's files have a warning of their own.
         guard !all.keys.contains(where: Incarnation.isContinuation) else { return [] }

@@ -53,6 +53,8 @@ public struct RunOptions: Sendable, Equatable {
     /// The files with earlier output that the run's sinks would replace. If there are any, the sinks get
     /// nothing until a page has succeeded.
     package var replacedFiles: [String] = []
+    /// Called if the outputs fail their check at the start, which leaves them and their records unchanged.
+    package var onOutputsRefused: (@Sendable () -> Void)?
     /// Further directories whose disks `store.disk_reserve` covers.
     package var outputDirectories: [String] = []
     /// Whether a failure that our own network may have caused waits for a check, and then for recovery.

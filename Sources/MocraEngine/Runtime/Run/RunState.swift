@@ -146,7 +146,12 @@ struct RunStateOpener {
         } catch {
             throw .store(error)
         }
-        try check.run()
+        do throws(EngineError) {
+            try check.run()
+        } catch {
+            options.onOutputsRefused?()
+            throw error
+        }
         state.opening.outbox = check.position
         state.outputs = OutputRecords(check, state.writer)
     }
