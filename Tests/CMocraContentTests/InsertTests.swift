@@ -49,6 +49,20 @@ struct InsertTests {
         }
     }
 
+    @Test(arguments: ["newsletter", "modal", "comment"])
+    func anEmailFieldLeavesOtherTextInItsBox(name: String) {
+        let form = "<form class=\(name)><label>Email</label><input type=email></form>"
+        let page = page(end: "<div class=\(name)><p>Serves four.</p>\(form)</div>")
+        #expect(page.has("Serves four."))
+        #expect(!page.has("Email"))
+    }
+
+    @Test func aClosingBoxKeepsItsListOfShortParagraphs() {
+        let paragraphs = lines.map { "<p>\($0)</p>" }.joined()
+        let page = page(end: "<div class=share><h2>You need</h2>\(paragraphs)\(portrait)</div>")
+        #expect(lines.allSatisfy(page.has), "\(page.markdown)")
+    }
+
     @Test(arguments: ["teaser", "share", "meta", "header"])
     func theHeadlinesBoxKeepsItsLead(name: String) {
         let top = "<div class=\(name)><h1>Bread</h1><p>Rye is back.</p>\(portrait)<button>Go</button></div>"
@@ -181,6 +195,19 @@ struct LeftOutTests {
         let page = page(top: "<h1>Bread</h1><aside>\(portrait)\(notes)</aside>")
         #expect(!page.has("Mill"))
         #expect(page.leftOut == 30 * 12)
+    }
+
+    @Test(arguments: [(3, 0), (15, 480)])
+    func droppedTeasersCountOnlyIfTheyAreMuchOfTheMainLandmark(count: Int, leftOut: Int) {
+        let cards = (10..<10 + count).map { (number: Int) -> String in
+            let link = "<a href=/\(number)>"
+            let title = "<h3>\(link)Stoneground flour from mill number \(number)</a></h3>"
+            return "<div class=card>\(link)<img src=/\(number).jpg></a>\(title)</div>"
+        }
+        let body = "<div>\(prose(1...18))</div><div class=grid>\(cards.joined())</div>"
+        let page = SelectedPage("<title>Bread</title><main><h1>Bread</h1>\(body)</main>")
+        #expect(!page.has("Stoneground"))
+        #expect(page.leftOut == leftOut)
     }
 
     @Test func commentsDoNotCount() {

@@ -19,6 +19,7 @@ private struct RandomManual {
 
     private static let controls = [
         "", "<button>Save</button>", "<input type=checkbox>", "<form><input><button>Go</button></form>",
+        "<form><label>Email</label><input type=email><button>Subscribe</button></form>",
     ]
 
     private let hasControls: Bool

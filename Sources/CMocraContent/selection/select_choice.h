@@ -64,6 +64,8 @@ typedef struct select_box_state {
     uint32_t free_blocks;
     // Those of them that are paragraphs, list items or statements, and not mostly links.
     uint32_t paragraphs;
+    // The free blocks that speak of signing up, signing in, commenting or legal terms.
+    uint32_t invitations;
     // Blocks whose text is all in links.
     uint32_t link_blocks;
     bool has_code;

@@ -10,6 +10,10 @@ enum { LARGE_LOSS_MIN = 300, SMALL_LOSS_MIN = 60, CONTENT_RATIO_MAX = 10 };
 // The more that speaks against a block, the higher the model must rate it for it to count.
 static const float MARGIN_PROBABILITY_MIN = 0.1f, BOILERPLATE_PROBABILITY_MIN = 0.3f;
 
+// Links and teasers may be the entries of a listing. They count only if they have a quarter of the kept size.
+enum { ENTRIES_RATIO_MAX = 4 };
+static const float ENTRY_PROBABILITY_MIN = 0.2f;
+
 typedef struct tally {
     // In the first block with some markup: the size of the chosen blocks that have it.
     uint32_t kept_size;
@@ -72,6 +76,15 @@ static bool may_be_content(const select_choice *choice, const tally *tallies, ui
     return !is_margin || is_rival || probability >= MARGIN_PROBABILITY_MIN;
 }
 
+static bool may_be_entry(const select_choice *choice, uint32_t index) {
+    const select_block *block = &choice->outline->blocks[index];
+    const select_box_state *state = &choice->states[block->box];
+    if (!state->is_in_main || state->is_frame || choice->layout->blocks[index].first_copy != index)
+        return false;
+    return choice->probabilities[index] >= ENTRY_PROBABILITY_MIN && !is_comment(choice, block->box) &&
+           !is_declared_apart(choice, block);
+}
+
 int mocra_select_reported_size(uint64_t size, uint64_t kept, bool has_data) {
     bool is_much = size >= LARGE_LOSS_MIN || (size >= SMALL_LOSS_MIN && kept <= CONTENT_RATIO_MAX * size);
     if (!is_much && !has_data) return 0;
@@ -89,15 +102,22 @@ int mocra_select_count_left_out(const select_choice *choice) {
         tallies[places[index].first_alike].kept_size += outline->blocks[index].text.size;
     }
     uint64_t left_out = 0;
+    uint64_t entries_size = 0;
     bool has_data = false;
     for (uint32_t index = 0; index < outline->block_count; index++) {
         if (tallies[places[index].first_copy].is_known) continue;
         bool is_data = is_lost_data(choice, &outline->blocks[index]);
-        if (!is_data && !may_be_content(choice, tallies, index)) continue;
+        if (!is_data && !may_be_content(choice, tallies, index)) {
+            if (may_be_entry(choice, index)) entries_size += outline->blocks[index].text.size;
+            continue;
+        }
         tallies[places[index].first_copy].is_known = true;
         has_data |= is_data;
         left_out += outline->blocks[index].text.size;
     }
     free(tallies);
-    return mocra_select_reported_size(left_out, choice->chosen_before[outline->block_count], has_data);
+    uint32_t kept_size = choice->chosen_before[outline->block_count];
+    if (entries_size >= LARGE_LOSS_MIN && kept_size <= ENTRIES_RATIO_MAX * entries_size)
+        left_out += entries_size;
+    return mocra_select_reported_size(left_out, kept_size, has_data);
 }

@@ -12,7 +12,6 @@ enum {
     CARD_LINES_MAX = 3,
     LABEL_SIZE_MAX = 60,
     INVITATION_SENTENCES_MAX = 3,
-    INVITATION_PARAGRAPHS_MAX = 2,
     TITLE_BLOCKS_MAX = 4,
     MENU_LINKS_MIN = 8
 };
@@ -216,8 +215,10 @@ static bool fits_name(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &box->totals;
     const select_box_state *state = &choice->states[index];
     bool is_text = state->text_size > totals->size / 2;
-    if (is_text && ((state->items > 1 && totals->link_size <= totals->size / 4) ||
-                    is_amid_text(choice, box, box->outer)))
+    // A list may have a paragraph for each line.
+    bool is_list = state->items > 1 || state->paragraphs > state->sentences + LABELS_MAX;
+    if (is_text &&
+        ((is_list && totals->link_size <= totals->size / 4) || is_amid_text(choice, box, box->outer)))
         return false;
     // Names such as "item" and "module" are common, so only teasers and posts bear them out.
     uint64_t names = box->hints & INSERT_NAMES;
@@ -254,17 +255,17 @@ static bool holds_comments(const select_choice *choice, uint32_t index) {
     const select_totals *totals = &box->totals;
     // One date and a button may belong to the author's verdict.
     bool has_posts = (totals->dates > 0 && totals->links > 0) || (totals->dates > 1 && totals->controls > 0);
-    return choice->states[index].fields > 0 || has_posts ||
-           (totals->images > 0 && box->inner_hints & MOCRA_HINT(AUTHOR));
+    const select_box_state *state = &choice->states[index];
+    bool has_form = state->fields > 0 && state->invitations + totals->dates > 0;
+    return has_form || has_posts || (totals->images > 0 && box->inner_hints & MOCRA_HINT(AUTHOR));
 }
 
-// A form to sign up, sign in or comment, with its invitation.
+// A form to sign up, sign in or comment, with its invitation and no other text.
 static bool is_entry_form(const select_box *box, const select_box_state *state) {
-    static const uint64_t names =
-        MOCRA_HINT(SUBSCRIBE) | MOCRA_HINT(COMMENT) | MOCRA_HINT(POPUP) | MOCRA_HINT(ACCOUNT);
-    // A form without such a name may wrap content, such as a list that it offers to send by email.
-    bool is_brief = box->hints & MOCRA_HINT(FORM) && state->paragraphs <= INVITATION_PARAGRAPHS_MAX;
-    return (box->hints & names || is_brief) && state->fields > 0 && state->plain_list_size == 0 &&
+    static const uint64_t names = MOCRA_HINT(FORM) | MOCRA_HINT(SUBSCRIBE) | MOCRA_HINT(COMMENT) |
+                                  MOCRA_HINT(POPUP) | MOCRA_HINT(ACCOUNT);
+    if (state->free_blocks > state->invitations || state->paragraphs > state->invitations) return false;
+    return box->hints & names && state->fields > 0 && state->plain_list_size == 0 &&
            state->sentences <= INVITATION_SENTENCES_MAX && box->totals.headings <= 1;
 }
 

@@ -48,6 +48,11 @@ static bool is_paragraph(const select_choice *choice, uint32_t index) {
     return is_text_element(element) || select_is_statement(block);
 }
 
+static bool is_invitation(const select_text *text) {
+    return text->topics[TOPIC_SUBSCRIBE] > 0 || text->topics[TOPIC_ACCOUNT] > 0 ||
+           text->topics[TOPIC_COMMENT] > 0 || text->topics[TOPIC_LEGAL] > 0;
+}
+
 static void count_control(const mocra_html_tree *tree, const select_box *box, select_box_state *state) {
     if (box->element == MOCRA_HTML_TEXTAREA) state->fields = state->text_fields = 1;
     if (box->element != MOCRA_HTML_INPUT) return;
@@ -127,9 +132,10 @@ void mocra_select_measure(select_choice *choice) {
         if (select_is_statement(block) && !select_is_title(choice, index))
             choice->states[block->box].statement_size += block->text.size;
         choice->states[block->box].link_blocks += block->link_size == block->text.size;
-        choice->states[block->box].free_blocks +=
-            block->text.words > 0 && block->link_size < block->text.size && !select_is_title(choice, index) &&
-            !(block->inline_hints & MOCRA_HINT(CONTROL));
+        bool is_free = block->text.words > 0 && block->link_size < block->text.size &&
+                       !select_is_title(choice, index) && !(block->inline_hints & MOCRA_HINT(CONTROL));
+        choice->states[block->box].free_blocks += is_free;
+        choice->states[block->box].invitations += is_free && is_invitation(&block->text);
         choice->states[block->box].paragraphs += is_paragraph(choice, index) && !labels_fields(choice, block);
     }
     for (uint32_t index = outline->box_count; index-- > 1;) {
@@ -141,7 +147,7 @@ void mocra_select_measure(select_choice *choice) {
             if (state->is_checklist_label)
                 state->paragraphs = box->totals.blocks;
             else
-                state->free_blocks = state->paragraphs = state->statement_size = 0;
+                state->free_blocks = state->paragraphs = state->invitations = state->statement_size = 0;
         }
         state->is_data = is_data(choice, index);
         if (state->is_data) state->data_size = box->totals.size;
@@ -154,6 +160,7 @@ void mocra_select_measure(select_choice *choice) {
         parent->statement_size += state->statement_size;
         parent->free_blocks += state->free_blocks;
         parent->paragraphs += state->paragraphs;
+        parent->invitations += state->invitations;
         parent->link_blocks += state->link_blocks;
         parent->data_size += state->data_size;
         parent->rows += state->rows + (element == MOCRA_HTML_TR);
