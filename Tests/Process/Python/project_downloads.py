@@ -213,6 +213,21 @@ def test_both_engines_give_the_same_items(lab, name):
     assert len(theirs) == count
 
 
+@pytest.mark.parametrize("path", ["/to/once/403", pytest.param("/status/403", marks=pytest.mark.slow)])
+def test_a_status_that_the_project_retries_warns_only_if_the_last_attempt_fails(lab, path):
+    source = f"""
+SETTINGS = dict(RETRY_HTTP_CODES=[403])
+---
+def parse(self, response):
+    yield from response.follow_all(["/0", "{path}"], self.item)
+"""
+    write(lab, shop(lab).url, source)
+    done = under_mocra(lab)
+    is_lost = path == "/status/403"
+    assert len(done.items) == (1 if is_lost else 2), done.log
+    assert ("pages_failed" in done.warnings) == is_lost, done.log
+
+
 @pytest.mark.slow
 def test_awaited_downloads_keep_the_delay_robots_and_blocks(lab):
     times = []

@@ -42,6 +42,7 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         var gap: CrawlWarning?
         switch verdict {
         case .commit where attempt.record.error != nil && attempt.next == nil:
+            guard !isRetriedByStep(attempt) else { break }
             gap = self.gap(of: attempt, attempt.record, isRecorded: !attempt.output.items.isEmpty)
         case .deadLetter(let kind, let message):
             var record = attempt.record
@@ -51,6 +52,17 @@ final class ReviewStage: Feature, OutputStage, VerdictStage {
         }
         if let gap { attempt.gaps.add(gap) }
         return verdict
+    }
+
+    /// Whether the step has queued the failed request again, as Scrapy's retry middleware does. The last
+    /// attempt then reports the gap.
+    private func isRetriedByStep(_ attempt: Attempt) -> Bool {
+        // The depth limit would refuse the new request.
+        guard attempt.entry.depth < context.limits.frontier.maxDepth ?? .max else { return false }
+        let failed = attempt.entry.payload.request
+        return attempt.output.listedRequests.contains {
+            $0.dontFilter && $0.url == failed.url && $0.method == failed.method && $0.body == failed.body
+        }
     }
 
     /// The gap that a failed sitemap or page leaves.
