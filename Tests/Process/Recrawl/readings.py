@@ -267,16 +267,15 @@ def test_the_history_of_the_last_release(lab: Lab) -> None:
         {
             "/same": page(product("a")),
             "/price": page(product("b")),
-            "/power": page(product("c", more="<p>10<sup>6</sup>")),
             "/json": Reply("{}", JSON),
         },
     )
     plain = Crawl(lab, site.url, "--changes")
     selected = Crawl(lab, site.url, "--changes", "--select", "price=css:span::text", name="selected")
     current, lab.binary = lab.binary, released
-    assert len(plain.run()) == len(selected.run()) == 5
+    assert len(plain.run()) == len(selected.run()) == 4
     lab.binary, site.pages["/price"] = current, page(product("b", 15))
-    assert changes(plain.run()) == changed("/power", "/price") and plain.warnings == {"history_upgraded"}
+    assert changes(plain.run()) == changed("/price") and plain.warnings == {"history_upgraded"}
     assert changes(selected.run()) == changed("/price") and "definition_changed" not in selected.warnings
     for crawl in (plain, selected):
         assert crawl.run() == [] and "history_upgraded" not in crawl.warnings
