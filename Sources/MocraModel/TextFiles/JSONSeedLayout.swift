@@ -10,6 +10,8 @@ struct JSONSeedLayout {
     /// Describes a guess that the user should check.
     private(set) var warning: String?
     let hasURLs: Bool
+    /// The usual name is the default, since the sampled entries may all lack a rank.
+    private var rankPath: Path = ["rank"]
 
     private static let namesMax: Int = 200
 
@@ -37,7 +39,16 @@ struct JSONSeedLayout {
             let name = HumanText.printable(path.joined(separator: "."))
             warning = "several members contain URLs; using \(name) (name another url to use it)"
         }
+        if let name = names.first(where: RankReader.isRankName) {
+            rankPath = [name]
+        } else if path == ["2"], names.count == 2,
+            RankReader.isRanking(sample.compactMap { $0.elements.first?.text })
+        {
+            rankPath = ["1"]
+        }
     }
+
+    func rank(in entry: JSONNode) -> JSONNode? { Self.value(at: rankPath, in: entry) }
 
     /// An entry's URL, and the top-level member that has it. Nil if it has none.
     func url(in entry: JSONNode) -> (text: String, member: String?)? {

@@ -7,6 +7,8 @@ struct JSONSeedParser: SeedRows {
         let number: Int
         let isInArray: Bool
         let value: Result<JSONNode, SeedList.InvalidURL>
+
+        var place: String { "\(isInArray ? "entry" : "line") \(number)" }
     }
 
     private static let sampleRows: Int = 200
@@ -22,6 +24,7 @@ struct JSONSeedParser: SeedRows {
     private var guessedLine: Int?
     private var longMember: String?
     private var unreadList: String?
+    private var ranks: RankReader = RankReader()
 
     /// - Parameter text: The start of the list, which decides its layout.
     init(_ text: [UInt8], isLast: Bool) {
@@ -49,7 +52,9 @@ struct JSONSeedParser: SeedRows {
             "the entry has a URL of its own, so those in \(HumanText.printable(name)) are not read;"
                 + " to use them, make that array the whole file"
         }
-        let all: [String?] = [layout.warning, guessedLine.map(RowProblems.guessedEncoding), long, unread]
+        let all: [String?] = [
+            layout.warning, guessedLine.map(RowProblems.guessedEncoding), long, unread, ranks.warning,
+        ]
         return all.compactMap(\.self)
     }
 
@@ -58,10 +63,15 @@ struct JSONSeedParser: SeedRows {
     mutating func parseRow() -> Seed? {
         guard let row = nextRow() else { return nil }
         do throws(SeedList.InvalidURL) {
-            let text = try url(in: try row.value.get()).text
-            return Seed(try SeedList.url(inCell: text), writtenAs: text)
+            let entry = try row.value.get()
+            let text = try url(in: entry).text
+            var seed = Seed(try SeedList.url(inCell: text), writtenAs: text)
+            if let rank = layout.rank(in: entry) {
+                seed.rank = ranks.read(rank.text, isJSONNumber: rank.kind != .string, at: row.place)
+            }
+            return seed
         } catch {
-            invalidRows.add("\(row.isInArray ? "entry" : "line") \(row.number): \(error.message)")
+            invalidRows.add("\(row.place): \(error.message)")
             return nil
         }
     }

@@ -5,7 +5,7 @@ package struct Seed: Sendable, Hashable {
     package let url: WebURL
     /// Whether it had neither a scheme nor a port. `url` then has `https`, and may fall back to `http`.
     package let isBareDomain: Bool
-    /// From a table's rank column. 1 is the most important.
+    /// From a list's rank column or member. 1 is the most important.
     package var rank: Int?
 
     package init(_ url: WebURL, isBareDomain: Bool = false) {

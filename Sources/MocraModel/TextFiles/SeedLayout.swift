@@ -78,12 +78,10 @@ struct SeedLayout {
             (headerLine, header) = (row.line.number, row.cells)
         }
         chooseColumn(counts)
-        rankColumn = header.firstIndex {
-            ["rank", "globalrank"].contains($0.lowercased().filter(\.isLetter))
-        }
+        rankColumn = header.firstIndex(where: RankReader.isRankName)
         // Published rankings have no header: 1,example.org
-        if header.isEmpty, column == 1, data.first?.cells.first == "1",
-            data.allSatisfy({ $0.cells.count == 2 && Int($0.cells[0]) != nil })
+        if header.isEmpty, column == 1, data.allSatisfy({ $0.cells.count == 2 }),
+            RankReader.isRanking(data.map { $0.cells[0] })
         {
             rankColumn = 0
         }

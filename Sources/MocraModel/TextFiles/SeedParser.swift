@@ -9,6 +9,7 @@ struct SeedParser: SeedRows {
     private var firstWarnings: [String]
     private var guessedLine: Int?
     private var wideLine: Int?
+    private var ranks: RankReader = RankReader()
 
     /// - Parameter text: The list's first lines, which decide its layout.
     init(_ text: [UInt8], name: String) {
@@ -29,6 +30,7 @@ struct SeedParser: SeedRows {
             warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
         }
         if let guessedLine { warnings.append(RowProblems.guessedEncoding(line: guessedLine)) }
+        if let warning = ranks.warning { warnings.append(warning) }
         return warnings
     }
 
@@ -94,7 +96,10 @@ struct SeedParser: SeedRows {
         while true {
             guard let (content, end) = cell(in: bytes, at: position) else { return nil }
             if column == layout.column { urlCell = content }
-            if column == layout.rankColumn { rank = Self.rank(in: bytes[content]) }
+            if column == layout.rankColumn, !content.isEmpty {
+                rank = RankReader.plainRank(in: bytes[content])
+                if rank == nil { return nil }
+            }
             position = end
             if end == bytes.count || bytes[end] == 0x0A || bytes[end] == 0x0D { break }
             guard bytes[end] == layout.delimiter else { return nil }
@@ -104,13 +109,6 @@ struct SeedParser: SeedRows {
             layout.header.isEmpty || column < layout.header.count || wideLine != nil
         else { return nil }
         return (String(decoding: bytes[urlCell], as: UTF8.self), rank, position)
-    }
-
-    /// A positive integer, which a spreadsheet may have padded or given thousands separators.
-    private static func rank(in cell: some Sequence<UInt8>) -> Int? {
-        Int(String(decoding: cell.filter { $0 != 0x20 && $0 != 0x2C }, as: UTF8.self)).flatMap {
-            $0 > 0 ? $0 : nil
-        }
     }
 
     /// Scans a cell up to its closing quote, or else to the first delimiter, quote or line ending.
@@ -153,7 +151,7 @@ struct SeedParser: SeedRows {
             }
             var seed = Seed(url, writtenAs: cell)
             if let index = layout.rankColumn, index < row.cells.count {
-                seed.rank = Self.rank(in: row.cells[index].utf8)
+                seed.rank = ranks.read(row.cells[index], at: "line \(number)")
             }
             return seed
         } catch {
