@@ -269,7 +269,7 @@ extension EngineConfiguration {
             "Skip discovered URLs that match any of these patterns."),
         ConfigurationKey(
             "frontier.block_lists", .texts(\.frontier.blockLists, lengthMax: 4_096),
-            "Files of domains that get no request, in plain or hosts-file form. Changes apply at once."),
+            "Files of domains that get no request: plain, hosts, AdGuard or dnsmasq. Changes apply at once."),
         ConfigurationKey(
             "frontier.follow_nofollow", .boolean(\.frontier.followsNofollowLinks),
             "Follow links with rel=nofollow. They are always followed if politeness.robots is \"ignore\"."),

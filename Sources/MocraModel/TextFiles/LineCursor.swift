@@ -24,7 +24,7 @@ struct LineCursor {
         number += 1
     }
 
-    mutating func popFirst() -> TextFile.Line? {
+    mutating func popBytes() -> ArraySlice<UInt8>? {
         guard offset < bytes.count else { return nil }
         var end = offset
         while end < bytes.count, bytes[end] != 0x0A, bytes[end] != 0x0D { end += 1 }
@@ -32,6 +32,12 @@ struct LineCursor {
         var line = bytes[offset..<end]
         // Concatenated files can have a byte order mark on any line.
         while line.starts(with: [0xEF, 0xBB, 0xBF]) { line.removeFirst(3) }
+        return line
+    }
+
+    mutating func popFirst() -> TextFile.Line? {
+        let number = number
+        guard let line = popBytes() else { return nil }
         if let text = String(validating: line, as: UTF8.self) {
             return TextFile.Line(number: number, text: text)
         }

@@ -20,8 +20,7 @@ package final class TextReader {
         decoder = LineDecoder(name: path)
     }
 
-    /// Opens a seed list, which may be compressed, or JSON with lines of any length. Waits for its first
-    /// bytes.
+    /// Opens a list, which may be compressed, or JSON with lines of any length. Waits for its first bytes.
     ///
     /// - Parameter bytesMax: Applies after decompression.
     package init(list file: FileBytes, bytesMax: Int) throws(TextFileError) {
@@ -52,6 +51,18 @@ package final class TextReader {
             text += try decoder.decode(chunk, isLast: isAtEnd)
         }
         return text
+    }
+
+    /// Visits each line with its number, without its line ending or a byte order mark, until `visit` returns
+    /// false.
+    package func forEachLine(_ visit: (ArraySlice<UInt8>, _ number: Int) -> Bool) throws(TextFileError) {
+        var lines = LineCursor([])
+        while !isAtEnd {
+            lines.append(try read(countMin: 1 << 20))
+            while let line = lines.popBytes() {
+                guard visit(line, lines.number - 1) else { return }
+            }
+        }
     }
 
     /// The lines that one read of an uncompressed pipe completes, without a limit on their total. Nil if

@@ -72,7 +72,7 @@ def test_a_block_list_covers_subdomains_and_seeds_until_it_is_lifted(lab):
 
 def test_a_bad_block_list_stops_the_crawl_before_any_request(lab):
     web = Web(lab, ["good.test"], flat(1))
-    bad = {b"a.test\nhttp://b.test/\n": "line 2", b"a.test:80 shop": "line 1", "a".encode("utf-16"): "UTF-8"}
+    bad = {b"a.test\nhttp://b.test/\n": "line 2", b"a.test:80 shop": "line 1", "a".encode("utf-32"): "UTF-8"}
     for content, message in bad.items():
         (lab.directory / "list").write_bytes(content)
         arguments = web.url("good.test"), *web.flags, "--no-state", "--block-list", "list"

@@ -3,45 +3,51 @@ import MocraFastPath
 
 /// A set of domains, each of which stands for its subdomains too. Memory: 8 bytes per domain.
 ///
-/// A file has one domain per line, or is a hosts file. `#` starts a comment.
+/// A file is decompressed and decoded like a seed list. `BlockListLine` has its syntax.
 struct BlockList: Sendable {
     struct Failure: Error, Sendable, CustomStringConvertible {
         let description: String
     }
 
-    private static let chunkBytes: Int = 1 << 20
-
     /// Sorted.
     private var hashes: [UInt64] = []
+    /// Describes the rules that were skipped because they do not block whole domains.
+    private(set) var skippedRules: String?
+    /// False for a file with no text at all, even if it is compressed.
+    private(set) var hasLines: Bool = false
 
     init(path: String) throws(Failure) {
-        var (offset, number) = (0, 0)
-        let file = try Self.access(path) { () throws(FileDescriptor.Failure) in
-            try FileDescriptor(path, flags: O_RDONLY | O_NONBLOCK)
+        let file = try Self.open(path)
+        var malformed: String?
+        var firstSkipped: String?
+        var skippedCount = 0
+        func quote(_ line: ArraySlice<UInt8>, _ number: Int) -> String {
+            "\(path), line \(number): \(String(decoding: line.prefix(80), as: UTF8.self).debugDescription)"
         }
-        while true {
-            let chunk = try Self.access(path) { () throws(FileDescriptor.Failure) in
-                try file.read(from: offset, bytesMax: Self.chunkBytes)
-            }
-            let isLast = chunk.count < Self.chunkBytes
-            var start = offset == 0 ? try Self.textStart(of: chunk, path) : 0
-            for end in start..<(chunk.count + (isLast ? 1 : 0)) {
-                guard end == chunk.count || chunk[end] == 0x0A || chunk[end] == 0x0D else { continue }
-                guard add(line: chunk[start..<end]) else {
-                    let text = String(decoding: chunk[start..<end].prefix(80), as: UTF8.self)
-                    throw Failure(
-                        description:
-                            "\(path), line \(number + 1): \(text.debugDescription) is neither a domain"
-                            + " such as example.org nor a hosts entry such as 0.0.0.0 example.org")
+        do throws(TextFileError) {
+            try TextReader(list: file, bytesMax: .max).forEachLine { line, number in
+                hasLines = true
+                switch BlockListLine(line) {
+                case .domains(let names):
+                    if !names.allSatisfy({ add(domain: $0) }) { malformed = quote(line, number) }
+                case .otherRule:
+                    firstSkipped = firstSkipped ?? quote(line, number)
+                    skippedCount += 1
+                case .malformed:
+                    malformed = quote(line, number)
                 }
-                if end < chunk.count, chunk[end] == 0x0A { number += 1 }
-                start = end + 1
+                return malformed == nil
             }
-            if isLast { break }
-            guard start > 0 else {
-                throw Failure(description: "\(path), line \(number + 1): longer than 1 MiB")
-            }
-            offset += start
+        } catch {
+            throw Failure(description: "\(path): \(error.reason)")
+        }
+        if let malformed {
+            throw Failure(
+                description: "\(malformed) is neither a domain such as example.org, a hosts entry such as"
+                    + " 0.0.0.0 example.org, nor an AdGuard or dnsmasq rule")
+        }
+        skippedRules = firstSkipped.map {
+            "\($0) is not a block of a whole domain (\(HumanText.count(skippedCount, "rule")) skipped)"
         }
         hashes.sort()
     }
@@ -61,16 +67,7 @@ struct BlockList: Sendable {
         }
     }
 
-    /// Returns false if the line is neither empty nor an entry.
-    private mutating func add(line: ArraySlice<UInt8>) -> Bool {
-        let words = line.prefix { $0 != UInt8(ascii: "#") }.split { $0 == 0x20 || $0 == 0x09 }
-        guard words.count > 1 else { return words.first.map { add(domain: $0) } ?? true }
-        let address = String(decoding: words[0].prefix { $0 != UInt8(ascii: "%") }, as: UTF8.self)
-        let isAddress = address == "0" || address == "0.0.0.0" || InternetAddress(address) != nil
-        // A hosts file also has names such as localhost, which are not meant as blocks.
-        return isAddress && words.dropFirst().allSatisfy { !$0.contains(0x2E) || add(domain: $0) }
-    }
-
+    /// Returns false if the name is invalid.
     private mutating func add(domain: ArraySlice<UInt8>) -> Bool {
         var name = domain
         if name.first == UInt8(ascii: "*"), name.dropFirst().first == 0x2E { name.removeFirst() }
@@ -88,32 +85,25 @@ struct BlockList: Sendable {
         guard
             name.allSatisfy({ isPlain($0 | 0x20) && $0 > 0x20 || isPlain($0) || $0 >= 0x80 })
                 || name.first == 0x5B,
-            let url = try? WebURL("http://\(String(decoding: name, as: UTF8.self))/"), url.port == nil,
+            let url = try? WebURL("http://\(TextFile.lines(of: Array(name))[0].text)/"), url.port == nil,
             url.path == "/"
         else { return false }
         hashes.append(url.host.stableHash)
         return true
     }
 
-    /// Skips a byte order mark, and refuses what is not UTF-8 text.
-    private static func textStart(of chunk: [UInt8], _ path: String) throws(Failure) -> Int {
-        let isGzip = chunk.starts(with: [0x1F, 0x8B])
-        guard !isGzip, !chunk.prefix(512).contains(0) else {
-            let remedy = isGzip ? "decompress it" : "if it is UTF-16, save it as UTF-8"
-            throw Failure(description: "\(path) is not UTF-8 text: \(remedy)")
+    /// Refuses a pipe, which could block and cannot be read a second time.
+    private static func open(_ path: String) throws(Failure) -> FileBytes {
+        let descriptor = unsafe Glibc.open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+        guard descriptor >= 0 else {
+            let reason = SmallFile.Failure(code: errno).reason
+            throw Failure(description: "\(path) cannot be read: \(reason); restore it, or create it empty")
         }
-        return chunk.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
-    }
-
-    private static func access<Value>(_ path: String, _ body: () throws(FileDescriptor.Failure) -> Value)
-        throws(Failure) -> Value
-    {
-        do throws(FileDescriptor.Failure) {
-            return try body()
-        } catch {
-            throw Failure(
-                description: "\(path) cannot be read: \(error.reason); restore it, or create it empty")
+        let file = FileBytes(descriptor: descriptor, name: path, closesDescriptor: true)
+        guard lseek(descriptor, 0, SEEK_CUR) >= 0 else {
+            throw Failure(description: "\(path) cannot be read again when it changes: save it as a file")
         }
+        return file
     }
 }
 

@@ -32,7 +32,7 @@ final class BlockLists: Sendable {
                 heldUntil = now.advanced(byMs: BlockLists.settlingMs)
                 failure = nil
                 // An empty file may come from a failed download, so the earlier entries stay in force.
-                if !held.isEmpty, stamp.dropFirst().first == 0 {
+                if !held.isEmpty, !list.hasLines {
                     failure = "\(path) has been emptied: to lift all its blocks, write a comment line into it"
                 }
             } catch {
@@ -83,6 +83,8 @@ final class BlockLists: Sendable {
 
     /// Why changed files could not be read. Their earlier entries still apply.
     var failures: [String] { files.withLock { $0.compactMap(\.failure) } }
+
+    var skippedRules: [String] { files.withLock { $0.compactMap(\.list.skippedRules) } }
 
     /// Reads the files that have changed, once they have stopped changing. It blocks.
     func refresh() {

@@ -33,6 +33,12 @@ final class BlockWatch: Feature {
     }
 
     func report(to progress: inout RunProgress) {
+        if case let skipped = lists.skippedRules, !skipped.isEmpty {
+            progress.counters.warnings.add(
+                CrawlWarning(
+                    code: "block_rules_skipped", cause: skipped.joined(separator: "; "),
+                    remedy: "use --exclude for paths, and delete a domain's block to allow it"))
+        }
         for failure in lists.failures {
             progress.counters.warnings.add(
                 CrawlWarning(
