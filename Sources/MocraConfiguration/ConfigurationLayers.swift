@@ -273,7 +273,7 @@ public struct ConfigurationLayers: Sendable {
     private static func isOther(_ name: Substring) -> Bool {
         let others: [Substring] = [
             "RING_DISABLE", "API", "API_KEY_FILE", "API_CA_FILE", "DEBUG_INFO", "WARNINGS_AS_ERRORS",
-            "API_CLIENT_CERT", "API_CLIENT_KEY", "PYTHON",
+            "API_CLIENT_CERT", "API_CLIENT_KEY", "PYTHON", "PUBLIC_SUFFIX_LIST",
         ]
         if others.contains(name) || name.hasPrefix("TEST_") {
             return true

@@ -107,6 +107,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             urls: urls, from: seeds.from, isList: seeds.list, isPersistent: !storage.noState)
         let named = list.seeds
         var (plan, state, goesOn) = try openState(list, held: held)
+        let suffixes = try state?.chooseSuffixList(isResumed: goesOn)
         plan = plan.datingOutputs()
         if try plan.tracksChanges() { plan.hasHistory = true }
         guard !plan.starts.isEmpty || plan.module != nil else {
@@ -151,7 +152,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         } catch let error as StoreError {
             throw Ending(error.exitCode, error.description)
         }
-        try state?.begin(plan)
+        try state?.begin(plan, suffixes: suffixes)
         if !goesOn { try state?.removeSpiderFiles() }
         if let state, let directory = plan.files?.directory {
             SavedFileLog.keep(for: directory, in: CrawlOverrides(state: state.path).directory)

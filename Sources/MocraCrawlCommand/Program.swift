@@ -14,8 +14,8 @@ package enum Program {
         linkedTypes.withLock { $0 = (sinks, downloaders) }
         DataDirectory.defaultSettings.callback = { ConfigurationLayers(file: nil).configuration.encryption }
         ListCompression.opener.withLock {
-            $0 = { file, compression, bytesMax throws(TextFileError) in
-                try ArchiveDecompressor(file, compression, bytesMax: bytesMax)
+            $0 = { file, bytesMax throws(TextFileError) in
+                try ArchiveDecompressor(file, bytesMax: bytesMax)
             }
         }
         // A closed pipe should be a write error, and not kill the process.
@@ -23,6 +23,7 @@ package enum Program {
         raiseDescriptorLimit()
         do {
             var command = try root.parseAsRoot()
+            try useSuffixList()
             if var command = command as? any AsyncParsableCommand {
                 try await command.run()
             } else {
@@ -30,6 +31,14 @@ package enum Program {
             }
         } catch {
             end(error, root)
+        }
+    }
+
+    private static func useSuffixList() throws {
+        do throws(TextFileError) {
+            try SuffixListFile.enable()
+        } catch {
+            throw Ending(Ending.wrongUse, "\(SuffixListFile.variable): \(error)")
         }
     }
 

@@ -10,6 +10,8 @@ struct StartList {
     private var files: [ListFile] = []
     /// The domain ranks of the seeds that have been read so far.
     private var ranks: DomainRanks = DomainRanks()
+    /// The first ranked seeds, whose domains are unknown until the crawl has its public suffix list.
+    private var ranked: [Seed] = []
 
     /// - Parameter isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
     init(urls arguments: [String], from paths: [String], isList: Bool, isPersistent: Bool) throws {
@@ -27,7 +29,7 @@ struct StartList {
             columns += file.columns.filter { [columns] in !columns.contains($0) }
             files.append(file)
         }
-        for seed in seeds { noteRank(of: seed) }
+        ranked = seeds.filter { $0.rank != nil }
         var seen: Set<WebURL> = []
         seeds.removeAll { !seen.insert($0.url).inserted }
     }
@@ -68,6 +70,7 @@ struct StartList {
 
     /// Nil if no list has a rank column. Call it after `copyRest`.
     mutating func takeRanks() -> DomainRanks? {
+        for seed in exchange(&ranked, with: []) { noteRank(of: seed) }
         ranks.sort()
         return ranks.isEmpty ? nil : exchange(&ranks, with: DomainRanks())
     }

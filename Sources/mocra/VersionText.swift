@@ -17,6 +17,12 @@ enum VersionText {
         for (name, version) in LinkedLibraries.all {
             lines.append(name + String(repeating: " ", count: max(1, 11 - name.count)) + version)
         }
+        do throws(TextFileError) {
+            try SuffixListFile.enable()
+            lines.append("suffixes   \(SuffixListFile.summary)")
+        } catch {
+            lines.append("suffixes   unavailable: \(error)")
+        }
         Swift.print(lines.joined(separator: "\n"))
     }
 

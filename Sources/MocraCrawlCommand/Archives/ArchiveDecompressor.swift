@@ -2,7 +2,7 @@ internal import CLibArchive
 internal import Glibc
 internal import MocraEngine
 
-/// Streams a zstd file, or the one list in a ZIP archive. It never seeks, so a pipe works too.
+/// Streams the one list in a ZIP archive. It never seeks, so a pipe works too.
 @safe final class ArchiveDecompressor: Decompressor {
     /// The names of files that often accompany a list in an archive, and are skipped.
     private static let companions = ["readme", "license", "licence", "copying", "notice", "thumbs.db"]
@@ -13,7 +13,6 @@ internal import MocraEngine
     private(set) var entryName: String?
 
     private let file: FileBytes
-    private let isZIP: Bool
     private let bytesMax: Int
     private let archive: OpaquePointer
     /// What libarchive is reading. It must stay in place until the next callback.
@@ -23,24 +22,14 @@ internal import MocraEngine
     private var skipped: (count: Int, bytes: Int) = (0, 0)
     private var isFinished: Bool = false
 
-    init(_ file: FileBytes, _ compression: ListCompression, bytesMax: Int) throws(TextFileError) {
+    init(_ file: FileBytes, bytesMax: Int) throws(TextFileError) {
         guard let archive = unsafe archive_read_new() else {
             throw TextFileError(path: file.name, reason: "there is no memory to decompress it")
         }
         self.file = file
         self.bytesMax = bytesMax
-        isZIP = compression == .zip
         unsafe self.archive = archive
-        if isZIP {
-            unsafe archive_read_support_format_zip_streamable(archive)
-        } else {
-            // Any other result means that libarchive would start a program for it.
-            guard unsafe archive_read_support_filter_zstd(archive) == ARCHIVE_OK else {
-                throw failure("this libarchive cannot read zstd: decompress the file")
-            }
-            unsafe archive_read_support_format_raw(archive)
-            unsafe archive_read_support_format_empty(archive)
-        }
+        unsafe archive_read_support_format_zip_streamable(archive)
         let context = unsafe Unmanaged.passUnretained(self).toOpaque()
         let status = unsafe archive_read_open(
             archive, context, nil,
@@ -51,10 +40,8 @@ internal import MocraEngine
                 return reader.fillInput()
             }, nil)
         guard status == ARCHIVE_OK else { throw damage() }
-        let name = try nextList()
-        guard name != nil || !isZIP else { throw failure("the archive has no list") }
-        isFinished = name == nil
-        entryName = isZIP ? name : nil
+        guard let name = try nextList() else { throw failure("the archive has no list") }
+        entryName = name
     }
 
     deinit {
@@ -66,7 +53,7 @@ internal import MocraEngine
         guard !isFinished else { return [] }
         let bytes = try readData()
         isFinished = bytes.isEmpty
-        if isFinished, isZIP, let other = try nextList() {
+        if isFinished, let other = try nextList() {
             let names = [entryName ?? "", other].map { HumanText.printable($0) }.joined(separator: " and ")
             throw failure("the archive has several files, such as \(names): extract the list")
         }
@@ -89,7 +76,6 @@ internal import MocraEngine
             // A warning is about a name that is not in this locale's encoding.
             guard status >= ARCHIVE_WARN else { throw damage() }
             let name = unsafe archive_entry_pathname(entry).map { unsafe String(cString: $0) } ?? "a file"
-            guard isZIP else { return name }
             guard !Self.officeParts.contains(where: name.hasPrefix) else {
                 throw failure("it is a spreadsheet or another office document; export it as CSV")
             }
@@ -152,7 +138,7 @@ internal import MocraEngine
     private func damage() -> TextFileError {
         let detail = unsafe archive_error_string(archive).map { unsafe String(cString: $0) }
         let suffix = detail.map { " (\(HumanText.printable(String($0[...].trimmed))))" } ?? ""
-        return readError ?? failure("the \(isZIP ? "ZIP" : "zstd") data is damaged or cut off\(suffix)")
+        return readError ?? failure("the ZIP data is damaged or cut off\(suffix)")
     }
 
     private func failure(_ reason: String) -> TextFileError { TextFileError(path: file.name, reason: reason) }

@@ -67,6 +67,7 @@ package struct RunOpening {
             writer.sortable(run.low)
             batch.put(.meta, Self.runKey, writer.bytes)
             batch.put(.meta, Self.defaultsKey, [separatesWork ? 2 : 1])
+            SuffixListRow.put(&batch)
         }
         var stored =
             try Self.row(store, StoredModules.key, "modules") { bytes throws(RowError) in
@@ -83,6 +84,9 @@ package struct RunOpening {
         absent = try AbsentShards(store)
         var counts = partitions.total ?? StoredCounts()
         counts.counters.warnings = try WarningRow.table(in: store)
+        if !isNew, !registered.isEmpty, let warning = try SuffixListRow.mismatch(in: store) {
+            counts.counters.warnings.add(warning)
+        }
         counts.outOfScope = try OutOfScopeHosts(store)
         self.counts = counts
         var outbox =

@@ -39,6 +39,7 @@ package final class StoredRun: Sendable {
 
     private init(_ store: any Store, _ directory: String, changes: Bool) throws(StoreError) {
         do throws(StoreError) {
+            try PinnedSuffixList.follow(directory)
             opening = try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0))
             guard !opening.isNew else {
                 throw .foreign(path: directory, reason: "it contains no crawl")

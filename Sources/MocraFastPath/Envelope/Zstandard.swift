@@ -1,4 +1,4 @@
-// One-shot zstd compression. Only this file and FramePacker.swift call zstd's codec from Swift.
+// One-shot zstd compression.
 
 import CZstd
 

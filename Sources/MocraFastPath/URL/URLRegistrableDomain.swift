@@ -1,7 +1,4 @@
-// Registrable domains, by which sites, cookies and budgets are grouped. This is the only file that imports
-// libpsl.
-
-import CPSL
+// Registrable domains, by which sites, cookies and budgets are grouped.
 
 extension WebURL {
     /// The host's registrable domain: `example.co.uk` for `www.example.co.uk`. A trailing dot is omitted.
@@ -11,15 +8,15 @@ extension WebURL {
     ///
     /// Complexity: bounded by the maximum length of a DNS name.
     ///
-    /// Source: the Public Suffix List compiled into the installed libpsl (Debian: libpsl5); no file is read
-    /// at run time. The list's private section also applies, so sites under `github.io` are distinct.
+    /// Source: the Public Suffix List compiled into the installed libpsl (Debian: libpsl5), or in the `mocra`
+    /// command a newer one. The list's private section also applies, so sites under `github.io` are distinct.
     public var registrableDomain: Substring? {
         guard !hostIsAddress else { return nil }
         var host = host
         if host.utf8.last == UInt8(ascii: ".") { host = host.dropLast() }
         // libpsl counts the labels anew at each label, so the time grows with the square of the length.
         guard host.utf8.count <= Self.nameBytesMax, !Self.hasEmptyLabel(host) else { return nil }
-        guard let length = Self.registrableLength(host) else { return nil }
+        guard let length = PublicSuffixes.registrableLength(host) else { return nil }
         return host.suffix(length)
     }
 
@@ -34,15 +31,5 @@ extension WebURL {
             isAtLabelStart = isDot
         }
         return isAtLabelStart
-    }
-
-    /// How many bytes at the end of `host` are its registrable domain.
-    private static func registrableLength(_ host: Substring) -> Int? {
-        // The built-in list is constant, so it needs no lock and is never freed.
-        guard let list = unsafe psl_builtin() else { return nil }
-        return unsafe host.withCString { text in
-            guard let found = unsafe psl_registrable_domain(list, text) else { return nil }
-            return unsafe host.utf8.count - (found - text)
-        }
     }
 }

@@ -1,7 +1,7 @@
 import MocraFastPath
 package import Synchronization
 
-/// Streams the content of a compressed seed list.
+/// Streams the content of a compressed list.
 package protocol Decompressor: AnyObject {
     /// The name of the file within an archive. It is known once `next` has returned.
     var entryName: String? { get }
@@ -14,9 +14,9 @@ package enum ListCompression: Sendable {
     case gzip, zstd, zip
 
     package typealias Opener =
-        @Sendable (FileBytes, ListCompression, _ bytesMax: Int) throws(TextFileError) -> any Decompressor
+        @Sendable (FileBytes, _ bytesMax: Int) throws(TextFileError) -> any Decompressor
 
-    /// Opens the formats other than gzip. The program sets it, so that the engine needs no archive library.
+    /// Opens a ZIP archive. The program sets it, so that the engine needs no archive library.
     package static let opener: Mutex<Opener?> = Mutex(nil)
 
     /// Nil for a file that does not start with the signature of one of the formats.
@@ -36,10 +36,11 @@ package enum ListCompression: Sendable {
 
     func open(_ file: FileBytes, bytesMax: Int) throws(TextFileError) -> any Decompressor {
         if self == .gzip { return try GzipDecompressor(file) }
+        if self == .zstd { return try ZstdDecompressor(file) }
         guard let open = Self.opener.withLock({ $0 }) else {
             throw TextFileError(path: file.name, reason: "this program reads no \(self) files: decompress it")
         }
-        return try open(file, self, bytesMax)
+        return try open(file, bytesMax)
     }
 }
 
@@ -83,5 +84,37 @@ private final class GzipDecompressor: Decompressor {
             }
         }
         return content
+    }
+}
+
+/// Uses libzstd, because libarchive refuses windows above 128 MiB.
+private final class ZstdDecompressor: Decompressor {
+    private let file: FileBytes
+    private let reader: ZstandardReader
+    private var input: ArraySlice<UInt8> = []
+
+    var entryName: String? { nil }
+
+    init(_ file: FileBytes) throws(TextFileError) {
+        guard let reader = ZstandardReader() else {
+            throw TextFileError(path: file.name, reason: "there is no memory to decompress it")
+        }
+        self.file = file
+        self.reader = reader
+    }
+
+    func next() throws(TextFileError) -> [UInt8] {
+        let damage = "the zstd data is damaged or cut off"
+        while true {
+            if input.isEmpty { input = try file.next()[...] }
+            let isLast = input.isEmpty
+            do throws(ZstandardReader.Failure) {
+                let content = try reader.read(&input)
+                if !content.isEmpty || isLast && reader.isAtFrameEnd { return content }
+            } catch {
+                throw TextFileError(path: file.name, reason: "\(damage) (\(error.reason))")
+            }
+            if isLast { throw TextFileError(path: file.name, reason: damage) }
+        }
     }
 }

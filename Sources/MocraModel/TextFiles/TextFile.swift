@@ -41,7 +41,7 @@ package struct TextFile: Sendable {
 
     let path: String
     /// As `LineDecoder` returns them.
-    private let bytes: [UInt8]
+    let bytes: [UInt8]
 
     /// Reads a file or pipe.
     package init(path: String, bytesMax: Int = 16 << 20) throws(TextFileError) {

@@ -7,6 +7,7 @@ import MocraEngine
 /// ```
 /// data/node.json                 the paused scopes
 /// data/hosts.json                operators' host overrides
+/// data/pinned-suffixes.dat       the runs' public suffix list
 /// data/gates.json                operators' overrides of checks and modules
 /// data/settings.json             the entries of `/config`
 /// data/audit.jsonl               the audit log
@@ -54,6 +55,27 @@ package struct NodeFiles: Sendable {
             return nil
         }
         return "running as root, but \(owner) owns \(path): run chown -R \(owner) \(path) afterwards"
+    }
+
+    /// Checks that the runs can resume, and gives the process the public suffix list that they all share.
+    func prepare(for records: [RunRecord], isInCluster: Bool, warn: (String) -> Void) throws(NodeError) {
+        try checkFormats(of: records)
+        let budgeted = try orders().filter { $0.value.maxPages != nil }.map(\.key)
+        do throws(StoreError) {
+            var list = try PinnedSuffixList(of: path)
+            var warning: String?
+            if isInCluster {
+                list.useNamedOrBuiltIn()
+            } else if records.contains(where: { $0.starts > 0 && !$0.state.isOver }) {
+                warning = try list.resume()
+            } else {
+                warning = list.renew(budgeted: budgeted)
+            }
+            try list.save()
+            if let warning { warn(warning) }
+        } catch {
+            throw .store(error)
+        }
     }
 
     // MARK: Reading

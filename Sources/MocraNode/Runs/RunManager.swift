@@ -87,7 +87,7 @@ actor RunManager: RunDispatcher {
         let (archive, records) = try RunRetention.load(
             self.records, files, runtime.store, isInCluster: grants != nil)
         self.archive = archive
-        try files.checkFormats(of: records)
+        try files.prepare(for: records, isInCluster: grants != nil) { log.warning("\($0)") }
         factory = try EngineFactory(
             setup, files, runtime, pulse, log, middleware: middleware, tracer: tracer,
             sharedCache: sharedCache,

@@ -154,10 +154,6 @@ struct DomainsCommand: ParsableCommand {
 
         func run() async throws {
             let (name, budget) = (try name(domain), try number(pages, of: "pages", max: 2_000_000_000))
-            if case let whole = HostOrder.budgetName(for: name), whole != name {
-                throw Ending(
-                    Ending.wrongUse, "only a registrable domain has a budget: use \(whole.dropFirst(2))")
-            }
             try await crawl.apply(budget.map { .budget(pages: $0) } ?? .unset(.budget), to: [name])
             Terminal.printError(
                 "mocra: the budget of \(name) is now \(budget.map(HumanText.count) ?? "the default")")

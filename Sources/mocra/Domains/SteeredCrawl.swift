@@ -79,10 +79,29 @@ struct SteeredCrawl: ParsableArguments {
         } while parameters["cursor"] != nil
     }
 
+    /// Goes by the public suffix list of `state`, or else by the installed one.
+    private static func checkRegistrable(_ names: [String], in state: String?) throws {
+        do throws(StoreError) {
+            if let state { try PinnedSuffixList.follow(state) }
+        } catch {
+            throw Ending(error.exitCode, error.description)
+        }
+        for name in names {
+            guard case let whole = HostOrder.budgetName(for: name), whole != name else { continue }
+            throw Ending(Ending.wrongUse, "only a registrable domain has a budget: use \(whole.dropFirst(2))")
+        }
+    }
+
     /// - Parameter names: As `HostOrder.name` returns them.
     func apply(_ change: Change, to names: [String]) async throws {
         guard !isNode else {
-            for name in names { try await send(change, for: name) }
+            do {
+                for name in names { try await send(change, for: name) }
+            } catch {
+                // The node's public suffix list decides, but a subdomain is still a usage error.
+                if case .budget = change { try Self.checkRegistrable(names, in: nil) }
+                throw error
+            }
             return
         }
         // A schedule has no crawl before its first run, so its own directory is used.
@@ -93,6 +112,7 @@ struct SteeredCrawl: ParsableArguments {
         guard !FileManager.default.fileExists(atPath: state + "/run.json") else {
             throw Ending(Ending.wrongUse, "\(state) belongs to a node: steer it with --api URL")
         }
+        if case .budget = change { try Self.checkRegistrable(names, in: state) }
         try CrawlOverrides(state: state).update { orders in
             for name in names {
                 var order = orders[name] ?? HostOrder()

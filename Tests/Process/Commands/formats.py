@@ -16,8 +16,8 @@ from Commands.support import FAST, Lab, Reply, Site, lines, run, write
 LIST = (*FAST, "--list", "--no-state", "--robots=ignore")
 
 
-def zstd(data: bytes) -> bytes:
-    return subprocess.run(["zstd", "-c"], input=data, capture_output=True, check=True).stdout
+def zstd(data: bytes, *flags: str) -> bytes:
+    return subprocess.run(["zstd", "-c", *flags], input=data, capture_output=True, check=True).stdout
 
 
 def zipped(files: dict[str, bytes], method: int = zipfile.ZIP_DEFLATED) -> bytes:
@@ -52,7 +52,7 @@ def test_every_format_gives_the_rows_of_plain_text(lab: Lab) -> None:
     files: dict[str, str | bytes] = {
         "a.txt.gz": gzip.compress(text),
         "members.gz": gzip.compress(text[:20]) + gzip.compress(text[20:]),
-        "a.zst": zstd(text[:20]) + zstd(text[20:]),
+        "a.zst": zstd(text[:20]) + zstd(text[20:], "--long=31"),
         "misnamed.txt": zipped({"a.txt": text}, zipfile.ZIP_STORED),
         "mac.zip": zipped({"d/": b"", "README.md": b"x", "d/ü.txt": text, "__MACOSX/d/._ü.txt": b"\0"}),
         "array.json": json.dumps(urls, indent=2),
