@@ -21,6 +21,17 @@ struct PathPaceTests {
         #expect((verdict == .confirmed) == isConfirmed)
     }
 
+    @Test func `a message's text does not decide whose failure it is`() {
+        var error = FetchError(
+            kind: .timeoutConnect, code: "CONNECT_TIMEOUT", message: "local overload: TLS handshake",
+            isRetryable: true)
+        #expect(FetchFailure(error).isConnectFailure)
+        error.code = "TLS_TIMEOUT"
+        #expect(!FetchFailure(error).isConnectFailure)
+        error.isOverloaded = true
+        #expect(FetchFailure(error).kind == .internal)
+    }
+
     @Test func `removing an operator's delay after a restart ends its wait`() {
         var hosts = HostTable(FrontierLimits(), domains: nil, restartedAt: start)
         hosts.rules.set(FrontierOrder(delayMs: 600_000), for: "a.test")
