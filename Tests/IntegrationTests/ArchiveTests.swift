@@ -1,10 +1,9 @@
-// A web archive of real documentation: other programs read it, find every page in it as the server has it,
-// and it gives the same items again.
+// Archives real documentation, checks the archive with other tools, and replays it.
 import Foundation
 import TestSupport
 import Testing
 
-/// What support/read_archive.py prints; a wrong digest ends it.
+/// The output of support/read_archive.py, which fails on a wrong digest.
 struct ArchiveReading: Decodable {
     struct Record: Decodable {
         var type: String
@@ -45,10 +44,10 @@ struct ArchiveTests {
     }
 
     @Test(
-        "of real documentation is read by others, and replayed to the same items",
+        "other tools can read the archive of a real site, and its replay gives the same items",
         arguments: TestSize.first(1, of: ["1MB", nil] as [String?]))
     func documentation(rotate: String?) async throws {
-        // Compressed, so that bodies are stored otherwise than they came.
+        // With gzip, the stored bodies differ from the bytes on the wire.
         let nginx = try await onThread { try NginxServer([NginxSite(.folder(Self.folder), gzip: true)]) }
         let directory = try TemporaryDirectory()
         let (items, archive) = (directory.file("items.jsonl"), directory.file("pages.warc.gz"))
@@ -80,7 +79,7 @@ struct ArchiveTests {
         #expect(try lines(again) == wanted)
     }
 
-    /// Every request that the server saw is there, and every page as it lies on the disk.
+    /// The archive has every request that the server logged, and each page equals its file.
     private func check(_ reading: ArchiveReading, _ nginx: NginxServer) throws {
         let log = try nginx.accessLog()
         #expect(reading.answers.compactMap(\.url).sorted() == log.map { nginx.url() + $0.target }.sorted())
@@ -103,7 +102,7 @@ struct ArchiveTests {
         #expect(reading.answers.contains { $0.head?.contains("X-Crawler-Content-Encoding: gzip") ?? false })
     }
 
-    @Test("of wget is replayed too")
+    @Test("an archive written by wget can be replayed")
     func wget() async throws {
         guard FileManager.default.isExecutableFile(atPath: "/usr/bin/wget") else {
             throw TestSupportError("wget is missing: run scripts/bootstrap --test")

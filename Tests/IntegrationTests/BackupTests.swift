@@ -1,4 +1,4 @@
-// Backups of a node that is at work: each is whole, and a node that begins with one comes to the truth.
+// Tests backing up and restoring crawls and running nodes.
 import Foundation
 import TestSupport
 import Testing
@@ -16,7 +16,7 @@ struct BackupTests {
             """ + NodeProcess.module(url))
     }
 
-    /// Pages that lead to so many others.
+    /// A site with `count` linked pages.
     private static func site(_ count: Int) throws -> ScriptedOrigin {
         try ScriptedOrigin { request in
             let links = (1...count).map { "<a href=/\($0)>x</a>" }.joined()
@@ -25,19 +25,19 @@ struct BackupTests {
         }
     }
 
-    /// Writes what does not pack, so that a copy has a size and takes a while.
+    /// Writes incompressible data, which makes a backup large and slow.
     private func noise(_ megabytes: Int, to path: String) async throws {
         _ = try await shell("head -c \(megabytes)M /dev/urandom > \(path)", in: "/")
     }
 
-    /// What a person does without mocra.
+    /// Runs a shell command in `folder`.
     private func shell(_ text: String, in folder: String) async throws -> String {
         let result = try await run("/bin/sh", ["-ec", "cd \(folder); \(text)"])
         try #require(result.exitCode == 0, "\(result.standardError)")
         return result.standardOutput
     }
 
-    @Test("made while a node writes are whole, and a node goes on from each")
+    @Test("backups of a running node are complete, and a node resumes from each")
     func live() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")
         let origin = try Self.site(400)
@@ -46,7 +46,7 @@ struct BackupTests {
         try FileManager.default.createDirectory(atPath: data + "/items", withIntermediateDirectories: true)
         let node = try await NodeProcess(
             folder.write("mocra.toml", Self.file(data, origin.url())), key: key)
-        // A copy that takes a while, beside the items.
+        // A large file beside the items slows the backup down.
         try await noise(16, to: data + "/items/a")
         let run = try await node.dispatch("titles")
         var backups: [String] = []
@@ -64,7 +64,7 @@ struct BackupTests {
         #expect(try await node.completes(run), "a backup must not hold a node up")
         try await node.stop()
 
-        // The first one comes back to where it was, the others elsewhere.
+        // The first backup is restored to the original directory, and the others to new ones.
         try FileManager.default.removeItem(atPath: data)
         for (number, backup) in backups.enumerated() {
             let restored = number == 0 ? data : folder.file("restored-\(number)")
@@ -83,14 +83,14 @@ struct BackupTests {
         }
     }
 
-    @Test("that are damaged, cut, hostile or in the way of files are refused, and leave nothing behind")
+    @Test("a restore refuses a damaged or malicious backup or an occupied directory, and leaves nothing")
     func refused() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")
         let state = try await crawl(in: folder)
         let archive = folder.file("crawl.tar.zst")
         expectEnded(
             try await Mocra.run(["backup", "snapshot", "--data-dir", state, "-o", archive]), ExitCode.done)
-        // Also without mocra.
+        // Standard tools can also extract and verify the backup.
         _ = try await shell(
             "mkdir plain; cd plain; zstd -dcq ../crawl.tar.zst | tar -xf -; sha256sum -c --quiet SHA256SUMS",
             in: folder.path)
@@ -113,7 +113,7 @@ struct BackupTests {
         }
         let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
         #expect(!names.contains { $0.hasPrefix("new") })
-        // A directory that is there, as a shell completes its name.
+        // An existing directory, with the trailing slash that shell completion adds.
         _ = try await shell("mkdir new", in: folder.path)
         expectEnded(
             try await Mocra.run(["restore", archive, "--data-dir", folder.file("new/")]), ExitCode.done)
@@ -131,7 +131,7 @@ struct BackupTests {
     }
 
     @Test(
-        "that a disk has no room for say so, and leave nothing on it",
+        "a backup to a full disk fails clearly and leaves no files",
         .enabled(if: SmallDisk.isPossible, "mounting takes root and unshare(1)"))
     func full() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")
@@ -149,7 +149,7 @@ struct BackupTests {
         #expect(left.allSatisfy { $0 == "b" }, "\(left)")
     }
 
-    /// A small crawl that is over. Returns its directory.
+    /// Runs a small crawl to its end, and returns its state directory.
     private func crawl(in folder: TemporaryDirectory) async throws -> String {
         let origin = try Self.site(5)
         let state = folder.file("crawl")
@@ -160,7 +160,7 @@ struct BackupTests {
         return state
     }
 
-    @Test("that are made at the same time do not spoil one another")
+    @Test("concurrent backups to one destination do not corrupt each other")
     func together() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")
         let state = try await crawl(in: folder)
@@ -177,13 +177,13 @@ struct BackupTests {
             "cd b; for one in 2*; do (cd $one; sha256sum -c --quiet SHA256SUMS); done", in: folder.path)
     }
 
-    @Test("of one place share what has not changed, and the oldest go")
+    @Test("backups in one destination share unchanged files, and the oldest are deleted")
     func stream() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")
         let state = try await crawl(in: folder)
-        // What an earlier removal left.
+        // The remains of a partly deleted backup.
         _ = try await shell("mkdir -p backups/20200101T000000Z/store", in: folder.path)
-        // The second start writes what the first one left in its log to files that stay.
+        // The resume flushes the write-ahead log into immutable table files.
         expectEnded(try await Mocra.run(["crawl", "--resume", state, "-o", "/dev/null"]), ExitCode.done)
         let process = try RunningProcess(
             try Mocra.binary(),
@@ -206,7 +206,7 @@ struct BackupTests {
     }
 
     @Test(
-        "share the files of items too, and verify finds a flipped byte in an archive and in a node's own file"
+        "backups share item files, and verify finds a changed byte in an archive or a run record"
     )
     func nodeFiles() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-backup")

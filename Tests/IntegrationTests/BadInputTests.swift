@@ -1,11 +1,11 @@
-// Hosts, servers and certificates that are wrong: alone they give one clear line and the right exit code, in
-// a crawl they give an item each and the rest goes on.
+// Tests broken hosts, servers and certificates. As the only seed, each gives a clear error and exit code. In
+// a larger crawl, each gives an error item.
 import Foundation
 import Glibc
 import TestSupport
 import Testing
 
-/// Everything that answers wrongly, in one place, and what a crawl must call it.
+/// The broken origins, with the error kind expected for each.
 private final class BadOrigins: Sendable {
     struct Case: Sendable {
         var name: String
@@ -36,7 +36,7 @@ private final class BadOrigins: Sendable {
             NginxSite(.directives(ok)),
         ])
         let scripts = try Self.scripts()
-        // The start page is made of all addresses, and those need the port of the server that serves it.
+        // The seed page is filled in later, because its links need this server's port.
         let page = Locked("")
         let origin = try ScriptedOrigin { request in
             request.target == "/" ? .html(page.value) : scripts[request.target] ?? .html("", status: 404)
@@ -93,7 +93,7 @@ private final class BadOrigins: Sendable {
 
 @Suite("Bad input from the network", .sharesMachine)
 struct BadInputTests {
-    @Test("gives an item each in a crawl that goes on")
+    @Test("each broken server yields an error item, and the crawl continues")
     func crawlGoesOn() async throws {
         let bad = try await onThread { try BadOrigins() }
         let run = try await Mocra.crawl(
@@ -111,7 +111,7 @@ struct BadInputTests {
     }
 
     @Test(
-        "as the only start ends with 1 and one clear line",
+        "a broken server as the only seed URL gives exit code 1 and one clear line",
         arguments: [
             ("no such host", "no-such-host.invalid"), ("refused", "refused"), ("self-signed", "certificate"),
             ("expired", "expired"), ("another name", "certificate"), ("/garbage", "HTTP"),
@@ -134,7 +134,7 @@ struct BadInputTests {
     }
 
     @Test(
-        "is a private address, unless --allow-private",
+        "a private address is refused without --allow-private",
         arguments: ["127.0.0.1", "localhost", "[::1]", "10.0.0.1"])
     func privateAddressIsRefused(host: String) async throws {
         let origin = try ScriptedOrigin(["/": .html("<title>private</title>")])
@@ -147,7 +147,7 @@ struct BadInputTests {
         #expect(origin.counts.accepted == 0, "nothing connects to a refused address")
     }
 
-    @Test("is a redirect that never ends, or ends nowhere")
+    @Test("looping and broken redirects yield items, and the crawl completes")
     func redirectsToNowhere() async throws {
         let refused = try RefusedPort()
         let origin = try ScriptedOrigin { request in

@@ -1,5 +1,4 @@
-// `mocra-bench codec` as its users run it: arguments, the JSON, a peer that is not there.
-// Figures are not judged here: they are measured on a machine that does nothing else.
+// Tests the arguments and output of `mocra-bench codec`. Speed is not judged here.
 import Foundation
 import TestSupport
 import Testing
@@ -32,7 +31,7 @@ struct BenchCodecTests {
             program, ["codec"] + arguments, environment: environment, withinMs: 120_000)
     }
 
-    @Test("Every row has its figures, and msgpack-c does the same work beside it")
+    @Test("The codec benchmark times each operation, and compares with msgpack-c")
     func measures() async throws {
         let result = try await bench([
             "--turns", "300", "--rounds", "3", "--json", "--against", "msgpack-c", "--peer-folder",
@@ -52,7 +51,7 @@ struct BenchCodecTests {
         #expect(try #require(found.msgpackCDecodeNs) > 0)
     }
 
-    @Test("The text names each way and the rounds")
+    @Test("The codec benchmark's text output lists the operations and rounds")
     func printsText() async throws {
         let result = try await bench(["--turns", "100", "--rounds", "2"])
         expectEnded(result, ExitCode.done)
@@ -62,7 +61,7 @@ struct BenchCodecTests {
     }
 
     @Test(
-        "Wrong use is refused with 2 and a line that names it",
+        "Invalid codec benchmark arguments exit with 2 and a clear error",
         arguments: [
             (["--turns", "0"], "--turns"), (["--rounds", "1001"], "--rounds"),
             (["--against", "x"], "msgpack-c"),

@@ -1,5 +1,4 @@
-// `mocra-bench fetch` as its users run it: arguments, the JSON that perf/ reads, peers that are not there.
-// Figures are not judged here: they are measured by perf/, on a machine that does nothing else.
+// Tests the arguments and output of `mocra-bench fetch`. Speed is not judged here; perf/ measures it.
 import Foundation
 import TestSupport
 import Testing
@@ -105,7 +104,7 @@ struct BenchCommandTests {
     }
 
     @Test(
-        "Wrong use is refused with 2 and a line that names it",
+        "Invalid fetch benchmark arguments exit with 2 and a clear error",
         arguments: [
             ([], "url"),
             (["--url", "ftp://127.0.0.1/"], "ftp://127.0.0.1/"),
@@ -136,7 +135,7 @@ struct BenchCommandTests {
         expectOneClearLine(result, mentions: [mention])
     }
 
-    @Test("Help has examples and ends with 0")
+    @Test("The fetch benchmark's help has examples and exits with 0")
     func helpHasExamples() async throws {
         let result = try await bench(["--help"])
         expectEnded(result, ExitCode.done)
@@ -146,7 +145,8 @@ struct BenchCommandTests {
         }
     }
 
-    @Test("Each mode keeps the connections busy that were asked for", arguments: ["batch", "async"])
+    @Test(
+        "Each fetch benchmark mode uses the requested number of connections", arguments: ["batch", "async"])
     func keepsConnectionsBusy(mode: String) async throws {
         let server = try Server()
         let result = try await bench([
@@ -163,14 +163,13 @@ struct BenchCommandTests {
         #expect(found.cpuUserUsPerRequest + found.cpuSystemUsPerRequest > 0)
         #expect(found.latencyUs.p50 > 0 && found.latencyUs.p50 <= found.latencyUs.p99)
         #expect(found.bytes > found.requests * Self.text.utf8.count)
-        // Nothing is asked for that is not counted, but for the first request and those that were under way
-        // when the time was over.
+        // Every request is counted, except the first one and those in flight at the deadline.
         let asked = try server.requestsByConnection(0)
         #expect(asked.count == 5)
         #expect(asked.values.reduce(0, +) <= found.requests + 1 + 5)
     }
 
-    @Test("The driver that was asked for is the one that is named")
+    @Test("The fetch benchmark reports the requested I/O driver")
     func namesDriver() async throws {
         let server = try Server()
         let result = try await bench(
@@ -207,7 +206,7 @@ struct BenchCommandTests {
         #expect(try server.nginx.accessLog().allSatisfy { $0.request.hasSuffix("HTTP/1.1") })
     }
 
-    @Test("What the server does not do is said before anything is measured")
+    @Test("The fetch benchmark fails before measuring if the server cannot serve the request")
     func missingAbilities() async throws {
         let server = try Server()
         let cases = [
@@ -231,11 +230,11 @@ struct BenchCommandTests {
         expectEnded(result, ExitCode.done)
         let found = try figures(BenchFigures.self, result)
         #expect(found.errors == 0 && found.requests > 0)
-        // The text is one sentence many times: packed it is a small part.
+        // The text repeats one sentence, so it compresses well.
         #expect(found.bytes < found.requests * Self.text.utf8.count / 2)
     }
 
-    @Test("--idle holds connections, plain and over TLS, and says what each takes", arguments: [0, 1])
+    @Test("--idle holds plain and TLS connections open, and reports the cost of each", arguments: [0, 1])
     func holdsIdle(site: Int) async throws {
         let server = try Server()
         let result = try await bench([
@@ -283,7 +282,7 @@ struct BenchCommandTests {
     }
 
     @Test(
-        "A peer that is not installed is named with its package",
+        "A missing benchmark peer is reported with the package to install",
         arguments: [
             ("wrk", "wrk"), ("h2load", "nghttp2-client"), ("curl", "gcc"),
         ])
@@ -298,7 +297,7 @@ struct BenchCommandTests {
         expectOneClearLine(result, mentions: [peer, package])
     }
 
-    @Test("A folder without the peer's source is named")
+    @Test("A folder that lacks a benchmark peer's source is reported")
     func namesMissingSource() async throws {
         let result = try await bench([
             "--url", "http://127.0.0.1/", "--against", "curl", "--peer-folder", "/nonexistent",

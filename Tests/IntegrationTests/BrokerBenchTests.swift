@@ -15,7 +15,9 @@ struct BrokerBenchTests {
         var rows: [Row]
     }
 
-    @Test(arguments: ["kafka", "nats"])
+    @Test(
+        "the broker benchmark reports ratios for publishing, consuming and both",
+        arguments: ["kafka", "nats"])
     func bothSidesAreMeasured(backend: String) async throws {
         let (server, mock) = try await onThread { (try NATSServer(), try KafkaMock()) }
         let program = (try Mocra.binary() as NSString).deletingLastPathComponent + "/mocra-bench"

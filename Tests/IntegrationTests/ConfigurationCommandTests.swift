@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Configuration files on the command line")
 struct ConfigurationCommandTests {
-    @Test("a file is checked, shown with its sources, and counts for a crawl")
+    @Test("a configuration file can be checked, shown with its sources, and used by a crawl")
     func file() async throws {
         let origin = try ScriptedOrigin { request in
             request.target == "/"
@@ -46,7 +46,7 @@ struct ConfigurationCommandTests {
         let crawled = try await Mocra.run(["crawl", "--config", file, "-o", items] + state)
         expectEnded(crawled, ExitCode.limited)
         #expect(try readText(items).split(separator: "\n").count == 3)
-        // What the flag says goes before the file, which the next start knows by itself.
+        // The flag overrides the file, which the resumed crawl remembers.
         let more = try await Mocra.run(["crawl", "--max-pages", "6"] + state)
         expectEnded(more, ExitCode.limited)
         #expect(try readText(items).split(separator: "\n").count == 6)

@@ -1,11 +1,10 @@
-// How connections come to be, seen from outside: names with several addresses, proxies under the address
-// policy, and a process that has too few descriptors.
+// Tests connecting with several addresses per name, through proxies, and with few file descriptors.
 import Foundation
 import Glibc
 import TestSupport
 import Testing
 
-/// Runs mocra where other names stand in /etc/hosts: in a mount namespace of its own.
+/// Runs mocra with a custom /etc/hosts, in its own mount namespace.
 private enum OtherHosts {
     static let isAvailable: Bool = {
         do {
@@ -39,7 +38,7 @@ struct SeveralAddressesTests {
         return line.flatMap { Int($0.split(separator: " ").dropLast().last ?? "") }
     }
 
-    @Test("the next address is tried while one that swallows packets is under way")
+    @Test("a host's next address is tried while a connection to the first one hangs")
     func blackhole() async throws {
         let full = try FullBacklogPort()
         let good = try ScriptedOrigin(address: "127.0.0.2", port: full.port) { _ in .html("here") }
@@ -57,7 +56,7 @@ struct SeveralAddressesTests {
         #expect(good.requests.count == 1)
     }
 
-    @Test("one that refuses costs no time, and all together have one time-out")
+    @Test("addresses that refuse a connection are skipped, and all share one connect timeout")
     func refusedAndSilent() async throws {
         let full = try FullBacklogPort()
         let good = try ScriptedOrigin(address: "127.0.0.9", port: full.port) { _ in .html("here") }
@@ -110,7 +109,7 @@ struct SeveralAddressesTests {
 
 @Suite("Few descriptors", .sharesMachine)
 struct FewDescriptorsTests {
-    @Test("fetches wait for one instead of failing")
+    @Test("when file descriptors run out, fetches wait instead of failing")
     func crawl() async throws {
         // Forty hosts that answer slowly, so that there are more fetches than descriptors.
         let hosts = (1...40).map { "127.0.1.\($0)" }
@@ -126,8 +125,8 @@ struct FewDescriptorsTests {
             ]
         let process = try RunningProcess(
             "/usr/bin/prlimit", ["--nofile=48:48", try Mocra.binary()] + Mocra.withState(arguments))
-        // An eighth is left to the rest of the process: libdispatch, which opens a file of /proc now and
-        // then, ends it when it cannot, and the store needs files as well.
+        // An eighth of the descriptors is reserved. The store needs files, and libdispatch aborts the process
+        // if it cannot open a file in /proc.
         let last = await Self.lastSocketUntilEnd(of: process)
         #expect((1..<46).contains(last), "sockets took the descriptors up to \(last)")
         let ending = try await process.ended(withinMs: 1_000)
@@ -137,7 +136,7 @@ struct FewDescriptorsTests {
         #expect(origins.allSatisfy { $0.requests.count == 1 })
     }
 
-    @Test("too few for a single connection are told at the start, with the way out", arguments: [33, 36])
+    @Test("a crawl with too few file descriptors fails at start-up and suggests ulimit", arguments: [33, 36])
     func refusal(limit: Int) async throws {
         let origin = try ScriptedOrigin(["/": .html("<title>good</title>")])
         let arguments = ["crawl", origin.url("/"), "--allow-private", "--quiet", "-o", "/dev/null"]
@@ -149,8 +148,8 @@ struct FewDescriptorsTests {
         #expect(origin.requests.isEmpty)
     }
 
-    /// The highest descriptor that was a socket while the process ran. Looked for on a thread of its own:
-    /// tests that compute may keep those of tasks busy for longer than the process runs.
+    /// The highest socket descriptor seen while the process ran. Polls on its own thread, because other tests
+    /// can occupy the cooperative pool for the process's whole life.
     private static func lastSocketUntilEnd(of process: RunningProcess) async -> Int {
         await withCheckedContinuation { continuation in
             Thread.detachNewThread {
@@ -175,7 +174,7 @@ struct FewDescriptorsTests {
 
 @Suite("mocra fetch --proxy", .sharesMachine)
 struct FetchProxyOptionTests {
-    @Test("goes through it, or through the environment's")
+    @Test("mocra fetch uses the proxy from --proxy or from the environment")
     func option() async throws {
         let proxy = try ScriptedOrigin { .html("proxied \($0.target)") }
         let place = "127.0.0.1:\(proxy.port)"
@@ -204,7 +203,9 @@ struct FetchProxyOptionTests {
         #expect(origin.requests.isEmpty)
     }
 
-    @Test("that is wrong is wrong use", arguments: ["https://proxy.test", "socks4://proxy.test", "a b", ""])
+    @Test(
+        "an invalid --proxy is a usage error",
+        arguments: ["https://proxy.test", "socks4://proxy.test", "a b", ""])
     func wrong(proxy: String) async throws {
         let result = try await Mocra.run(["fetch", "http://127.0.0.1/", "--proxy", proxy])
         expectEnded(result, ExitCode.wrongUse)

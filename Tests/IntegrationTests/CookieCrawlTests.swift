@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Cookies of a crawl", .sharesMachine)
 struct CookieCrawlTests {
-    /// A site whose pages are there for who passed its gate, which gives each visitor a number.
+    /// A site that requires a cookie, which gives each visitor a number.
     private func guardedSite(_ pages: Int, hold: OriginGate? = nil) throws -> ScriptedOrigin {
         try ScriptedOrigin { request in
             if request.target == "/gate" {
@@ -21,7 +21,7 @@ struct CookieCrawlTests {
         }
     }
 
-    @Test("A gate is passed with or without --cookies", arguments: [true, false])
+    @Test("A site that requires a cookie is crawled with or without --cookies", arguments: [true, false])
     func gate(hasCookies: Bool) async throws {
         let origin = try guardedSite(10)
         let run = try await Mocra.crawl(
@@ -30,7 +30,7 @@ struct CookieCrawlTests {
         expectEnded(run.process, ExitCode.done)
     }
 
-    @Test("--cookie and --cookie-file are what the first request has")
+    @Test("cookies from --cookie and --cookie-file are sent from the first request on")
     func given() async throws {
         let origin = try linkedPages(2)
         let directory = try TemporaryDirectory()
@@ -54,7 +54,7 @@ struct CookieCrawlTests {
         #expect(sent["/page/1"] == "deep=1; a=1; b=2; c=x=y")
     }
 
-    @Test("what is wrong with one is said without its value")
+    @Test("an invalid cookie is reported without its value")
     func wrongUse() async throws {
         let directory = try TemporaryDirectory()
         let file = try directory.write("cookies.txt", "\na.example\tsecret\n")
@@ -71,7 +71,7 @@ struct CookieCrawlTests {
         }
     }
 
-    @Test("a crawl that is killed goes on with its cookies")
+    @Test("a killed crawl resumes with its cookies")
     func killed() async throws {
         let hold = OriginGate(after: 50)
         let origin = try guardedSite(60, hold: hold)

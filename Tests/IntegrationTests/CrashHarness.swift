@@ -1,11 +1,11 @@
-// A crawl of the demo web whose process is killed again and again, and what has to be true in the end.
-// It must not know the engine: it kills a process, cuts a file, and compares what is left with the truth.
+// Repeatedly kills a crawl of the demo site, and compares the output with the site's reachable pages. The
+// harness uses only processes and files, never the engine's code.
 import Foundation
 import Glibc
 import TestSupport
 import Testing
 
-/// What is to be survived.
+/// The faults to inject.
 struct CrashPlan: Sendable {
     var hosts = 32
     var pages: Int
@@ -16,9 +16,9 @@ struct CrashPlan: Sendable {
     var cutsLogs = false
     /// Whether the disk runs full now and then, beside the kills.
     var fillsDisk = false
-    /// Whether the crawl has outputs of the other forms beside the plain one.
+    /// Whether the crawl also writes compressed JSON Lines, CSV and WARC.
     var hasAllOutputs = false
-    /// Prints how far it is.
+    /// Whether to print progress.
     var tells = false
     /// Nil for the default, which depends on the machine.
     var loops = ProcessInfo.processInfo.environment["MOCRA_CRASH_LOOPS"]
@@ -26,13 +26,13 @@ struct CrashPlan: Sendable {
 
 /// When the process dies.
 private enum KillMoment: CustomStringConvertible {
-    /// So soon after its start, wherever it is then.
+    /// `ms` after the process starts.
     case sinceStart(ms: Int)
-    /// When the output has so many lines, and a little later.
+    /// `thenMs` after the output reaches the given number of lines.
     case atLines(Int, thenMs: Int)
-    /// So soon after it was asked to drain.
+    /// `thenMs` after the process is asked to drain.
     case inDrain(atLines: Int, thenMs: Int)
-    /// By itself, since its disk has so little room left from then on.
+    /// The process exits by itself, because only `leavingKiB` of its disk stays free.
     case fullDisk(atLines: Int, leavingKiB: Int)
 
     var description: String {
@@ -52,7 +52,7 @@ final class CrashHarness: Sendable {
     private let disk: SmallDisk?
     private let site: DemoSiteProcess
     private let truth: PublishedTruth
-    /// Bytes of the output that were looked at, and the lines in them.
+    /// The bytes and lines of the output that have been counted so far.
     private let counted = PlainLock((bytes: 0, lines: 0))
     /// The lives of the processes before the last, on CLOCK_MONOTONIC in ns.
     private let lives = Locked<[Life]>([])
@@ -84,7 +84,7 @@ final class CrashHarness: Sendable {
             let (process, hasDied) = try await startAndKill(moment)
             if plan.tells { print("crash: kill \(number + 1) of \(plan.kills): \(moment)") }
             if !hasDied {
-                // It was complete before its moment came, and the rest of the kills meet what is complete.
+                // The crawl completed before the kill was due, so later kills find it complete too.
                 let errors = linesOtherThanWarnings(process.standardError)
                 try #require(errors == [], "kill \(number), seed \(plan.seed): \(moment)")
             }
@@ -98,7 +98,7 @@ final class CrashHarness: Sendable {
         }
         expectEnded(result, ExitCode.done)
         let met = lives.value.count(where: \.wasKilled)
-        // A drain may be faster than its kill, and a crawl complete before its last one.
+        // Some kills miss, because a drain or the whole crawl can finish first.
         #expect(met * 3 >= plan.kills, "only \(met) kills met a running process")
         try check(result)
         if plan.hasAllOutputs { try await checkOtherOutputs() }
@@ -136,8 +136,8 @@ final class CrashHarness: Sendable {
             + (plan.fillsDisk ? ["--disk-reserve", "0"] : []) + (plan.loops.map { ["--loops", $0] } ?? [])
     }
 
-    /// The kills are spread over the crawl; of ten, two fall into the start of a process, one follows the
-    /// kill before at once, and one falls into a drain.
+    /// Spreads the kills over the crawl. Of every ten, two hit start-up, one directly follows the previous
+    /// kill, and one hits a drain.
     private func moment(_ number: Int, using random: inout SeededRandom) -> KillMoment {
         let expected = truth.reachable.count * (number + 1) / (plan.kills + 1)
         if plan.fillsDisk, number % 2 == 0 {
@@ -151,7 +151,7 @@ final class CrashHarness: Sendable {
         }
     }
 
-    /// False when the process ended before.
+    /// Returns false if the process ended before the kill.
     private func kill(
         _ process: RunningProcess, _ moment: KillMoment, since start: UInt64
     ) async throws -> Bool {
@@ -179,7 +179,7 @@ final class CrashHarness: Sendable {
                 start: start, killed: killed, reaped: monotonicNanoseconds(),
                 wasKilled: ending == .signalled(SIGKILL))
             lives.update { $0.append(life) }
-            // A drain may be over before the kill comes, and a process asked to drain before it listens dies.
+            // A drain may finish before the kill, and SIGTERM kills a process that has no handler yet.
             let rightOnes: [RunningProcess.Ending] = [
                 .signalled(SIGKILL), .signalled(SIGTERM), .exited(ExitCode.done),
                 .exited(ExitCode.interrupted),
@@ -193,8 +193,8 @@ final class CrashHarness: Sendable {
         }
     }
 
-    /// Lets the disk run full, and empties it when the process has ended and another one has refused to start
-    /// or ended as well. False when the crawl was complete before.
+    /// Fills the disk until this process and the next one have exited, and then frees the space. Returns
+    /// false if the crawl completed first.
     private func runFull(
         _ process: RunningProcess, atLines lines: Int, leavingKiB kiB: Int, since start: UInt64
     ) async throws -> Bool {
@@ -202,15 +202,15 @@ final class CrashHarness: Sendable {
         let ending = try await onThread { [self] in
             waitForLines(lines, process)
             let filled = monotonicNanoseconds()
-            // Room that the store gives back is taken again: with it the crawl might complete.
+            // Refills any space that the store frees, or the crawl might complete.
             _ = try waitUntil(withinMs: 120_000) {
                 try disk.fill(leavingBytes: kiB << 10)
                 return !process.isRunning
             }
             let ending = process.wait(withinMs: 60_000)
             let reaped = monotonicNanoseconds()
-            // It may have gone on for long; its connections ended in its last half second, as far as was
-            // seen.
+            // The process may run long after the disk fills. Its connections were observed to close in its
+            // last half second.
             let life = Life(
                 start: start, killed: max(filled, reaped - 5_000_000_000), reaped: reaped,
                 wasKilled: ending == .exited(ExitCode.disk))
@@ -218,7 +218,7 @@ final class CrashHarness: Sendable {
             return ending
         }
         if ending == .exited(ExitCode.disk) {
-            // What the process had reserved is free again.
+            // The process's exit has freed the space that it had reserved.
             try disk.fill(leavingBytes: 0)
             let begun = monotonicNanoseconds()
             let next = try await Mocra.run(arguments(), withinMs: 120_000)
@@ -235,7 +235,7 @@ final class CrashHarness: Sendable {
         return ending == .exited(ExitCode.disk)
     }
 
-    /// The moment itself is what time decides here; nothing is waited for.
+    /// Sleeps to time a kill, not to wait for a condition.
     private func pass(_ ms: Int) {
         _ = poll(nil, 0, Int32(ms))
     }
@@ -244,7 +244,7 @@ final class CrashHarness: Sendable {
         _ = waitUntil(withinMs: 600_000) { !process.isRunning || countLines() >= count }
     }
 
-    /// Lines in the output, of which a start may take some back. Only what is new is read.
+    /// Counts the output's lines incrementally. A resume may truncate the file.
     private func countLines() -> Int {
         counted.withLock { counted in
             let descriptor = unsafe open(crawl.output, O_RDONLY | O_CLOEXEC)
@@ -263,7 +263,7 @@ final class CrashHarness: Sendable {
         }
     }
 
-    /// What was written last may not have reached the disk, or not whole.
+    /// Simulates a last write that reached the disk only in part, or not at all.
     private func cutNewestLog(using random: inout SeededRandom) throws {
         let cut = Int.random(in: 1...8_192, using: &random)
         guard FileManager.default.fileExists(atPath: crawl.store) else { return }
@@ -275,11 +275,11 @@ final class CrashHarness: Sendable {
         }
     }
 
-    // MARK: What has to be true
+    // MARK: Checks
 
     private static let otherOutputs = ["packed.jsonl.gz", "packed.csv.zst", "pages.warc.gz"]
 
-    /// Packed items are those of the plain file, and no page is missing in the archive.
+    /// The compressed outputs must match the plain one, and the archive must have every page.
     private func checkOtherOutputs() async throws {
         let plain = try readText(crawl.output)
         let lines = try await TestSupport.run("/usr/bin/gzip", ["-dc", crawl.place + "/packed.jsonl.gz"])
@@ -321,7 +321,7 @@ final class CrashHarness: Sendable {
         #expect(summary.items == run.items.count && ledger.done == run.items.count)
     }
 
-    /// Where a moment lies in the life of the process of that time. Units: milliseconds.
+    /// Describes `moment` relative to the life of the process that was running then, in milliseconds.
     private static func ages(_ lives: [Life], at moment: UInt64) -> String {
         guard let life = lives.first(where: { $0.reaped + 200_000_000 > moment }) else { return "to its end" }
         let age = { (end: UInt64) in (Double(moment) - Double(end)) / 1e6 }
@@ -337,7 +337,7 @@ final class CrashHarness: Sendable {
     private func expectDelay(
         _ log: [PublishedLog.Entry], since logStart: ClosedRange<UInt64>, last: UInt64
     ) {
-        // What may lie between the moment that the crawler goes by and the kernel's, as in PolitenessTests.
+        // The allowed gap between the crawler's timestamp and the kernel's, as in PolitenessTests.
         let toleranceMs = 2.0
         // The kernel closes the connections of a ring somewhat after the process is gone.
         let slackNs: UInt64 = 100_000_000
@@ -368,7 +368,7 @@ final class CrashHarness: Sendable {
             for (start, before) in zip(starts, lives) {
                 let next = sorted.first { $0.tNs + logStart.upperBound > before.reaped + slackNs }
                 guard let next, next.tNs + logStart.upperBound >= start else { continue }
-                // A host that nobody has asked yet is owed nothing.
+                // No delay applies before a host's first request.
                 guard let first = sorted.first, first.tNs < next.tNs else { continue }
                 let waitedMs = Double(next.tNs + logStart.upperBound - start) / 1e6
                 #expect(

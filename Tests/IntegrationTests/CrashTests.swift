@@ -1,4 +1,4 @@
-// The promise of the durable crawl, tried: killed at any moment, again and again, it comes to the truth.
+// Tests that a persistent crawl finds exactly the reachable pages, however often it is killed.
 import Foundation
 import TestSupport
 import Testing
@@ -12,14 +12,14 @@ struct CrashTests {
     private static let seed = environment["MOCRA_CRASH_SEED"].flatMap { UInt64($0) } ?? 511_317
     private static let isLong = environment["MOCRA_CRASH_KILLS"] != nil
 
-    @Test("at random moments loses nothing, doubles nothing and keeps each host's delay")
+    @Test("a crawl killed at random loses and duplicates nothing, and keeps each host's delay")
     func killed() async throws {
         let plan = CrashPlan(
             pages: Self.pages, kills: Self.kills, seed: Self.seed, delayMs: 5, tells: Self.kills > 10)
         try await CrashHarness(plan).run()
     }
 
-    @Test("and whose last writes are torn comes to the truth all the same")
+    @Test("a killed crawl finds every page even if its last writes are torn")
     func torn() async throws {
         let plan = CrashPlan(
             pages: Self.pages / 4, kills: Self.kills, seed: Self.seed, delayMs: 5, cutsLogs: true,
@@ -28,7 +28,7 @@ struct CrashTests {
     }
 
     @Test(
-        "leaves packed files, tables and archives whole as well",
+        "a killed crawl leaves compressed JSON Lines, CSV and WARC files intact",
         .enabled(if: isLong, "runs in make test-full PART=crash"))
     func allOutputs() async throws {
         let plan = CrashPlan(
@@ -38,19 +38,21 @@ struct CrashTests {
     }
 
     @Test(
-        "and whose disk runs full in between comes to the truth all the same",
+        "a killed crawl finds every page even if its disk fills between kills",
         .enabled(if: SmallDisk.isPossible, "mounting takes root and unshare(1)"))
     func full() async throws {
-        // A process goes on as far as the room that is left allows, some 50 pages: a smaller crawl would be
-        // complete long before its last kill.
+        // Each process fetches about 50 pages with the remaining space, so a smaller crawl would complete
+        // long before its last kill.
         let plan = CrashPlan(
             pages: max(Self.pages / 4, 40 * Self.kills), kills: Self.kills, seed: Self.seed, delayMs: 5,
             fillsDisk: true, tells: Self.kills > 10)
         try await CrashHarness(plan).run()
     }
 
-    /// A delay that is longer than a start takes, so that what one process asked for counts for the next.
-    @Test("keeps a long delay across its starts", .enabled(if: isLong, "runs in make test-full PART=crash"))
+    /// The delay is longer than a restart, so one process's last request must delay the next one's first.
+    @Test(
+        "a killed crawl keeps a long politeness delay across restarts",
+        .enabled(if: isLong, "runs in make test-full PART=crash"))
     func longDelay() async throws {
         let plan = CrashPlan(hosts: 5, pages: 30, kills: Self.kills, seed: Self.seed, delayMs: 400)
         try await CrashHarness(plan).run()

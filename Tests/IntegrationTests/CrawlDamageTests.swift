@@ -1,4 +1,4 @@
-// Directories that lie: bytes that were flipped, and disks that run full while a crawl writes to them.
+// Tests crawls with corrupted state directories and full disks.
 import Foundation
 import Glibc
 import TestSupport
@@ -17,7 +17,7 @@ struct CrawlDamageTests {
     }
 
     @Test(
-        "by flipped bytes says which file and the way out, or goes on rightly; it never crashes",
+        "a resume with flipped bytes in its store reports the damage or completes correctly",
         arguments: [".log", ".sst", "MANIFEST-", "CURRENT"])
     func flippedBytes(kind: String) async throws {
         let origin = try linkedPages(120)
@@ -47,7 +47,7 @@ struct CrawlDamageTests {
                 } else {
                     refusals += 1
                     expectEnded(result, ExitCode.disk)
-                    // Of a table's damaged properties RocksDB says that they are the MANIFEST's.
+                    // RocksDB reports a table's damaged properties as damage to the MANIFEST.
                     let place = kind == ".sst" ? crawl.store : name
                     expectOneClearLine(result, mentions: [place, "damaged", "verify", "--fresh"])
                 }
@@ -57,7 +57,7 @@ struct CrawlDamageTests {
         #expect(refusals > 0, "nothing of what was flipped was seen")
     }
 
-    @Test("by a plan that is no plan says so, and begins anew with --fresh")
+    @Test("a damaged crawl.json is reported, and --fresh starts over")
     func brokenPlan() async throws {
         let origin = try linkedPages(120)
         let crawl = try await halfDone(origin)
@@ -80,7 +80,7 @@ struct CrawlDamageTests {
     private static let mayMount = unsafe access("/usr/bin/unshare", X_OK) == 0 && geteuid() == 0
 
     @Test(
-        "by being full ends with 5 and the way out, and with room again goes on to the truth",
+        "a crawl exits with 5 on a full disk, and a resume completes once space is freed",
         .enabled(if: mayMount, "mounting takes root and unshare(1)"),
         arguments: TestSize.pick([200], full: [200, 900, 1_400]))
     func fullDisk(roomKiB: Int) async throws {
@@ -89,7 +89,7 @@ struct CrawlDamageTests {
         let crawl = try KeptCrawl()
         let disk = crawl.directory.file("disk")
         try FileManager.default.createDirectory(atPath: disk, withIntermediateDirectories: false)
-        // The mounts go with the namespace; what is to be seen afterwards is copied out of it.
+        // The mount disappears with the namespace, so the script copies the results out.
         let script = """
             mount -t tmpfs -o size=32m none "$DISK"
             head -c $((32 * 1024 * 1024 - ROOM * 1024)) /dev/zero > "$DISK/ballast"
@@ -120,7 +120,7 @@ struct CrawlDamageTests {
         expectSame(try crawl.urlsOnce(), linkedURLs(origin, pages), "URLs")
     }
 
-    /// Makes a file that takes what is free on its disk but so much, and says how large it is.
+    /// Creates a file that fills the disk except for `leavingBytes`, and returns its size.
     private func fill(_ path: String, leavingBytes: Int) throws -> Int {
         let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw TestSupportError("\(path) cannot be made: \(errno)") }
@@ -136,7 +136,7 @@ struct CrawlDamageTests {
     }
 
     @Test(
-        "by getting full pauses, and goes on by itself when there is room",
+        "a crawl pauses on a nearly full disk, and continues once space is freed",
         .enabled(if: mayMount, "mounting takes root and unshare(1)"))
     func pause() async throws {
         let pages = 3_000
@@ -159,7 +159,7 @@ struct CrawlDamageTests {
             "/usr/bin/unshare", ["--mount", "/bin/sh", "-ec", script, "sh"] + arguments,
             environment: ["DISK": disk, "MOCRA": try Mocra.binary(), "OUTPUT": crawl.output])
         #expect(try await eventually { origin.requests.count > 100 })
-        // As that process sees the disk: it is mounted for it alone.
+        // The disk is mounted only in that process's namespace.
         let ballast = "/proc/\(process.pid)/root\(disk)/ballast"
         let filled = try fill(ballast, leavingBytes: 16 << 20)
         #expect(filled > 0)

@@ -99,7 +99,7 @@ struct CrawlOptionsTests {
             "\(run.standardOutput)")
     }
 
-    @Test("--cache asks only whether a page has changed; with --cache-ttl not even that")
+    @Test("--cache revalidates pages, and --cache-ttl skips the revalidation")
     func cached() async throws {
         let full = Locked(0)
         let origin = try ScriptedOrigin { request in
@@ -250,7 +250,7 @@ struct CrawlOptionsTests {
         let hasEnded = try await onThread {
             waitUntil(withinMs: 180_000) {
                 guard process.isRunning else { return true }
-                // A process that ends while it is looked at has no such folders any more.
+                // These folders disappear if the process exits meanwhile.
                 if let threads = try? threadCount(of: process.pid),
                     let open = try? descriptorCount(of: process.pid)
                 {

@@ -1,4 +1,4 @@
-// What a state directory is to a person: where a crawl goes on, what is refused, and what each refusal says.
+// Tests resuming, replacing and locking a crawl's state directory, and the related errors.
 import Foundation
 import Glibc
 import TestSupport
@@ -32,14 +32,14 @@ struct KeptCrawl: Sendable {
 
     func items() throws -> [CrawlItem] { try Mocra.items(try readText(output)) }
 
-    /// Each URL of the output; one that is there twice is an issue.
+    /// The output's URLs. A duplicate fails the test.
     func urlsOnce(sourceLocation: SourceLocation = #_sourceLocation) throws -> Set<String> {
         let urls = try items().map(\.url)
         #expect(Set(urls).count == urls.count, "an item came twice", sourceLocation: sourceLocation)
         return Set(urls)
     }
 
-    /// The files of the store with a name that the condition holds for, by name.
+    /// The store's files whose names satisfy the condition, sorted by name.
     func storeFiles(_ isWanted: (String) -> Bool) throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: store).filter(isWanted).sorted()
     }
@@ -52,7 +52,7 @@ func linkedURLs(_ origin: ScriptedOrigin, _ count: Int) -> Set<String> {
 
 @Suite("A crawl that is kept", .sharesMachine)
 struct CrawlStateTests {
-    @Test("goes on with --resume alone: with the starts, the flags and the output of before")
+    @Test("--resume alone restores a crawl's seed URLs, flags and output")
     func resumeKeepsThePlan() async throws {
         let other = try ScriptedOrigin(address: "127.0.0.2", ["/": .html("<title>other</title>")])
         let links = (0..<60).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
@@ -92,13 +92,13 @@ struct CrawlStateTests {
         }
     }
 
-    @Test("is begun by --resume in a directory that is new")
+    @Test("--resume with a seed URL starts a crawl in a new directory")
     func resumeBegins() async throws {
         let origin = try linkedPages(5)
         let crawl = try KeptCrawl()
         let arguments = crawl.begin([origin.url()]).map { $0 == "--state" ? "--resume" : $0 }
         for _ in 0..<2 {
-            // The second time nothing is left to do, but the start that is named again.
+            // The second run repeats the seed URL, but has nothing left to fetch.
             expectEnded(try await Mocra.run(arguments), ExitCode.done)
             #expect(try crawl.urlsOnce() == linkedURLs(origin, 5))
         }
@@ -111,7 +111,7 @@ struct CrawlStateTests {
         #expect(!FileManager.default.fileExists(atPath: crawl.directory.file("other")))
     }
 
-    @Test("is not replaced before it is finished, and then it is")
+    @Test("a new crawl replaces a finished crawl's state, but not an unfinished one's")
     func secondCrawl() async throws {
         let origin = try linkedPages(30)
         let crawl = try KeptCrawl()
@@ -123,14 +123,14 @@ struct CrawlStateTests {
         #expect(try crawl.items().count == 10, "a refused start leaves the output as it was")
         expectEnded(try await Mocra.run(crawl.resume(["--max-pages", "99"])), ExitCode.done)
         #expect(try crawl.urlsOnce() == linkedURLs(origin, 30))
-        // All over again, in the same directory and the same file.
+        // A new crawl now reuses the directory and the output file.
         let before = origin.requests.count { $0.target == "/page/7" }
         expectEnded(try await Mocra.run(crawl.begin([origin.url()])), ExitCode.done)
         #expect(try crawl.urlsOnce() == linkedURLs(origin, 30))
         #expect(origin.requests.count { $0.target == "/page/7" } == before + 1)
     }
 
-    @Test("is dropped by --fresh, finished or not")
+    @Test("--fresh discards a stored crawl, finished or not")
     func fresh() async throws {
         let origin = try linkedPages(30)
         let crawl = try KeptCrawl()
@@ -142,7 +142,7 @@ struct CrawlStateTests {
         #expect(try crawl.urlsOnce() == [origin.url()])
     }
 
-    @Test("has its directory to itself: a second process is refused and harms nothing")
+    @Test("a second process is refused a state directory in use, and the first is unharmed")
     func twoProcesses() async throws {
         let isOpen = PlainLock(false)
         let links = (0..<20).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
@@ -166,7 +166,7 @@ struct CrawlStateTests {
         #expect(try crawl.urlsOnce() == linkedURLs(origin, 20))
     }
 
-    @Test("of wrong use leaves no directory behind")
+    @Test("a usage error creates no state directory")
     func wrongUseLeavesNothing() async throws {
         let crawl = try KeptCrawl()
         for wrong in [["--delay", "x"], ["--max-pages", "0"], ["--no-state"], ["--json", "-o", "-"]] {
@@ -176,7 +176,7 @@ struct CrawlStateTests {
         }
     }
 
-    @Test("in a place that cannot be written is refused with 5, the place and the way out")
+    @Test("an unwritable state directory gives exit code 5, its path and a remedy")
     func cannotBeWritten() async throws {
         let origin = try linkedPages(1)
         let directory = try TemporaryDirectory()
@@ -192,7 +192,7 @@ struct CrawlStateTests {
         #expect(origin.requests.isEmpty)
     }
 
-    @Test("is refused when its output is shorter than what was written, and goes on when that is back")
+    @Test("a resume refuses a truncated or extended output file until it is restored")
     func outputWasCut() async throws {
         let origin = try linkedPages(40)
         let crawl = try KeptCrawl()
@@ -216,7 +216,7 @@ struct CrawlStateTests {
         #expect(try crawl.urlsOnce() == linkedURLs(origin, 40))
     }
 
-    @Test("into a pipe gives the rest after a resume")
+    @Test("a resumed crawl writes only the remaining items to standard output")
     func pipe() async throws {
         let origin = try linkedPages(40)
         let crawl = try KeptCrawl()
@@ -230,7 +230,7 @@ struct CrawlStateTests {
         #expect(urls.count == 41 && Set(urls) == linkedURLs(origin, 40))
     }
 
-    @Test("is stopped by SIGTERM within the time of what runs, and the next start completes it")
+    @Test("SIGTERM stops a crawl early, and a resume fetches each remaining page once")
     func stopAndComplete() async throws {
         let pages = 400
         let origin = try linkedPages(pages)
@@ -239,7 +239,7 @@ struct CrawlStateTests {
         let process = try Mocra.start(arguments)
         #expect(try await eventually { origin.requests.count > 20 })
         process.kill(SIGTERM)
-        // Twenty seconds of work wait; what runs takes none of them.
+        // Twenty seconds of work are queued, but the stop waits only for fetches in flight.
         #expect(try await process.ended(withinMs: 60_000) == .exited(ExitCode.interrupted))
         let before = try crawl.urlsOnce()
         #expect((1..<pages).contains(before.count))
@@ -250,7 +250,7 @@ struct CrawlStateTests {
         }
     }
 
-    @Test("takes any key by --set, stops at a budget of bytes, and shows its log")
+    @Test("a crawl stops at a byte budget given by --set, and its log can be shown")
     func settingsAndLog() async throws {
         let links = (0..<30).map { "<a href=\"/page/\($0)\">\($0)</a>" }.joined()
         let origin = try ScriptedOrigin { request in
@@ -261,7 +261,7 @@ struct CrawlStateTests {
         let crawl = try KeptCrawl()
         let first = try await Mocra.run(crawl.begin([origin.url()], ["--set", "frontier.max_bytes=100kB"]))
         expectEnded(first, ExitCode.limited)
-        // What ran when the budget was used up was finished.
+        // Fetches that were in flight when the budget ran out still finish.
         #expect((9...20).contains(try crawl.items().count))
         let fetched = try crawl.items().count
         expectEnded(try await Mocra.run(crawl.resume()), ExitCode.limited)
@@ -292,7 +292,7 @@ struct CrawlStateTests {
         }
     }
 
-    @Test("says that a wider limit counts from now on")
+    @Test("a resume with a larger --depth warns that it applies only to new URLs")
     func widerLimit() async throws {
         let origin = try ScriptedOrigin { _ in .html("<a href=/deep>x</a>") }
         let crawl = try KeptCrawl()

@@ -5,10 +5,10 @@ import Testing
 
 @Suite("The dashboard", .sharesMachine)
 struct DashboardTests {
-    /// Where pictures of it go; nowhere without this.
+    /// The directory for screenshots. Without it, none are saved.
     private static let pictures = ProcessInfo.processInfo.environment["MOCRA_PICTURES"]
 
-    @Test("shows in Chromium what the node does, and requeues what failed")
+    @Test("the dashboard shows a node's activity in Chromium, and requeues failed pages")
     func browser() async throws {
         let isBroken = Locked(true)
         let origin = try ScriptedOrigin { request in
@@ -44,7 +44,7 @@ struct DashboardTests {
         // This run has a gap, because its page needs JavaScript.
         let incomplete = try await node.dispatch("app")
         #expect(try await node.completes(incomplete), "\(node.process.standardError)")
-        // Without an end, so that there is something to look at.
+        // Endless, so that the dashboard always has activity to show.
         _ = try await node.dispatch("shop")
 
         let script = TestData.packageRoot + "/Tests/IntegrationTests/support/dashboard.py"

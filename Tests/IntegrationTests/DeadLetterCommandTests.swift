@@ -1,4 +1,4 @@
-// `mocra why` and `mocra dlq` on a crawl that gave a page up, as a person uses them.
+// Tests `mocra why` and `mocra dlq` on a crawl with a dead letter.
 import Foundation
 import TestSupport
 import Testing
@@ -9,7 +9,7 @@ struct DeadLetterCommandTests {
         var id: String
     }
 
-    @Test("A page that was given up is shown, asked for again once it has healed, and counted once")
+    @Test("A dead-lettered page is listed, requeued after it recovers, and counted once")
     func roundTrip() async throws {
         let isHealed = Locked(false)
         let origin = try ScriptedOrigin { request in

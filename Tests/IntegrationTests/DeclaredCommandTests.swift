@@ -36,7 +36,7 @@ struct DeclaredCommandTests {
             """)
     }
 
-    @Test("check prints the workflow, or each error with its place")
+    @Test("Checking a module file prints its workflow, or each error with its location")
     func check() async throws {
         let (origin, directory) = (try Self.shop(), try TemporaryDirectory())
         let path = try Self.module(origin, directory)
@@ -59,7 +59,7 @@ struct DeclaredCommandTests {
                 && lines.allSatisfy { $0.hasPrefix("\(wrong):10: modules[0].nodes[1].fields.name") })
     }
 
-    @Test("What waits for a person is listed, decided on, and goes on")
+    @Test("Suspended inputs can be listed and decided, and approved ones run on resume")
     func suspensions() async throws {
         let (origin, directory) = (try Self.shop(), try TemporaryDirectory())
         let path = try directory.write(
@@ -116,7 +116,7 @@ struct DeclaredCommandTests {
                 == [#"{"name":"Thing 1"}"#, #"{"name":"Thing 11"}"#])
     }
 
-    @Test("crawl runs it, and goes on with it; replay and parse give the same items")
+    @Test("A declared module gives the same items in a resumed crawl, a replay and mocra parse")
     func crawl() async throws {
         let (origin, directory) = (try Self.shop(), try TemporaryDirectory())
         let path = try Self.module(origin, directory)
@@ -146,7 +146,7 @@ struct DeclaredCommandTests {
         expectOneClearLine(both, mentions: ["--module", "omit a URL"])
     }
 
-    @Test("The shell answers what it is asked")
+    @Test("mocra shell runs selector, fetch and robots commands from standard input")
     func shell() async throws {
         let origin = try Self.shop()
         let script = """
@@ -173,7 +173,7 @@ struct DeclaredCommandTests {
         #expect(wrong.standardError.contains("character 3"))
     }
 
-    @Test("new makes a package of code that is compiled with these tests")
+    @Test("mocra new writes a package whose code matches the code compiled in these tests")
     func new() async throws {
         let directory = try TemporaryDirectory(prefix: "mocra-new")
         let command = "cd \"$1\" && exec \"$2\" new titles"
@@ -184,14 +184,14 @@ struct DeclaredCommandTests {
             "Sources/titles/Spider.swift", "Sources/titles/Main.swift", "Tests/titlesTests/SpiderTests.swift",
         ] {
             let text = try readText(directory.file("titles/" + file))
-            // Without imports and the mark of the program.
+            // The comparison ignores imports and `@main`.
             let code = text.split(separator: "\n", omittingEmptySubsequences: false).filter { line in
                 !line.hasPrefix("import ") && !line.hasPrefix("@testable") && line != "@main"
             }
             let body = code.joined(separator: "\n").trimmingCharacters(in: .newlines)
             #expect(!body.isEmpty && compiled.contains(body), "\(file)")
         }
-        // What is there is not written over.
+        // Existing files are not overwritten.
         expectEnded(try await run("/bin/sh", arguments, withinMs: 60_000), ExitCode.wrongUse)
     }
 }

@@ -1,5 +1,5 @@
-// `mocra demo-site` as a process, its truth and its log as it publishes them over HTTP.
-// It must not know the demo site's module: what is read here is what everybody can read.
+// Runs `mocra demo-site`, and reads its expected results and request log over HTTP. It does not import the
+// demo site's module.
 import Foundation
 import Glibc
 import TestSupport
@@ -57,7 +57,7 @@ struct PublishedLog: Decodable, Sendable {
 
         var url: String { "http://\(host):\(port)\(path)" }
         var isRobots: Bool { path == "/robots.txt" }
-        /// A question of the tests to the site itself.
+        /// Whether the test harness made the request, rather than the crawl.
         var isOwn: Bool { path.hasPrefix("/_") }
     }
 
@@ -96,8 +96,7 @@ final class DemoSiteProcess: Sendable {
         return log.requests.filter { !$0.isOwn }
     }
 
-    /// When the log's time began, on CLOCK_MONOTONIC: the earliest and the latest that it can have been.
-    /// Units: nanoseconds.
+    /// Bounds on the log's start time, in nanoseconds of CLOCK_MONOTONIC.
     func logStart() async throws -> ClosedRange<UInt64> {
         let program = """
             import socket, sys, time
@@ -154,14 +153,14 @@ final class DemoSiteProcess: Sendable {
         return bounds[0]...bounds[1]
     }
 
-    /// How it ends when it is asked to.
+    /// Sends the signal, and returns how the process ended.
     func stop(_ signal: Int32 = SIGTERM) async throws -> RunningProcess.Ending? {
         process.kill(signal)
         return try await process.ended(withinMs: 60_000)
     }
 
     private func get<Answer: Decodable & Sendable>(_ path: String) async throws -> Answer {
-        // Python, not ours: what is tested must not be what tests.
+        // Uses Python, so that the check does not depend on the code under test.
         let program =
             "import sys, urllib.request as r; "
             + "sys.stdout.buffer.write(r.urlopen(sys.argv[1], timeout=20).read())"

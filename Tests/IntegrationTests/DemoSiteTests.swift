@@ -1,4 +1,4 @@
-// The demo site's truth against what a crawl of it found, and against the site's own log.
+// Compares crawls of the demo site with its expected results and its request log.
 import Foundation
 import Glibc
 import TestSupport
@@ -7,7 +7,8 @@ import Testing
 @Suite("A crawl of the demo site", .sharesMachine)
 struct DemoSiteTests {
     @Test(
-        "reaches exactly the truth and asks for nothing else", arguments: TestSize.pick([2], full: [1, 2, 4]))
+        "a crawl of the demo site fetches exactly its reachable pages",
+        arguments: TestSize.pick([2], full: [1, 2, 4]))
     func truthIsReached(loops: Int) async throws {
         let site = try await DemoSiteProcess(hosts: 5, pages: 120, seed: loops)
         let truth = try await site.truth()
@@ -20,7 +21,7 @@ struct DemoSiteTests {
         expectLog(try await site.log(), truth)
     }
 
-    @Test("can be read from its log, which has when requests arrived, however late they were read")
+    @Test("the demo site logs when requests arrived, even if it reads them late")
     func logHasArrivals() async throws {
         let site = try await DemoSiteProcess(hosts: 1, pages: 5, scenario: "plain")
         let possible = try await site.hold(("/first", "/second"))
@@ -35,7 +36,7 @@ struct DemoSiteTests {
             "\(interval) ns in the log, \(possible) ns on the wire")
     }
 
-    @Test("of answers that break HTTP reports each and reaches the rest")
+    @Test("a crawl of the demo site reports each malformed response and reaches the other pages")
     func hostileSite() async throws {
         let site = try await DemoSiteProcess(hosts: 3, pages: 60, scenario: "hostile")
         let truth = try await site.truth()
@@ -52,7 +53,7 @@ struct DemoSiteTests {
     }
 
     @Test(
-        "with endless spaces of URLs ends by itself, with all that is beside them",
+        "a crawl of the demo site escapes its traps and reaches all other pages",
         arguments: TestSize.pick([true], full: [false, true]))
     func trapsEnd(isKept: Bool) async throws {
         let site = try await DemoSiteProcess(hosts: 3, pages: 60, scenario: "traps")
@@ -75,7 +76,7 @@ struct DemoSiteTests {
         #expect(run.process.standardError.contains(" trap"), "\(run.process.standardError)")
     }
 
-    @Test("is the same for the same seed")
+    @Test("the demo site serves the same pages for the same seed")
     func sameSeedSamePages() async throws {
         let first = try await DemoSiteProcess(hosts: 2, pages: 30, seed: 7, scenario: "plain")
         let second = try await DemoSiteProcess(hosts: 2, pages: 30, seed: 7, scenario: "plain")
@@ -93,7 +94,7 @@ struct DemoSiteTests {
         #expect(paths[0] == paths[1])
     }
 
-    @Test("serves until a signal ends it", arguments: [SIGTERM, SIGINT])
+    @Test("the demo site serves until a signal stops it", arguments: [SIGTERM, SIGINT])
     func siteEndsBySignal(signal: Int32) async throws {
         let site = try await DemoSiteProcess(hosts: 2, pages: 20, scenario: "plain")
         #expect(try await site.truth().reachable.count == 20)
@@ -102,7 +103,7 @@ struct DemoSiteTests {
 
     // MARK: - What is expected
 
-    /// - Parameter isWhole: false for a crawl that a limit ended: what waits for another try stays queued.
+    /// - Parameter isWhole: false for a crawl that a limit ended, whose pending retries stay queued.
     private func expectLog(
         _ log: [PublishedLog.Entry], _ truth: PublishedTruth, isWhole: Bool = true
     ) {
@@ -126,8 +127,7 @@ struct DemoSiteTests {
             let count = counts[heal.url] ?? 0
             #expect(isWhole ? count == heal.after + 1 : count <= heal.after + 1, "\(heal.url): \(count)")
         }
-        // Four tries, each sent twice when a connection that was used before turns out to be dead; five and
-        // more for 429 and 503.
+        // Four attempts, each sent twice if a reused connection is dead. 429 and 503 get five or more.
         for (url, count) in counts { #expect(count <= 8, "\(url)") }
     }
 }
@@ -163,7 +163,7 @@ func expectItems(_ run: CrawlRun, _ truth: PublishedTruth) {
     }
 }
 
-/// Compares sets and names what is missing and what is too much.
+/// Compares two sets, and reports missing and unexpected elements.
 func expectSame(
     _ found: Set<String>, _ wanted: Set<String>, _ what: String,
     sourceLocation: SourceLocation = #_sourceLocation

@@ -24,7 +24,7 @@ struct DocumentationTests {
 
     /// `make test` crawls one site over TLS; `make test-full` crawls each with and without.
     @Test(
-        "finds exactly the reachable pages",
+        "a crawl of real documentation finds exactly the reachable pages",
         arguments: TestSize.pick(Array(sites.suffix(1)), full: sites), TestSize.first(1, of: [true, false]))
     func reachablePages(site: Site, isSecure: Bool) async throws {
         guard FileManager.default.fileExists(atPath: site.folder + site.start) else {
@@ -34,7 +34,7 @@ struct DocumentationTests {
         let (nginx, caPath) = try await onThread {
             let certificates = try TestCertificates.shared()
             let certificate = isSecure ? try certificates.certificate() : nil
-            // The secure one also compresses, so that both ways of a body are seen.
+            // The TLS site also uses compression, which covers both plain and compressed bodies.
             let nginx = try NginxServer([
                 NginxSite(.folder(site.folder), certificate: certificate, gzip: isSecure)
             ])

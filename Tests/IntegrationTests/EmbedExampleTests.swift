@@ -21,7 +21,7 @@ private enum EmbedExample {
     }
 
     static func values(_ path: String) async throws -> [Value] {
-        // One value after the other, and nothing that is cut off behind the last one.
+        // The file must be a sequence of complete values, with no partial one at the end.
         let script = """
             import json, sys, msgpack
             data = open(sys.argv[1], "rb").read()
@@ -65,7 +65,7 @@ struct EmbedExampleTests {
         }
     }
 
-    @Test("fetches a list under its rate limit, and writes an envelope for each URL")
+    @Test("the embedding example keeps to its rate limit, and writes an envelope per URL")
     func list() async throws {
         let program = EmbedExample.program
         let nginx = try await nginx()
@@ -92,13 +92,15 @@ struct EmbedExampleTests {
         let log = try await settled(21) { try nginx.accessLog() }
         #expect(log.count == 21)
         #expect(log.allSatisfy { $0.userAgent == "embed-fast-path/1.0" })
-        // 21 of 22 requests to the host at 20 a second: a second at least, whatever the machine does.
+        // 21 of the 22 requests go to this host. At 20 per second they take at least a second.
         let times = log.map(\.msec)
         let seconds = (times.max() ?? 0) - (times.min() ?? 0)
         #expect(seconds > 0.95, "21 requests came within \(seconds) s")
     }
 
-    @Test("a signal ends it at once, with what was fetched in the file", arguments: [SIGINT, SIGTERM])
+    @Test(
+        "a signal stops the embedding example at once, and its results so far are saved",
+        arguments: [SIGINT, SIGTERM])
     func stopped(signal: Int32) async throws {
         let program = EmbedExample.program
         let nginx = try await nginx()
@@ -117,7 +119,7 @@ struct EmbedExampleTests {
         #expect(try await EmbedExample.values(output).count == 1)
     }
 
-    @Test("says what is wrong with its arguments, its list and its file")
+    @Test("the embedding example reports bad arguments, URL lists and output files")
     func wrongUse() async throws {
         let program = EmbedExample.program
         for (arguments, code, mention) in [
@@ -131,7 +133,7 @@ struct EmbedExampleTests {
             expectEnded(result, code)
             #expect(result.standardError.contains(mention), "\(arguments): \(result.standardError)")
         }
-        // Nothing can be written: it says so and does not go on.
+        // An unwritable output is reported, and stops the program.
         let nginx = try await nginx()
         let full = try await run(
             program, ["--output", "/dev/full", "--allow-private", "--rate", "1000", nginx.url() + "/"])

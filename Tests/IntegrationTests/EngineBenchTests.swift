@@ -1,5 +1,4 @@
-// `mocra-bench engine` and `mocra-bench frontier` as their users run them. Times are not judged here; what
-// was crawled and what is kept is.
+// Tests the counts that `mocra-bench engine` and `mocra-bench frontier` report. Speed is not judged here.
 import Foundation
 import TestSupport
 import Testing
@@ -62,24 +61,27 @@ private func figures<Figures: Decodable>(_ type: Figures.Type, _ result: Process
 
 @Suite("mocra-bench engine", .sharesMachine, .timeLimit(.minutes(5)))
 struct EngineBenchTests {
-    @Test("Small pages are crawled to their end, one new link a page", arguments: ["memory", "rocksdb"])
+    @Test(
+        "The engine benchmark with small pages finds one new link per page", arguments: ["memory", "rocksdb"])
     func crawlsSmallPages(backend: String) async throws {
         let result = try await bench(
             ["engine", "--backend", backend, "--size", "1k", "--pages", "30", "--json"])
         expectEnded(result, ExitCode.done)
         let found = try figures(EngineFigures.self, result)
-        // Trees of a start and ten pages below it, as many as it takes.
+        // Each host has a seed page and ten more, so 30 pages take three hosts.
         #expect(found.backend == backend && found.size == "1k" && found.hosts == 3 && found.pages == 33)
         #expect(found.sync == (backend == "memory" ? nil : "fsync"))
         #expect(found.newPerPage == 1)
-        // All but the links of a start lead to what is known: its ten pages have ten each.
+        // Only a seed page's links are new. Its ten pages each have ten known links.
         #expect(abs(found.knownPerPage * 33 - 300) < 1)
         #expect(found.receivedBytes > 33 * 1_024 && found.itemBytes > 33 * 100)
         #expect(found.seconds > 0 && found.pagesPerSecond > 0 && found.residentMibMax > 1)
         #expect(abs(found.userUsPerPage + found.systemUsPerPage - found.cpuUsPerPage) < 0.01)
     }
 
-    @Test("Of large pages one link in ten is new", arguments: TestSize.first(1, of: ["memory", "rocksdb"]))
+    @Test(
+        "The engine benchmark with large pages finds one new link in ten",
+        arguments: TestSize.first(1, of: ["memory", "rocksdb"]))
     func crawlsLargePages(backend: String) async throws {
         let result = try await bench(
             ["engine", "--backend", backend, "--size", "32k", "--pages", "640", "--json"])
@@ -91,7 +93,7 @@ struct EngineBenchTests {
         #expect(found.receivedBytes > 640 * 32_768)
     }
 
-    @Test("A time ends a crawl that has no end")
+    @Test("--seconds ends the engine benchmark's endless crawl")
     func endsByTime() async throws {
         let result = try await bench(["engine", "--size", "32k", "--seconds", "0.5"])
         expectEnded(result, ExitCode.done)
@@ -100,7 +102,9 @@ struct EngineBenchTests {
         #expect(lines.first?.contains("32k pages, in memory, 64 hosts") == true)
     }
 
-    @Test("Help has examples and ends with 0", arguments: ["engine", "frontier", "broad", "web", "all"])
+    @Test(
+        "A benchmark command's help has examples and exits with 0",
+        arguments: ["engine", "frontier", "broad", "web", "all"])
     func helpHasExamples(command: String) async throws {
         let result = try await bench([command, "--help"])
         expectEnded(result, ExitCode.done)
@@ -109,7 +113,7 @@ struct EngineBenchTests {
     }
 
     @Test(
-        "Wrong use is refused with 2 and a line that names it",
+        "Invalid benchmark arguments exit with 2 and a clear error",
         arguments: [
             (["engine", "--pages", "0"], "--pages is 0"),
             (["engine", "--seconds", "0"], "--seconds is 0"),
@@ -131,7 +135,7 @@ struct EngineBenchTests {
         expectOneClearLine(result, mentions: [mention])
     }
 
-    @Test("A web that is not there is told, and measured is nothing")
+    @Test("The engine benchmark fails without figures if its server is unreachable")
     func needsItsWeb() async throws {
         let result = try await bench(["engine", "--port", "1", "--pages", "11", "--json"])
         expectEnded(result, ExitCode.failed)
@@ -142,21 +146,21 @@ struct EngineBenchTests {
 
 @Suite("mocra-bench frontier", .sharesMachine, .timeLimit(.minutes(5)))
 struct FrontierBenchTests {
-    @Test("A frontier is filled, started again and asked")
+    @Test("The frontier benchmark measures inserts, a restart and lookups")
     func measuresAll() async throws {
         let result = try await bench(["frontier", "--urls", "20000", "--seconds", "0.2", "--json"])
         expectEnded(result, ExitCode.done)
         let found = try figures(FrontierFigures.self, result)
         #expect(found.urls >= 20_000)
         #expect(found.newPerSecond > 0 && found.newSeconds >= 0.2 && found.cpuUsPerNew > 0)
-        // Pages of 100 links, 64 of them under way.
+        // Each page has 100 links, and 64 pages are in flight.
         #expect(found.writes > found.urls / 100 / 64 && found.writes <= found.urls / 100 + 1)
         #expect(found.recentPerSecond > 0 && found.knownPerSecond > 0)
         #expect(found.startSeconds >= found.storeOpenSeconds && found.startResidentMib > 1)
         #expect(found.diskMib > 1 && found.residentMibMax >= found.fillResidentMibMax)
     }
 
-    @Test("People get a line a figure")
+    @Test("The frontier benchmark's text output has one line per figure")
     func printsText() async throws {
         let result = try await bench(["frontier", "--urls", "1000", "--seconds", "0.05"])
         expectEnded(result, ExitCode.done)
@@ -179,7 +183,7 @@ private struct HostsFigures: Decodable {
 
 @Suite("mocra-bench hosts", .sharesMachine, .timeLimit(.minutes(5)))
 struct HostsBenchTests {
-    @Test("Each host is asked again and again, and slow ones do not count")
+    @Test("The hosts benchmark sends no request early, and makes progress beside slow hosts")
     func measures() async throws {
         let result = try await bench([
             "hosts", "--hosts", "40", "--addresses", "10", "--delay", "100", "--seconds", "2", "--slow",
@@ -187,15 +191,15 @@ struct HostsBenchTests {
         ])
         expectEnded(result, ExitCode.done)
         let found = try figures(HostsFigures.self, result)
-        // At most the first one and one for each delay; a loaded machine may come to far fewer.
+        // Each host gets at most one request plus one per delay. A busy machine may send far fewer.
         #expect((80...40 * 21).contains(found.requests) && found.cpuUsPerRequest > 0)
         #expect(found.lateMsP50 <= found.lateMsP99 && found.lateMsP99 <= found.lateMsMax)
-        // By the kernel's clock, so whatever the machine's load.
+        // These use kernel timestamps, so they hold under any load.
         #expect(found.early == 0 && found.lateMsMin >= 0)
         #expect(found.besideSlow.count == 1 && found.besideSlow[0] > 0)
     }
 
-    @Test("A number out of its range is refused with 2 and named")
+    @Test("An out-of-range option of the hosts benchmark exits with 2 and is named")
     func isRefused() async throws {
         let result = try await bench(["hosts", "--hosts", "0"])
         expectEnded(result, ExitCode.wrongUse)

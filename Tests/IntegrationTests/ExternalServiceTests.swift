@@ -41,7 +41,8 @@ struct ExternalServiceTests {
         ["-o", "postgres:\(table)", "--output-secret", try folder.write("dsn", dsn)]
     }
 
-    @Test func seedCookieAndHeaderFiles() async throws {
+    @Test("seed, cookie and header files saved on Windows are read correctly")
+    func seedCookieAndHeaderFiles() async throws {
         let hook = try ScriptedOrigin { _ in .response(200) }
         let result = try await crawl([
             "--from", try windowsFile("seeds", "rank,domain\r1,127.0.0.1:\(site.port)/two"),
@@ -54,7 +55,8 @@ struct ExternalServiceTests {
         #expect(hook.requests.first?.header("x-key") == "7")
     }
 
-    @Test func keyAndProxyPasswordFiles() async throws {
+    @Test("API key and proxy password files saved on Windows are read correctly")
+    func keyAndProxyPasswordFiles() async throws {
         let proxy = try ScriptedOrigin { _ in .html("<h1>A</h1>") }
         let key = try windowsFile("keys", "second-key write # deploys")
         var node = try await node(
@@ -71,18 +73,21 @@ struct ExternalServiceTests {
         try await node.stop()
     }
 
-    @Test(arguments: [
-        "postgresql://u:hunter2%zz@127.0.0.1:1/d", "postgresql://u:hunter2/x@127.0.0.1:1/d",
-        "jdbc:postgresql://u:hunter2@127.0.0.1:1/d", "host=127.0.0.1 port=1 password=a hunter2",
-        "host=127.0.0.1 port=1;password=hunter2",
-    ])
+    @Test(
+        "the error for a malformed Postgres DSN does not reveal its password",
+        arguments: [
+            "postgresql://u:hunter2%zz@127.0.0.1:1/d", "postgresql://u:hunter2/x@127.0.0.1:1/d",
+            "jdbc:postgresql://u:hunter2@127.0.0.1:1/d", "host=127.0.0.1 port=1 password=a hunter2",
+            "host=127.0.0.1 port=1;password=hunter2",
+        ])
     func malformedDSNIsNotQuoted(dsn: String) async throws {
         let result = try await crawl(try postgres(dsn))
         expectOneClearLine(result, mentions: ["not a valid Postgres DSN"])
         #expect(!result.standardError.contains("hunter2"))
     }
 
-    @Test func otherSecretsAreNotQuoted() async throws {
+    @Test("error messages do not reveal secrets from headers, URLs or configuration files")
+    func otherSecretsAreNotQuoted() async throws {
         let echo = try ScriptedOrigin { .html("bad \($0.header("authorization") ?? "")", status: 401) }
         let crawl = ["crawl", site.url(), "--allow-private", "--delay", "0"]
         let hook = crawl + ["-o", echo.url(), "--output-secret"]
@@ -104,7 +109,8 @@ struct ExternalServiceTests {
         }
     }
 
-    @Test func postgresEncodingGrantsAndConcurrentCreation() async throws {
+    @Test("Postgres output works with LATIN1, minimal grants and concurrent table creation")
+    func postgresEncodingGrantsAndConcurrentCreation() async throws {
         let server = try await onThread { try PostgresServer() }
         _ = try server.query("CREATE DATABASE latin ENCODING 'LATIN1' TEMPLATE template0")
         _ = try server.query("CREATE EXTENSION dblink")
@@ -216,7 +222,9 @@ struct ExternalServiceTests {
         try await node.stop()
     }
 
-    @Test(arguments: [("ENDPOINT", "/otlp/v1/traces", 429), ("TRACES_ENDPOINT", "/otlp", 503)])
+    @Test(
+        "trace export follows the OTLP environment variables, and retries a failed request",
+        arguments: [("ENDPOINT", "/otlp/v1/traces", 429), ("TRACES_ENDPOINT", "/otlp", 503)])
     func otlpVariablesAndRetries(variable: String, path: String, status: Int) async throws {
         let collector = try ScriptedOrigin { .response($0.index == 0 ? status : 200) }
         let node = try await node(environment: [

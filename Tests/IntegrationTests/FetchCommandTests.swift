@@ -24,7 +24,7 @@ struct FetchCommandTests {
         }
     }
 
-    @Test("writes the body to standard output, decoded")
+    @Test("mocra fetch writes the decoded body to standard output")
     func body() async throws {
         let origin = try origin()
         for (path, wanted) in [("/page", Self.page), ("/gzip", Self.page), ("/chunked", "first second")] {
@@ -34,7 +34,7 @@ struct FetchCommandTests {
         }
     }
 
-    @Test("writes bytes as they came")
+    @Test("mocra fetch writes a body's bytes unchanged")
     func bytesAreKept() async throws {
         let origin = try origin()
         let directory = try TemporaryDirectory()
@@ -45,7 +45,7 @@ struct FetchCommandTests {
         #expect(try readBytes(path) == Array(0...255))
     }
 
-    @Test("shows headers, links or timing")
+    @Test("mocra fetch --show prints headers, links or timing")
     func otherViews() async throws {
         let origin = try origin()
         for (view, mentions) in [
@@ -64,7 +64,7 @@ struct FetchCommandTests {
         }
     }
 
-    @Test("shows what TLS agreed on, and writes its secrets to SSLKEYLOGFILE, for the owner only")
+    @Test("mocra fetch shows the TLS parameters, and writes secrets to a private SSLKEYLOGFILE")
     func secrets() async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let site = NginxSite(
@@ -90,7 +90,7 @@ struct FetchCommandTests {
         #expect(refused.exitCode != 0 && refused.standardError.contains("SSLKEYLOGFILE"))
     }
 
-    @Test("asks for HTTP/2, or for HTTP/1.1 alone")
+    @Test("mocra fetch --http2 and --http1 force the HTTP version")
     func protocols() async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let certificate = try await onThread { try certificates.certificate() }
@@ -117,7 +117,7 @@ struct FetchCommandTests {
         #expect(both.exitCode == 2 && both.standardOutput.isEmpty)
     }
 
-    @Test("sends the method, the fields and the body that were asked for")
+    @Test("mocra fetch sends the given method, headers and body")
     func requestIsSent() async throws {
         let origin = try origin()
         let result = try await Mocra.run([
@@ -137,7 +137,7 @@ struct FetchCommandTests {
     }
 
     @Test(
-        "says the status of an answer that is no success",
+        "mocra fetch shows the status of an unsuccessful response, and exits with 0",
         arguments: [("/missing", "404"), ("/moved", "302")])
     func otherStatus(path: String, status: String) async throws {
         let origin = try origin()
@@ -147,7 +147,7 @@ struct FetchCommandTests {
     }
 
     private func gzipped(_ text: String) -> [UInt8] {
-        // A fixed answer: without the gzip command there is no test.
+        // The input is fixed, so this fails only if the gzip command is missing.
         try! Gzip.compress(Array(text.utf8))
     }
 }

@@ -5,7 +5,7 @@ import Testing
 @Suite("The first command", .sharesMachine)
 struct FirstCrawlTests {
     @Test(
-        "A seed's twin is in scope, unless it has another owner",
+        "A seed's host with or without www is in scope, unless it has another owner",
         arguments: [
             ("shop.test", "www.shop.test", 2), ("www.shop.test", "shop.test", 2),
             ("shop.test", "blog.shop.test", 1), ("www.test", "test", 1),

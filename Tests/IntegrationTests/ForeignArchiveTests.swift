@@ -54,7 +54,7 @@ struct ForeignArchiveTests {
         return (items.joined(separator: " "), result)
     }
 
-    @Test("revisits find their originals in a later file", arguments: Layout.allCases)
+    @Test("a replay finds a revisit record's original in a later file", arguments: Layout.allCases)
     func revisits(_ layout: Layout) async throws {
         let (head, uri) = (Self.head + "\r\n", "WARC-Refers-To-Target-URI: http://a.test/p")
         let base32 = "WARC-Payload-Digest: sha1:VGMT4NSHA2AWVOR6EVYXQUGCNSONBWE5"
@@ -77,7 +77,7 @@ struct ForeignArchiveTests {
         #expect(result.exitCode == 1 && result.standardError.contains("/absent"))
     }
 
-    @Test("bad records are skipped and reported", arguments: Layout.allCases)
+    @Test("a replay skips and reports bad WARC records", arguments: Layout.allCases)
     func badRecords(_ layout: Layout) async throws {
         var bad = [
             record("response", "short", [], page("x"), excess: -2), "junk\r\n",

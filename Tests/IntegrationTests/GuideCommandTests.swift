@@ -1,5 +1,5 @@
-// The commands of the guides on scheduling and on network sinks, run as they stand there, in a folder of
-// their own. Only the hosts are others, and what would last until tomorrow is asked to come each second.
+// Runs the commands of the scheduling and network sink guides in a temporary folder. The tests replace only
+// the hosts and the schedules, which fire every second.
 import Foundation
 import Glibc
 import TestSupport
@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Commands of the guides", .sharesMachine)
 struct GuideCommandTests {
-    /// What stands between the fences of one language.
+    /// A guide's fenced code blocks in one language.
     static func blocks(_ guide: String, _ language: String) throws -> [String] {
         let text = try readText(TestData.packageRoot + "/docs/guides/\(guide).md")
         return text.components(separatedBy: "\n```\(language)\n").dropFirst().map {
@@ -15,7 +15,7 @@ struct GuideCommandTests {
         }
     }
 
-    /// Starts a block in a folder, in a shell that becomes its last command.
+    /// Starts a code block in a shell that execs the last command.
     private func start(
         _ block: String, in folder: TemporaryDirectory, _ changes: [(String, String)]
     ) throws -> RunningProcess {
@@ -29,7 +29,7 @@ struct GuideCommandTests {
         return try RunningProcess("/bin/sh", ["-ec", "cd \(folder.path)\n" + lines.joined(separator: "\n")])
     }
 
-    @Test("crawl again and again", arguments: 0..<2)
+    @Test("the scheduling guide's commands run scheduled crawls", arguments: 0..<2)
     func scheduling(_ number: Int) async throws {
         let origin = try linkedPages(3)
         let folder = try TemporaryDirectory()
@@ -52,7 +52,7 @@ struct GuideCommandTests {
         #expect(try await process.ended(withinMs: 40_000) != nil)
     }
 
-    @Test("send items to a webhook")
+    @Test("the guide's webhook command delivers items")
     func webhook() async throws {
         let origin = try linkedPages(3)
         let hook = try ScriptedOrigin { _ in .response(200) }
@@ -68,7 +68,7 @@ struct GuideCommandTests {
         #expect(items.count == 4)
     }
 
-    @Test("send items to Postgres")
+    @Test("the guide's Postgres command delivers items")
     func postgres() async throws {
         let origin = try linkedPages(3)
         let server = try await onThread { try PostgresServer() }

@@ -1,5 +1,4 @@
-// A crawl over every hostile answer of TestSupport's table: an item each, everything else goes on, and the
-// process holds no more descriptors afterwards than before.
+// Crawls the hostile responses in TestSupport's table, and checks the items and file descriptors.
 import Foundation
 import Glibc
 import TestSupport
@@ -16,13 +15,13 @@ struct HostileCrawlTests {
         let isReleased = Locked(false)
 
         init() throws {
-            // What needs a port of its own, another method or a short deadline is not for a page of links.
-            // Nor is an answer that nobody asked for: on one origin it may be taken for the next one's.
+            // Skips cases that need their own port, another method or a short deadline. Also skips
+            // unsolicited responses, which could be taken for the response to the next request.
             let usable = HostileTables.all.filter { behaviour in
                 !behaviour.isSecure && !behaviour.isTimed && behaviour.start == nil
                     && behaviour.method == "GET" && behaviour.totalMs == nil && !behaviour.poisonsNext
             }
-            // Resets are tried again, each time later: a few of them are enough.
+            // Resets are retried with backoff, so a few of them are enough.
             let resets = usable.filter { $0.isReset }
             let behaviours = usable.filter { !$0.isReset } + resets.prefix(1) + resets.suffix(2)
             self.behaviours = behaviours
@@ -41,7 +40,7 @@ struct HostileCrawlTests {
         }
     }
 
-    @Test("gives an item each, and leaves no descriptor behind")
+    @Test("each hostile response yields an item, and the crawl leaks no file descriptor")
     func itemsAndDescriptors() async throws {
         let origins = try await onThread { try Origins() }
         let directory = try TemporaryDirectory()
@@ -72,7 +71,7 @@ struct HostileCrawlTests {
         guard let item = items.first else { return }
         switch behaviour.outcome {
         case .error("bomb", _):
-            // It is cut at the limit when that comes before the ratio.
+            // The body is truncated if it reaches the size limit before the compression ratio limit.
             #expect(item.error == "bomb" || item.status == 200, "\(behaviour): \(item)")
         case .error(let kind, _):
             #expect(item.error == kind && item.message?.isEmpty == false, "\(behaviour): \(item)")

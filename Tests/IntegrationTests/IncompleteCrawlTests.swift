@@ -75,7 +75,7 @@ struct IncompleteCrawlTests {
             pages: ["/robots.txt": robots, "/map": .sitePage("login")]),
     ]
 
-    @Test("--json and --quiet name the cause and the remedy", arguments: sites)
+    @Test("An incomplete crawl gives the cause and the remedy, even with --json or --quiet", arguments: sites)
     func warning(site: Site) async throws {
         let crawl = try ResumableCrawl {
             site.pages[$0.target] ?? ($0.target == "/" ? .sitePage("home") : nil)
@@ -100,7 +100,7 @@ struct IncompleteCrawlTests {
         #expect(run.process.standardError.contains("most often cdn.test (9)"))
     }
 
-    @Test("Every page of a block can be requeued", arguments: ["1", "8"])
+    @Test("Every page lost while a site blocked the crawl can be requeued", arguments: ["1", "8"])
     func block(concurrency: String) async throws {
         let allowance = PlainLock(5)
         let crawl = try ResumableCrawl { request in
@@ -134,7 +134,7 @@ struct IncompleteCrawlTests {
         #expect(run.process.standardError.contains("warning  pages_failed"))
     }
 
-    @Test("Scattered forbidden pages are no block")
+    @Test("Scattered forbidden pages do not count as the site blocking the crawl")
     func forbiddenPages() async throws {
         let crawl = try ResumableCrawl { request in
             if request.target == "/" { return .sitePage("home", links: (0..<40).map { "/p/\($0)" }) }

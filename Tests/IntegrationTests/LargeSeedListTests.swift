@@ -14,7 +14,7 @@ struct LargeSeedListTests {
         try FileManager.default.contentsOfDirectory(atPath: crawl.state).filter { $0.contains("seed-copy") }
     }
 
-    @Test("resume with no list, the same list or a changed one")
+    @Test("a crawl of a large seed list resumes with no list, the same list or a changed one")
     func resumes() async throws {
         let origin = try ScriptedOrigin { .html("<title>\($0.target)</title>") }
         let crawl = try KeptCrawl()

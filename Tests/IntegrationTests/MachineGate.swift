@@ -1,8 +1,7 @@
-// Lets tests that measure time have the machine to themselves, as far as this process is concerned.
-// It must not know what is measured.
+// Keeps this process's other tests from running beside a test that measures time.
 import Testing
 
-/// Many tests that share the machine, or one that has it alone; who waits alone goes before who comes later.
+/// A readers-writer lock for tests. A test that waits for exclusive access goes before later ones.
 actor MachineGate {
     static let shared = MachineGate()
 

@@ -58,7 +58,8 @@ struct MarkupExtractionTests {
             """#)
     }
 
-    @Test func namespaces() async throws {
+    @Test("Selectors resolve XML namespace prefixes, and an unknown prefix is reported")
+    func namespaces() async throws {
         let run = try await check(
             """
             <feed xmlns="http://www.w3.org/2005/Atom" xmlns:m="urn:m" xml:base="/blog/"><entry/>
@@ -101,7 +102,8 @@ struct MarkupExtractionTests {
         #expect(result.standardOutput.contains(#""l":"/tea""#))
     }
 
-    @Test func level4Selectors() async throws {
+    @Test("CSS Level 4 selectors match the expected elements")
+    func level4Selectors() async throws {
         let page = """
             <ul id=u lang=de-Latn-CH><li id=a class=s>1<b id=b>2</b>3<li id=c><li id=d class=s dir=rtl></ul>
             <form><fieldset id=e disabled><legend><input id=f required></legend><input id=g></fieldset>

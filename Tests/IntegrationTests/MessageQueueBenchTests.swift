@@ -27,7 +27,9 @@ struct MessageQueueBenchTests {
         return try await TestSupport.run(program, ["queue"] + arguments, withinMs: 240_000)
     }
 
-    @Test("Each row is measured, and nothing is left on the disk", arguments: ["rocksdb", "memory-queue"])
+    @Test(
+        "The message queue benchmark measures each case, and leaves no files",
+        arguments: ["rocksdb", "memory-queue"])
     func measures(backend: String) async throws {
         let folder = try TemporaryDirectory()
         let result = try await bench([
@@ -48,7 +50,7 @@ struct MessageQueueBenchTests {
         #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path).isEmpty)
     }
 
-    @Test("People get a line a row, and what was measured")
+    @Test("The message queue benchmark prints one line per case, and its settings")
     func printsText() async throws {
         let result = try await bench([
             "--backend", "rocksdb", "--seconds", "0.1", "--in-flight", "4", "--batch", "2", "--sync-mode",
@@ -62,7 +64,7 @@ struct MessageQueueBenchTests {
     }
 
     @Test(
-        "Wrong use is refused with 2 and a line that names it",
+        "Invalid message queue benchmark arguments exit with 2 and a clear error",
         arguments: [
             (["--backend", "kafka"], "kafka"),
             (["--backend", "rocksdb", "--seconds", "0"], "--seconds is 0"),
@@ -77,7 +79,7 @@ struct MessageQueueBenchTests {
         expectOneClearLine(result, mentions: [mention])
     }
 
-    @Test("A directory that is not there is named")
+    @Test("The message queue benchmark reports a missing directory")
     func namesDirectory() async throws {
         let result = try await bench(["--backend", "rocksdb", "--directory", "/nowhere/at/all"])
         #expect(result.exitCode == 1)

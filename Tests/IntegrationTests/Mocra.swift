@@ -35,7 +35,7 @@ struct CrawlItem: Decodable, Sendable {
     var error: String?
     var message: String?
 
-    /// Whether it is a page of HTML that was fetched well.
+    /// Whether the item is a successfully fetched HTML page.
     var isPage: Bool {
         guard let status, 200..<300 ~= status, error == nil else { return false }
         let type = contentType?.lowercased() ?? ""
@@ -51,7 +51,7 @@ struct CrawlRun: Sendable {
     /// The URLs of the pages, each once however often it came.
     var pages: Set<String> { Set(items.filter(\.isPage).map(\.url)) }
 
-    /// The only item of a URL; a second one is an issue.
+    /// The only item for a URL. A duplicate fails the test.
     func item(_ url: String, sourceLocation: SourceLocation = #_sourceLocation) -> CrawlItem? {
         let found = items.filter { $0.url == url }
         #expect(found.count == 1, "items of \(url)\n\(process.standardError)", sourceLocation: sourceLocation)
@@ -81,7 +81,7 @@ enum Mocra {
         return path
     }
 
-    /// Runs mocra to its end. A crawl is kept in a directory of its own, unless the arguments say where.
+    /// Runs mocra to its end. A crawl gets a new state directory unless the arguments choose one.
     static func run(
         _ arguments: [String], environment: [String: String?] = [:], input: RunningProcess.Input = .null,
         output: RunningProcess.Output = .captured, withinMs deadlineMs: Int = 60_000
@@ -91,14 +91,14 @@ enum Mocra {
             withinMs: deadlineMs)
     }
 
-    /// Starts mocra and leaves it running; a crawl is kept as by `run`.
+    /// Starts mocra and leaves it running. A crawl gets a state directory as in `run`.
     static func start(
         _ arguments: [String], input: RunningProcess.Input = .null, output: RunningProcess.Output = .captured
     ) throws -> RunningProcess {
         try RunningProcess(try binary(), try withState(arguments), input: input, output: output)
     }
 
-    /// A crawl's arguments with a new state directory, unless they name one or none; others as they are.
+    /// Adds a new state directory to a crawl's arguments, unless they name one or disable state.
     static func withState(_ arguments: [String]) throws -> [String] {
         let choices = ["--state", "--resume", "--no-state", "--help"]
         guard arguments.first == "crawl", !arguments.contains(where: choices.contains) else {
@@ -136,13 +136,13 @@ enum Mocra {
     }
 }
 
-/// Where the crawls of these tests are kept when no test cares: a directory each, removed when the process
-/// ends, since a crawl may outlive the function that started it.
+/// The default state directories. They are removed only at exit, because a crawl may outlive the function
+/// that started it.
 private enum StateDirectories {
     private static let all = Result { try TemporaryDirectory(prefix: "mocra-states") }
     private static let count = PlainLock(0)
 
-    /// A path at which nothing is yet.
+    /// An unused path.
     static func next() throws -> String {
         let number = count.withLock { count in
             count += 1
@@ -152,7 +152,7 @@ private enum StateDirectories {
     }
 }
 
-/// Checks that a program ended by itself with a code, and without the marks of a crash.
+/// Checks that a program exited with the given code, and shows no sign of a crash.
 func expectEnded(
     _ result: ProcessResult, _ code: Int32, sourceLocation: SourceLocation = #_sourceLocation
 ) {

@@ -123,7 +123,7 @@ struct NetworkSinkTests {
         withExtendedLifetime(server) {}
     }
 
-    @Test("a secret that is wrong, and a URL that is none, are told in a line")
+    @Test("a rejected secret and an invalid output URL each give a one-line error")
     func refuses() async throws {
         let origin = try linkedPages(1)
         let hook = try ScriptedOrigin { _ in .response(401) }

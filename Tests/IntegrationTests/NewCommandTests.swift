@@ -18,7 +18,7 @@ struct NewCommandTests {
         ([#"../a"\(b)"#], #"name: "mocra", path: "../a\"\\(b)""#, "mocra"),
     ]
 
-    @Test(arguments: dependencies)
+    @Test("mocra new --mocra writes the given dependency into Package.swift", arguments: dependencies)
     func writesTheDependency(arguments: [String], dependency: String, identity: String) async throws {
         let directory = try TemporaryDirectory()
         expectEnded(try await new(["--mocra"] + arguments, in: directory), ExitCode.done)
@@ -26,10 +26,12 @@ struct NewCommandTests {
         #expect(manifest.contains(".package(\(dependency))") && manifest.contains("package: \"\(identity)\""))
     }
 
-    @Test(arguments: [
-        ["--mocra", ""], ["--mocra", "https://"], ["--mocra", "file:///tmp/copy/.git"],
-        ["--branch", "", "--mocra", "https://git.test/mocra"],
-    ])
+    @Test(
+        "mocra new rejects an incomplete dependency",
+        arguments: [
+            ["--mocra", ""], ["--mocra", "https://"], ["--mocra", "file:///tmp/copy/.git"],
+            ["--branch", "", "--mocra", "https://git.test/mocra"],
+        ])
     func rejectsAnIncompleteDependency(arguments: [String]) async throws {
         let directory = try TemporaryDirectory()
         let result = try await new(arguments, in: directory)
@@ -38,10 +40,12 @@ struct NewCommandTests {
         #expect(!FileManager.default.fileExists(atPath: directory.file("titles")))
     }
 
-    @Test(arguments: [
-        ["--from", "0.1.0"], ["--mocra", "https://git.test/mocra", "--from", "v1"],
-        ["--mocra", "https://git.test/mocra", "--from", "0.1.0", "--branch", "main"],
-    ])
+    @Test(
+        "mocra new rejects an unusable version",
+        arguments: [
+            ["--from", "0.1.0"], ["--mocra", "https://git.test/mocra", "--from", "v1"],
+            ["--mocra", "https://git.test/mocra", "--from", "0.1.0", "--branch", "main"],
+        ])
     func rejectsAnUnusableVersion(arguments: [String]) async throws {
         let directory = try TemporaryDirectory()
         let result = try await new(arguments, in: directory)

@@ -12,8 +12,8 @@ struct NodeProcess: Sendable {
     /// A file with its key.
     var key: String
 
-    /// The file of a node with an API on a free port, which asks its pages without delay. `api`: more keys of
-    /// that section; `more`: what comes behind, modules above all.
+    /// A node configuration with an API on a free port and no politeness delay. `api` adds keys to that
+    /// section, and `more` appends sections such as modules.
     static func file(data: String, api: String = "", _ more: String) -> String {
         """
         name = "lab"
@@ -45,7 +45,7 @@ struct NodeProcess: Sendable {
         """
     }
 
-    /// A page without what it needs is given up at once.
+    /// Dead-letters a page at its first parse error.
     static let givesUp = """
         [[policy.overrides]]
         kind = "parse"
@@ -53,7 +53,7 @@ struct NodeProcess: Sendable {
 
         """
 
-    /// One that runs already.
+    /// Wraps a node that is already running.
     init(process: RunningProcess, api: String, key: String) {
         (self.process, self.api, self.key) = (process, api, key)
     }
@@ -79,7 +79,7 @@ struct NodeProcess: Sendable {
         try await Mocra.run(arguments + ["--api", api, "--key-file", key])
     }
 
-    /// Asks for a run and says which it is.
+    /// Dispatches a run and returns its ID.
     func dispatch(_ module: String) async throws -> String {
         let dispatched = try await mocra("dispatch", module)
         expectEnded(dispatched, ExitCode.done)

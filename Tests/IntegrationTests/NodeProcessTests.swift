@@ -1,5 +1,4 @@
-// `mocra run` as a process: killed at any moment, it goes on; asked to end, it does. And the commands that
-// talk to it.
+// Tests killing, restarting and stopping `mocra run`, and the commands that call its API.
 import Foundation
 import Glibc
 import TestSupport
@@ -7,7 +6,7 @@ import Testing
 
 @Suite("mocra run", .sharesMachine)
 struct NodeProcessTests {
-    @Test("killed in the middle of a run it goes on with it, and no page is lost or doubled")
+    @Test("a node killed during a run resumes it, and no page is lost or duplicated")
     func killed() async throws {
         let gate = OriginGate(after: 250)
         let origin = try ScriptedOrigin { request in
@@ -61,14 +60,14 @@ struct NodeProcessTests {
         expectEnded(unknown, ExitCode.wrongUse)
         expectOneClearLine(unknown, mentions: ["tiles", "did you mean titles"])
 
-        // The same directory is one node's.
+        // A second node cannot use the same directory.
         let second = try await Mocra.run(["run", file], environment: NodeProcess.environment)
         #expect(second.exitCode != 0 && second.standardError.contains("in use by another mocra process"))
         node.process.kill(SIGTERM)
         #expect(try await node.process.ended(withinMs: 30_000) == .exited(ExitCode.interrupted))
     }
 
-    @Test("killed among many small runs, it completes each accepted one with every item once")
+    @Test("a node killed during many small runs completes each accepted one, with every item once")
     func killedAmongRuns() async throws {
         let origin = try ScriptedOrigin { request in
             Script([.pause(ms: 30)] + Script.html("<h1>Page \(request.target)</h1><a href=/1>x</a>").steps)
@@ -104,7 +103,7 @@ struct NodeProcessTests {
         #expect(rebuilt.standardOutput.contains("after    discovered 2 = done 2"))
     }
 
-    @Test("its dead letters are listed, queued again and removed from anywhere")
+    @Test("a node's dead letters can be listed, requeued and removed remotely")
     func letters() async throws {
         let isBroken = Locked(true)
         let origin = try ScriptedOrigin { request in
@@ -129,7 +128,7 @@ struct NodeProcessTests {
         expectEnded(try await node.mocra("dlq", "rm", id), ExitCode.failed)
 
         isBroken.set(false)
-        // The node would not hear of a change in its directory.
+        // A direct change to the directory is refused, because the node would not notice it.
         let direct = try await Mocra.run([
             "dlq", "requeue", "--all", "--state", folder.file("data/runs/\(run)"),
         ])
@@ -144,7 +143,7 @@ struct NodeProcessTests {
         try await node.stop()
     }
 
-    @Test("reads its file again when it is told to, and goes on as before where that has a fault")
+    @Test("SIGHUP reloads a node's configuration, and an invalid file changes nothing")
     func reload() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-node")
         func file(_ more: String) -> String {
@@ -172,7 +171,7 @@ struct NodeProcessTests {
         try await changed.stop()
     }
 
-    @Test("tells systemd when it is ready, and when it stops")
+    @Test("a node notifies systemd when it is ready and when it stops")
     func notifying() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-node")
         let file = try folder.write(
@@ -201,7 +200,7 @@ struct NodeProcessTests {
         listener.kill(SIGKILL)
     }
 
-    @Test("does what its guide says, as it stands there")
+    @Test("the node guide's commands work as written")
     func guide() async throws {
         let origin = try ScriptedOrigin { request in
             .html("<h1>Page \(request.target)</h1>" + (request.target == "/" ? "<a href=/1>x</a>" : ""))
@@ -234,7 +233,7 @@ struct NodeProcessTests {
     }
 
     @Test(
-        "a file that cannot be a node's is refused in one line",
+        "an invalid node configuration file is refused in one line",
         arguments: [
             ("name = \"x\"", "a node needs a module"), ("[api]\nport = 99999", "accepted: 0 to 65535"),
             (

@@ -4,7 +4,8 @@ import Testing
 
 @Suite("mocra-bench overhead", .sharesMachine, .timeLimit(.minutes(5)))
 struct OverheadBenchTests {
-    @Test func reportsBothFigures() async throws {
+    @Test("the overhead benchmark reports idle_share and refusal_ratio")
+    func reportsBothFigures() async throws {
         let program = (try Mocra.binary() as NSString).deletingLastPathComponent + "/mocra-bench"
         let result = try await TestSupport.run(program, ["overhead", "--json"], withinMs: 240_000)
         expectEnded(result, ExitCode.done)

@@ -9,6 +9,7 @@ struct PaginationTests {
 
     /// Each row has the request, the pagination, and the body that the site expects for page N.
     @Test(
+        "pagination can send its page parameter in the request body",
         arguments: ModuleRun.rows(
             """
             form = { p = '1', q = 'a b' } | page = 'p' | p=N&q=a+b
@@ -33,6 +34,7 @@ struct PaginationTests {
 
     /// Each row has the pagination, the rows of every page after the third, and the warning.
     @Test(
+        "pagination stops at a page without new items",
         arguments: ModuleRun.rows(
             """
             page = 'p', max = 9 | 6,5
@@ -50,14 +52,17 @@ struct PaginationTests {
         #expect(run.messages.contains(row.count > 2 ? row[2] : "pagination_") == (row.count > 2))
     }
 
-    @Test func anIgnoredParameterIsReported() async throws {
+    @Test("pagination warns if the site ignores the page parameter")
+    func anIgnoredParameterIsReported() async throws {
         let run = try await ModuleRun(Self.rows + "paginate = { page = 'p', max = 9 }") { _ in
             #"{"rows": [1]}"#
         }
         #expect(run.items == Self.items(1...1) && run.messages.contains("pagination_repeated"))
     }
 
-    @Test(arguments: [(3, 3, "pagination_repeated"), (1, 4, "pagination_stalled")])
+    @Test(
+        "pagination detects a repeated page even if text outside its fields changes",
+        arguments: [(3, 3, "pagination_repeated"), (1, 4, "pagination_stalled")])
     func changingTextInRowsDoesNotHideARepeat(rows: Int, items: Int, warning: String) async throws {
         let step = "each = 'css:p'\nfields = { id = 'css:b' }\npaginate = { page = 'p' }"
         let run = try await ModuleRun(step) { request in
@@ -66,7 +71,8 @@ struct PaginationTests {
         #expect(run.items.count == items && run.messages.contains(warning))
     }
 
-    @Test func differentRowsWithEqualFieldsAreNew() async throws {
+    @Test("pagination continues through different rows whose extracted fields are equal")
+    func differentRowsWithEqualFieldsAreNew() async throws {
         let step = "each = 'css:p'\nfields = { id = 'css:b' }\npaginate = { page = 'p', max = 3 }"
         let run = try await ModuleRun(step) { "<p><b>same</b>\($0.target)" }
         #expect(run.items.count == 3 && !run.messages.contains("pagination_"))

@@ -5,8 +5,8 @@ import Testing
 
 @Suite("Politeness", .serialized, .needsMachineAlone)
 struct PolitenessTests {
-    /// Between the moment that the crawler goes by and the moment in which its request is with the kernel lie
-    /// some microseconds of its own work. That is all that may be missing from a delay.
+    /// A few microseconds pass between the crawler's timestamp and the kernel's. A measured delay may be
+    /// short by only that much.
     private static let toleranceMs = 2.0
 
     @Test(

@@ -1,5 +1,5 @@
-// A public site that leads a crawl to private addresses, in a network namespace made for it: nothing there
-// leaves the machine, and an address that is public is still one to the crawl.
+// A public site links and redirects to private addresses. The test has its own network namespace, so it can
+// use a public address without any traffic leaving the machine.
 import Foundation
 import TestSupport
 import Testing
@@ -23,7 +23,7 @@ struct PrivateAddressTests {
     }
 
     @Test(
-        "are not asked for anything, whoever links or redirects to them",
+        "links and redirects from a public site never cause a request to a private address",
         .enabled("the kernel refuses a network namespace: run as root", mayMakeNamespace))
     func redirects() async throws {
         let script = TestData.packageRoot + "/Tests/IntegrationTests/support/public_host.py"
@@ -40,7 +40,7 @@ struct PrivateAddressTests {
         #expect(report.askedInside == [])
         let astray = ["/inside", "/loopback", "/mapped", "/number", "/unspecified", "/metadata"]
         #expect(Set(report.asked) == Set(astray + ["/robots.txt", "/", "/fine", "/page"]))
-        // The redirects themselves are items, what they point to is none, and the summary says why.
+        // The redirects yield items, but their targets are reported as blocked.
         #expect(report.items.count == astray.count + 3)
         #expect(report.items.allSatisfy { $0.url.hasPrefix("http://5.5.5.5:") && $0.error == nil })
         #expect(report.summary.contains("blocked 5"), "\(report.summary)")

@@ -31,7 +31,7 @@ struct QueueBenchTests {
         return try await TestSupport.run(program, ["queue"] + arguments, withinMs: 240_000)
     }
 
-    @Test("Every form at every batch size, without an allocation a message")
+    @Test("The queue benchmark runs each variant and batch size without allocating per message")
     func measuresAll() async throws {
         let result = try await bench([
             "--messages", "50000", "--rounds", "2", "--batch", "1,64", "--capacity", "100", "--json",
@@ -47,14 +47,14 @@ struct QueueBenchTests {
         for row in found.rows {
             #expect(row.nsLow > 0 && row.nsLow <= row.nsPerMessage && row.nsPerMessage <= row.nsHigh)
             #expect(row.cpuNsPerMessage > 0, "\(row)")
-            // What a round makes once is spread over its messages; one a message would be 1.
+            // A round's setup allocations are averaged over its messages, so the value is near 0.
             if let allocations = row.allocationsPerMessageMax { #expect(allocations < 0.01, "\(row)") }
         }
         // A full queue of 100 and an empty one both happen within 50,000 messages.
         #expect(found.rows.filter { $0.form == "across" }.allSatisfy { $0.waits > 0 })
     }
 
-    @Test("People get a line a row")
+    @Test("The queue benchmark's text output has one line per case")
     func printsText() async throws {
         let result = try await bench(["--messages", "1000", "--rounds", "1", "--batch", "8"])
         expectEnded(result, ExitCode.done)
@@ -64,7 +64,7 @@ struct QueueBenchTests {
         #expect(lines.last?.contains("1000 messages of 500 bytes") == true)
     }
 
-    @Test("Help has examples and ends with 0")
+    @Test("The queue benchmark's help has examples and exits with 0")
     func helpHasExamples() async throws {
         let result = try await bench(["--help"])
         expectEnded(result, ExitCode.done)
@@ -75,7 +75,7 @@ struct QueueBenchTests {
     }
 
     @Test(
-        "Wrong use is refused with 2 and a line that names it",
+        "Invalid queue benchmark arguments exit with 2 and a clear error",
         arguments: [
             (["--messages", "999"], "--messages is 999"),
             (["--capacity", "0"], "--capacity is 0"),

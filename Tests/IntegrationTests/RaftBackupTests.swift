@@ -28,7 +28,7 @@ struct RaftBackupTests {
         ["--data-dir", folder.file(name), "--raft-dir", folder.file(name + "-raft")]
     }
 
-    @Test("record their position, and need recovery after a restore")
+    @Test("a cluster member's backup records its log position, and needs recovery after a restore")
     func restoreAndRecover() async throws {
         let node = try await NodeProcess(configuration("old"), key: key)
         expectEnded(try await node.mocra("pause", "namespace"), ExitCode.done)
@@ -66,7 +66,7 @@ struct RaftBackupTests {
         try await recovered.stop()
     }
 
-    @Test("include the default Raft directory, whose damage verify reports")
+    @Test("a backup includes the default Raft directory, and verify reports damage to it")
     func streamAndVerify() async throws {
         let (data, restored) = (folder.file("data"), folder.file("restored"))
         let raft = "[raft]\naddr = \"127.0.0.1:\(try FreePort.next())\""

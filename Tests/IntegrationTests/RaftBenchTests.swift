@@ -28,7 +28,7 @@ struct RaftBenchTests {
         return try await TestSupport.run(program, common + arguments, withinMs: 240_000)
     }
 
-    @Test("Every workload is measured, beside etcd if it is installed, and no data is left")
+    @Test("The Raft benchmark measures each workload, and etcd if installed, and leaves no data")
     func measures() async throws {
         let folder = try TemporaryDirectory()
         let hasEtcd = FileManager.default.isExecutableFile(atPath: "/usr/bin/etcd")
@@ -48,7 +48,7 @@ struct RaftBenchTests {
     }
 
     @Test(
-        "An option out of range is named",
+        "The Raft benchmark names an option that is out of range",
         arguments: ["--seconds", "--rounds", "--election-timeout"])
     func refusesZero(option: String) async throws {
         let result = try await bench([option, "0"])

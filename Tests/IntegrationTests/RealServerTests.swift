@@ -1,5 +1,5 @@
-// mocra against Apache httpd, HAProxy in front of nginx, and Python's http.server: the command sees of them
-// what a person does. How connections behave is tested below, in FetchTests.
+// Tests mocra against Apache httpd, HAProxy in front of nginx, and Python's http.server. FetchTests covers
+// connection behaviour.
 import Foundation
 import Glibc
 import TestSupport
@@ -53,7 +53,7 @@ private final class Servers: Sendable {
 
 @Suite("Real servers", .sharesMachine)
 struct RealServerTests {
-    @Test("answer mocra fetch: a page, HEAD, nothing there, not modified, and a posted body")
+    @Test("mocra fetch handles GET, HEAD, POST, 404 and 304 on real servers")
     func fetch() async throws {
         let servers = try await onThread { try Servers() }
         for (name, url, posts) in servers.urls {
@@ -82,7 +82,7 @@ struct RealServerTests {
         }
     }
 
-    @Test("are crawled whole")
+    @Test("a crawl finds every page on Apache, HAProxy and Python's http.server")
     func crawl() async throws {
         let servers = try await onThread { try Servers() }
         for (name, url, _) in servers.urls {

@@ -17,7 +17,7 @@ struct SaturationTests {
             time.sleep(0.01)
         """
 
-    @Test("sends away what is too much, says that it lives, and goes on crawling")
+    @Test("a flooded node refuses excess requests, responds to /live and keeps crawling")
     func flood() async throws {
         let origin = try ScriptedOrigin { request in
             let links = (1...9).map { "<a href=\(request.target == "/" ? "" : request.target)/\($0)>x</a>" }
@@ -55,7 +55,7 @@ struct SaturationTests {
         try await node.stop()
     }
 
-    @Test("keeps answers in order under forged keys, and answers beside thousands of idle connections")
+    @Test("the API responds in order despite forged keys, and beside thousands of idle connections")
     func connections() async throws {
         let folder = try TemporaryDirectory(prefix: "mocra-flood")
         let text = NodeProcess.file(
@@ -76,7 +76,7 @@ struct SaturationTests {
                 """, "\(peer.standardError)")
         let metrics = try await Mocra.run(["fetch", "--allow-private", node.api + "/metrics"]).standardOutput
         #expect(metrics.contains("mocra_api_auth_total{method=\"x-api-key\",result=\"wrong\"} 101\n"))
-        // Commands wait for their turn.
+        // Commands wait out the rate limit.
         for _ in 0..<3 { expectEnded(try await node.mocra("status"), ExitCode.done) }
         try await node.stop()
     }

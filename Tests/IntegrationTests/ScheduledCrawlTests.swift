@@ -1,4 +1,4 @@
-// `mocra crawl --every` as an operator has it: it stays, says when it runs, and ends and goes on when told.
+// Tests the output, shutdown and resumption of `mocra crawl --every`.
 import Foundation
 import Glibc
 import TestSupport
@@ -13,7 +13,9 @@ struct ScheduledCrawlTests {
             .sorted()
     }
 
-    @Test("writes a file a run, and ends at once when nothing runs", arguments: [SIGINT, SIGTERM])
+    @Test(
+        "--every writes one file per run, and a signal between runs ends it at once",
+        arguments: [SIGINT, SIGTERM])
     func filesApart(signal: Int32) async throws {
         let origin = try linkedPages(5)
         let folder = try TemporaryDirectory()
@@ -34,7 +36,7 @@ struct ScheduledCrawlTests {
         }
     }
 
-    @Test("appends where the name is the same, and goes on with a run that was killed")
+    @Test("--every appends to an output with a fixed name, and resumes a killed run")
     func killed() async throws {
         let holdsLastPage = Locked(false)
         let isHeld = Locked(false)
@@ -79,7 +81,7 @@ struct ScheduledCrawlTests {
     }
 
     @Test(
-        "refuses what cannot be meant, before it waits for the night",
+        "invalid scheduling options are refused before the first run is due",
         arguments: [
             (["--every", "0 25 * * *"], ["--every", "column 3", "hour 25 is out of range"]),
             (["--every", "0 3 30 2 *"], ["never matches"]), (["--time-zone", "UTC"], ["--every"]),

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("mocra shard", .sharesMachine)
 struct ShardCommandTests {
-    @Test("exports, drops and imports a shard of an unfinished crawl, which then ends exact")
+    @Test("a crawl completes exactly after mocra shard exports, drops and imports a shard")
     func roundTrip() async throws {
         let origin = try linkedPages(30)
         let crawl = try KeptCrawl()

@@ -13,13 +13,15 @@ struct ShellTests {
         }
     }
 
-    @Test(arguments: [
-        ("css:h1", "Größe"), ("price[]=css:b::text", "7 €\n9 €"), ("css:script >> json:$..sku", "T-1"),
-        ("xpath://h1\nhtml", "Größe\n<h1>Größe</h1>"), ("html img", #"<img alt="Green tea">"#),
-        ("suggest 9 €", "css:ul > li:nth-of-type(2) > b\ncss:b.md\\:price\t(match 2 of 2)"),
-        ("suggest green tea", "css:img::attr(alt)"),
-        ("suggest T-1", "css:#data >> json:$['stock'][0]['sku']"),
-    ])
+    @Test(
+        "each mocra shell command prints its result",
+        arguments: [
+            ("css:h1", "Größe"), ("price[]=css:b::text", "7 €\n9 €"), ("css:script >> json:$..sku", "T-1"),
+            ("xpath://h1\nhtml", "Größe\n<h1>Größe</h1>"), ("html img", #"<img alt="Green tea">"#),
+            ("suggest 9 €", "css:ul > li:nth-of-type(2) > b\ncss:b.md\\:price\t(match 2 of 2)"),
+            ("suggest green tea", "css:img::attr(alt)"),
+            ("suggest T-1", "css:#data >> json:$['stock'][0]['sku']"),
+        ])
     func command(_ input: String, _ output: String) async throws {
         let origin = try Self.origin()
         let result = try await Mocra.run(["shell", origin.url("/"), "--allow-private"], input: .text(input))
@@ -28,7 +30,8 @@ struct ShellTests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test func editsLinesAndRemembersThem() async throws {
+    @Test("mocra shell has line editing and history on a terminal")
+    func editsLinesAndRemembersThem() async throws {
         let origin = try Self.origin()
         let script = TestData.packageRoot + "/Tests/IntegrationTests/support/shell_terminal.py"
         let result = try await run("/usr/bin/env", ["python3", script, try Mocra.binary(), origin.url("/")])

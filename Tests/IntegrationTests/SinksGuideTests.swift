@@ -5,7 +5,7 @@ import Testing
 
 @Suite("The guide to sinks", .sharesMachine)
 struct SinksGuideTests {
-    @Test("has commands that work")
+    @Test("the commands in the sinks and WARC guides work")
     func commands() async throws {
         let folder = TestData.packageRoot + "/docs/guides/"
         let guide = try readText(folder + "sinks.md") + readText(folder + "warc.md")
@@ -18,7 +18,7 @@ struct SinksGuideTests {
             .html("<title>\(request.target)</title><h1>About \(request.target)</h1>" + links)
         }
         let directory = try TemporaryDirectory(prefix: "mocra-guide")
-        // The guide's site is a public one that may be asked once a second.
+        // The guide assumes a public site, with one request per second.
         let mocra = """
             mocra() {
                 local more=()

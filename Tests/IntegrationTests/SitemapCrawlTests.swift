@@ -1,4 +1,4 @@
-// `mocra crawl --sitemap` and files of robots.txt that no one should send, over real connections.
+// Tests `mocra crawl --sitemap` and oversized robots.txt files over real connections.
 import Foundation
 import TestSupport
 import Testing
@@ -29,7 +29,7 @@ struct SitemapCrawlTests {
         #expect(Set(run.items.map(\.url)) == Set(found.map { origin.url($0) }))
     }
 
-    @Test("A robots.txt of 20 MB is read as far as it counts")
+    @Test("The rules at the start of a 20 MB robots.txt are obeyed")
     func hugeRobots() async throws {
         let text = "User-agent: *\nDisallow: /no\n"
         let body = Array(text.utf8) + [UInt8](repeating: UInt8(ascii: "#"), count: 20_000_000)
@@ -42,7 +42,7 @@ struct SitemapCrawlTests {
         #expect(run.pages == Set(["/", "/yes"].map { origin.url($0) }))
     }
 
-    @Test("A page's X-Robots-Tag counts with robots obeyed")
+    @Test("X-Robots-Tag applies with --robots obey, but not with ignore")
     func tags() async throws {
         let page = "<a href=/next>next</a>"
         let origin = try ScriptedOrigin([

@@ -1,18 +1,15 @@
-// A disk of a few megabytes that a test may fill up, without touching the machine's own.
-// Must not know what is written to it.
+// A disk of a few megabytes that a test can fill without affecting the machine's own.
 import Foundation
 import Glibc
 import TestSupport
 
-/// A file system in memory, in a mount namespace of a process that does nothing else. It goes with the
-/// object.
-///
-/// Its paths lead through that process's root, so that everybody may use them.
+/// An in-memory file system in an idle process's mount namespace, which lasts as long as this object. Other
+/// processes reach it through that process's root.
 final class SmallDisk: Sendable {
-    /// Mounting takes root.
+    /// Mounting requires root.
     static let isPossible = unsafe access("/usr/bin/unshare", X_OK) == 0 && geteuid() == 0
 
-    /// Its topmost folder.
+    /// The disk's root directory.
     let path: String
     private let directory: TemporaryDirectory
     private let keeper: RunningProcess
@@ -39,12 +36,12 @@ final class SmallDisk: Sendable {
         _ = keeper.wait(withinMs: 10_000)
     }
 
-    /// Takes what is free, but for so much.
+    /// Fills the disk except for `leavingBytes`.
     func fill(leavingBytes: Int) throws {
         let descriptor = unsafe open(ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw TestSupportError("\(ballast) cannot be made: \(errno)") }
         defer { close(descriptor) }
-        // Whoever writes meanwhile may be first: what is free is asked again.
+        // Another writer may take space meanwhile, so each attempt rereads the free space.
         for _ in 0..<100 {
             var status = statvfs()
             guard unsafe fstatvfs(descriptor, &status) == 0 else {
@@ -61,6 +58,6 @@ final class SmallDisk: Sendable {
         throw TestSupportError("the disk could not be filled")
     }
 
-    /// Gives back what `fill` took.
+    /// Frees the space that `fill` took.
     func empty() throws { try FileManager.default.removeItem(atPath: ballast) }
 }

@@ -1,4 +1,4 @@
-// How a crawl ends before its work is done: by signals, by limits, and what is left behind then.
+// Tests stopping a crawl early with signals and limits.
 import Foundation
 import Glibc
 import TestSupport
@@ -24,7 +24,7 @@ struct StoppingTests {
     }
 
     @Test(
-        "SIGINT or SIGTERM drains: what runs is finished, what waits is not begun",
+        "SIGINT or SIGTERM finishes the fetches in flight and starts no others",
         arguments: [SIGINT, SIGTERM])
     func signalDrains(signal: Int32) async throws {
         let isOpen = PlainLock(false)
@@ -57,7 +57,7 @@ struct StoppingTests {
         #expect(try await eventually { origin.requests.contains { $0.target == "/hang" } })
         let before = process.standardError
         process.kill(SIGINT)
-        // Two signals that come together count as one: the second one waits for the answer to the first.
+        // Simultaneous signals are merged, so the test waits until mocra has reacted to the first.
         #expect(try await eventually { process.standardError != before })
         #expect(process.isRunning)
         process.kill(SIGINT)

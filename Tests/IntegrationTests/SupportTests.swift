@@ -1,4 +1,4 @@
-// The helpers of the tests themselves: what they promise, other tests build on.
+// Tests the helpers that other tests rely on.
 import Foundation
 import Glibc
 import TestSupport
@@ -24,13 +24,13 @@ struct SupportTests {
         #expect(error?.description.contains("started") == true)
     }
 
-    @Test("A program that is not there is named")
+    @Test("Running a missing program gives an error that names it")
     func missingProgram() throws {
         let error = #expect(throws: TestSupportError.self) { try RunningProcess("/nonexistent/program") }
         #expect(error?.description.contains("/nonexistent/program") == true)
     }
 
-    @Test("A process that ignores TERM is killed; one that is let go of ends")
+    @Test("A child process is killed if it ignores SIGTERM or its handle is released")
     func termination() async throws {
         let stubborn = try RunningProcess(
             "/bin/sh", ["-c", "trap '' TERM; echo ready; while :; do read x; done"])
@@ -58,7 +58,7 @@ struct SupportTests {
         }
     }
 
-    @Test("Ports are given once; a refused one refuses, a full one hangs")
+    @Test("Test ports are unique, RefusedPort refuses and FullBacklogPort hangs")
     func ports() async throws {
         let ports = try (0..<50).map { _ in try FreePort.next() }
         #expect(Set(ports).count == 50)
@@ -136,7 +136,7 @@ struct SupportTests {
         #expect(try await run("/usr/bin/python3", ["-I", "-c", program, caPath] + urls).exitCode == 1)
     }
 
-    @Test("A folder goes away with its owner")
+    @Test("A temporary directory is deleted when its object is released")
     func temporaryDirectories() throws {
         var directory: TemporaryDirectory? = try TemporaryDirectory()
         let path = try #require(directory?.path)

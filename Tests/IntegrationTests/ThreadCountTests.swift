@@ -4,7 +4,8 @@ import Testing
 
 @Suite("Default thread counts", .sharesMachine)
 struct ThreadCountTests {
-    @Test func followCPUAffinity() async throws {
+    @Test("a crawl pinned to one CPU starts one I/O loop")
+    func followCPUAffinity() async throws {
         let origin = try ScriptedOrigin { _ in .html("<a href=/next>next</a>") }
         let cpu = try #require(readText("/proc/self/status").firstMatch(of: /Cpus_allowed_list:\s*(\d+)/)).1
         let crawl = ["crawl", origin.url(), "--allow-private", "--no-state", "--delay", "60000"]

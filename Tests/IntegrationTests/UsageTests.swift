@@ -7,7 +7,7 @@ import Testing
 @Suite("Wrong use", .sharesMachine)
 struct UsageTests {
     @Test(
-        "is refused with 2 and a line that names it",
+        "Invalid arguments exit with 2 and a line that names the mistake",
         arguments: [
             ["crawl"],
             ["crawl", "--no-such-option", "http://127.0.0.1/"],
@@ -49,10 +49,10 @@ struct UsageTests {
         let result = try await Mocra.run(arguments, withinMs: 20_000)
         expectEnded(result, ExitCode.wrongUse)
         #expect(result.standardOutput == "")
-        // What was wrong is what stands last, or the command itself where something is missing.
+        // The invalid argument is the last one, or the command itself if an argument is missing.
         let wrong =
             arguments.first { $0 == "--no-such-option" } ?? arguments.last { $0 != "-o" && $0 != "-" }!
-        // A header field may be a secret: its option is named, and its name where it has one.
+        // A header's value may be secret, so the error gives only the option and the header's name.
         let isField = arguments.contains("--header") || arguments.contains("-H")
         let mention =
             isField && !wrong.hasPrefix("User-Agent")
@@ -77,7 +77,7 @@ struct UsageTests {
         #expect(result.exitCode == 2 && !result.standardError.contains("hunter2"))
     }
 
-    @Test("A list of nothing but malformed lines is wrong use")
+    @Test("A URL list with only malformed lines is a usage error")
     func nothingButMalformedLines() async throws {
         let directory = try TemporaryDirectory()
         let list = try directory.write("list.txt", "\nhttp://[broken\nftp://127.0.0.1/\n")
@@ -86,7 +86,7 @@ struct UsageTests {
         expectOneClearLine(result, mentions: ["http://[broken", "2"])
     }
 
-    @Test("A wrong call leaves the output file as it was")
+    @Test("A usage error leaves the output file unchanged")
     func outputIsKept() async throws {
         let directory = try TemporaryDirectory()
         let file = try directory.write("items.jsonl", "precious\n")
@@ -111,7 +111,7 @@ struct UsageTests {
         #expect(origin.requests.contains { $0.target == "/" })
     }
 
-    /// As the text reads in a message, where line ends must not break the line.
+    /// The text up to its first line break, since an error message stays on one line.
     private func visible(_ text: String) -> String {
         String(text.prefix { !$0.isNewline })
     }
@@ -119,7 +119,7 @@ struct UsageTests {
 
 @Suite("Output that fails", .sharesMachine)
 struct OutputFailureTests {
-    @Test("because it cannot be opened ends with 1 before anything is fetched")
+    @Test("A crawl whose output cannot be opened exits with 1 before any fetch")
     func cannotBeOpened() async throws {
         let origin = try ScriptedOrigin(["/": .html("<title>good</title>")])
         let directory = try TemporaryDirectory()
@@ -133,7 +133,7 @@ struct OutputFailureTests {
         #expect(origin.requests.isEmpty)
     }
 
-    @Test("because the disk is full ends with 5")
+    @Test("A crawl whose output disk is full exits with 5")
     func diskIsFull() async throws {
         let origin = try ScriptedOrigin(["/": .html("<title>good</title>")])
         let result = try await Mocra.run(
@@ -142,7 +142,7 @@ struct OutputFailureTests {
         expectOneClearLine(result, mentions: ["/dev/full"])
     }
 
-    @Test("because standard output is full ends with 5")
+    @Test("A crawl whose standard output is full exits with 5")
     func standardOutputIsFull() async throws {
         let origin = try ScriptedOrigin(["/": .html("<title>good</title>")])
         let result = try await Mocra.run(
@@ -164,7 +164,7 @@ struct OutputFailureTests {
             ],
             output: .descriptor(pipe.writeEnd))
         pipe.closeWriteEnd()
-        // Nobody reads before the writer has come to a stand: half a second without a byte more.
+        // Reading starts only once the writer has been blocked for half a second.
         let fill = Locked(0)
         #expect(try await eventually { pipe.fill() > 0 })
         while try await eventually(withinMs: 500, { pipe.fill() != fill.value }) { fill.set(pipe.fill()) }

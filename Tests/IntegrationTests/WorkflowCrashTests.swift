@@ -1,11 +1,11 @@
-// A workflow with every kind of join, conditions and a loop, whose process is killed again and again: each
-// gate opens once, and the items are those of a run that nobody killed.
+// Repeatedly kills a workflow with every kind of join, conditions and a loop. Its items must equal those of
+// an uninterrupted run.
 import Foundation
 import Glibc
 import TestSupport
 import Testing
 
-/// A shop as an interface: lists of numbers, for each a product and its reviews.
+/// A shop's API, with lists of IDs, and a product and reviews for each ID.
 private struct Shop {
     static let products = 60
     /// A whole crawl makes more requests than this.
@@ -87,7 +87,7 @@ private struct Shop {
                 + edge("both", "end", "key = \"all\"")
     }
 
-    /// What a run comes to: the kind of each item and which one it is.
+    /// The kind and ID of each expected item.
     static var expected: [String] {
         var items = ["end all"]
         for id in 0..<products {
@@ -106,7 +106,7 @@ struct WorkflowCrashTests {
         var id: ID
         var n: Int?
 
-        /// A number of the interface, or the key of a join.
+        /// A numeric ID from the API, or the key of a join.
         enum ID: Decodable, CustomStringConvertible {
             case number(Int)
             case text(String)
@@ -138,7 +138,7 @@ struct WorkflowCrashTests {
     }
 
     @Test(
-        "passes each gate once, and has the items of a run that nobody killed",
+        "a repeatedly killed workflow yields the same items as an uninterrupted one",
         arguments: TestSize.pick([15], full: [0, 15]))
     func killed(kills: Int) async throws {
         let gate = OriginGate(after: Shop.requestsBeforeGate)

@@ -28,7 +28,8 @@ struct CommandVersionTests {
         #expect(machine.permits(.setPaused(scope: "namespace", isPaused: true), members: [1, 2, 3]))
     }
 
-    @Test func versionNeverGoesDown() {
+    @Test("the cluster's command version never decreases")
+    func versionNeverGoesDown() {
         var machine = machine([1: 2, 2: 1])
         #expect(machine.apply(.raiseVersion(to: 2)) == .done)
         #expect(machine.apply(.raiseVersion(to: 1)) == .stale)

@@ -69,7 +69,8 @@ struct RaftWireTests {
     }
 
     /// Nodes of different versions exchange these bytes during a rolling upgrade.
-    @Test func theEncodingIsStable() {
+    @Test("Raft frames encode to the same bytes across versions")
+    func theEncodingIsStable() {
         let append = Message.Body.append(
             previousIndex: 300, previousTerm: 1,
             entries: [Entry(term: 2, index: 301, payload: .command([9]))], commit: 6)

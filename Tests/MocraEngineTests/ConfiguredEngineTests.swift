@@ -35,8 +35,9 @@ struct ConfiguredEngineTests {
         #expect(RunContext.productToken(of: "(none)") == "mocra")
     }
 
-    /// RFC 9309 §2.2.1: the product token is a part of the User-Agent field; case means nothing.
-    @Test func theTokenOfTheUserAgentField() {
+    /// RFC 9309 §2.2.1: the product token is part of the User-Agent header, and is case-insensitive.
+    @Test("robots.txt groups match the User-Agent's product token, ignoring case")
+    func theTokenOfTheUserAgentField() {
         let field = "ExampleBot/0.1 (https://www.example.com/bot.html)"
         let token = RunContext.productToken(of: field)
         #expect(token == "ExampleBot")

@@ -28,19 +28,22 @@ import Testing
         }
     }
 
-    @Test func theUsualDeadSitesAreConfirmed() {
+    @Test("a site's failure is confirmed while sites fail at the usual rate")
+    func theUsualDeadSitesAreConfirmed() {
         var crawl = Crawl()
         #expect(crawl.verdict() == .confirmed)
         crawl.run(seconds: 300, failing: 1)
         #expect(crawl.verdict(attempts: 2) == .confirmed)
     }
 
-    @Test func oneSiteThatKeepsFailingIsNoCluster() {
+    @Test("repeated failures of one site do not count as a burst of failures")
+    func oneSiteThatKeepsFailingIsNoCluster() {
         var crawl = Crawl()
         for _ in 0..<100 { #expect(crawl.verdict() == .confirmed) }
     }
 
-    @Test(arguments: [0, 60]) func freeAttemptsOutlastACluster(healthySeconds: Int) throws {
+    @Test("retries during a burst of failures are spread over about 90 seconds", arguments: [0, 60])
+    func freeAttemptsOutlastACluster(healthySeconds: Int) throws {
         var crawl = Crawl()
         crawl.run(seconds: healthySeconds, failing: 1)
         crawl.run(seconds: 5, failing: 10)
@@ -56,7 +59,8 @@ import Testing
         #expect((80_000...95_000).contains(waitedMs))
     }
 
-    @Test func failuresAfterAClusterAreConfirmedAgain() {
+    @Test("a site's failure is confirmed again once a burst of failures has ended")
+    func failuresAfterAClusterAreConfirmedAgain() {
         var crawl = Crawl()
         crawl.run(seconds: 60, failing: 1)
         crawl.run(seconds: 30, failing: 10)
@@ -64,20 +68,23 @@ import Testing
         #expect(crawl.verdict() == .confirmed)
     }
 
-    @Test func aListOfDeadSitesWaitsOnlyOnce() {
+    @Test("failures are confirmed if most sites have been failing since the crawl began")
+    func aListOfDeadSitesWaitsOnlyOnce() {
         var crawl = Crawl()
         crawl.run(seconds: 100, failing: 18)
         #expect(crawl.verdict() == .confirmed)
     }
 
-    @Test func aRiseThatDoesNotEndIsUnconfirmed() {
+    @Test("a site's failure stays unconfirmed during a lasting rise in failures")
+    func aRiseThatDoesNotEndIsUnconfirmed() {
         var crawl = Crawl()
         crawl.run(seconds: 60, failing: 1)
         crawl.run(seconds: 200, failing: 10)
         #expect(crawl.verdict() == .unconfirmed)
     }
 
-    @Test func aFlakyPathTakesMoreAttempts() {
+    @Test("confirming a failure takes an extra attempt while other failed sites recover")
+    func aFlakyPathTakesMoreAttempts() {
         var crawl = Crawl()
         crawl.run(seconds: 20, failing: 1, recovering: true)
         #expect(crawl.verdict(attempts: 2) == .retry(afterMs: 5_000))

@@ -1,4 +1,4 @@
-// Dead letters in the store: round trips, filters, and taking out exactly once.
+// Tests storing, filtering, requeuing and removing dead letters.
 
 import MocraFastPath
 import TestSupport
@@ -120,7 +120,7 @@ struct DeadLetterStoreTests {
                     group.addTask {
                         let ids = asker % 2 == 0 ? all.map(\.id) : all.reversed().map(\.id)
                         return try await letters.requeue(ids, by: writer) { letter, batch in
-                            // A row an asker: work that was added twice would stand there twice.
+                            // Each caller writes its own row, so a double requeue would leave two.
                             let key = Array("\(letter.id.low & 0xffff) \(asker)".utf8)
                             batch.put(.frontier, key, [1])
                         }
@@ -152,7 +152,7 @@ struct DeadLetterStoreTests {
         let second = try letters.take(letter.id, in: &batch) { _, batch in batch.put(.frontier, [2], [2]) }
         let third = try letters.remove(letter.id, in: &batch)
         #expect(first && !second && !third && batch.count == 2)
-        // Given up: it is there again.
+        // Once the batch is abandoned, the dead letter can be taken again.
         letters.settled([letter.id])
         batch.removeAll()
         #expect(try letters.take(letter.id, in: &batch) { _, _ in })
@@ -221,7 +221,7 @@ struct DeadLetterStoreTests {
         #expect(try letters.letter(letter.id)?.work().request.body == body)
         #expect(try letters.counts() == ["http_503": 1])
         let hash = try #require(try letters.blob(letter.id))
-        // Without its file it is a damaged letter, which hides no other and can be removed.
+        // Without its blob the dead letter is listed as damaged. It hides no other, and can be removed.
         let other = someLetter(2)
         try await letters.add(other, by: writer)
         let blind = DeadLetterStore(memory)
@@ -264,7 +264,7 @@ struct DeadLetterStoreTests {
                 Issue.record("seed \(seed), round \(round): \(entries)")
                 return
             }
-            // A flipped bit may leave a letter that reads; a shorter row never does.
+            // A row with a flipped bit may still decode, but a truncated row never does.
             if round < row.value.count, case .letter = entries[1] {
                 Issue.record("\(round) of \(row.value.count) bytes were read as a letter")
                 return

@@ -1,4 +1,4 @@
-// Dead letters as JSON Lines and as MessagePack: the way out, the way in, and what is wrong with streams.
+// Tests exporting and importing dead letters as JSON Lines and MessagePack, including damaged input.
 
 import MocraFastPath
 import TestSupport
@@ -65,7 +65,7 @@ struct DeadLetterStreamTests {
         #expect(try DeadLetterStore(target).list(.init()) == letters.list(.init()))
         let again = try await imported(bytes)
         #expect(again.added == 0 && again.present == 40)
-        // What is there is left as it is, even if the stream has another version of it.
+        // An import does not overwrite an existing dead letter with another version of it.
         var other = someLetter(3)
         other.message.text = "another"
         let changed = try await imported(other.record(codec))
@@ -140,7 +140,7 @@ struct DeadLetterStreamTests {
         let map: [UInt8] = [0x81, 0x00, 0xdb, 0xff, 0xff, 0xff, 0xff] + endless
         let maps = try await imported(map, .skip, sizes: Array(repeating: 999, count: 30), stream: small)
         #expect(maps.added == 0 && maps.faults.count == 1)
-        // A payload that says it unpacks to a terabyte.
+        // A payload that claims to decompress to a terabyte.
         var bomb = Envelope(
             .deadLetter, namespace: "", module: "m", node: "n", id: UUIDv7(high: 1, low: 9), created: 1)
         bomb.payload = .zstd([1, 2, 3], byteCount: 1 << 40)
@@ -165,7 +165,7 @@ struct DeadLetterStreamTests {
                     in: 0...255, using: &random)
             }
             let result = try await imported(bytes, .skip, sizes: random.splits(of: bytes.count, most: 300))
-            // A first byte that is none of MessagePack makes lines of it.
+            // If the first byte is not MessagePack, the input is read as lines.
             let most = 2 + bytes.count { $0 == 10 }
             guard result.added + result.present + result.faults.count <= most, result.added <= 2 else {
                 Issue.record("seed \(seed), round \(round): \(result)")

@@ -1,11 +1,11 @@
-// What the tests of dead letters share: letters by number, and random ones.
+// Shared fixtures for the dead-letter tests.
 
 import MocraFastPath
 import TestSupport
 
 @testable import MocraEngine
 
-/// A letter whose every field has something in it.
+/// A dead letter with every field set.
 func someLetter(
     _ number: Int, kind: ErrorKind = .http503, host: String = "a.example", module: String = "shop",
     atMs: UInt64? = nil, body: [UInt8] = [0, 255, 10, 13]
@@ -42,7 +42,7 @@ private func wholeURL(_ text: String) -> WebURL {
     do { return try WebURL(text) } catch { preconditionFailure("\(text): \(error)") }
 }
 
-/// A store that fails every write from a certain moment on, as one does whose disk is gone.
+/// A store that can be made to fail every write, as after a disk failure.
 final class FailingStore: StoreWrapper {
     let inner: any Store
     private let isDown = Locked(false)

@@ -1,4 +1,4 @@
-// Declared modules against pages and files that mean no good, and ways that lead nowhere.
+// Tests declared modules against hostile pages, hostile files and invalid workflows.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -21,7 +21,7 @@ struct DeclaredHostileTests {
         try await ModuleTester(module).parse(try FixturePage(url, html: html))
     }
 
-    @Test("A page number that has no next one ends a list")
+    @Test("Pagination stops at an empty page or at the largest page number")
     func lastNumber() async throws {
         let list = try module(
             """
@@ -38,7 +38,7 @@ struct DeclaredHostileTests {
         #expect(try await parse(list, "http://a.test/?p=2", "<p>Nothing").requests.isEmpty)
     }
 
-    @Test("The next page counts before what the request says of the first")
+    @Test("The next page's cursor overrides the one in the declared request")
     func queryOfTheNextPage() async throws {
         let list = try module(
             """
@@ -54,7 +54,7 @@ struct DeclaredHostileTests {
         #expect(try await tester.parse(page).requests.map(\.url.query) == ["cursor=b%2Fc&size=100"])
     }
 
-    @Test("Items that are many times as long as their page fail it")
+    @Test("A page fails if its items are many times larger than the page")
     func longItems() async throws {
         let nested = try module(
             """
@@ -70,7 +70,7 @@ struct DeclaredHostileTests {
             throws: { "\($0)".contains("times the page size") })
     }
 
-    @Test("A required field that goes missing is counted, and alarms once it does so often")
+    @Test("A missing required field is counted, and raises an alert if it is often missing")
     func missingFields() async throws {
         let module = try module(
             """
@@ -86,7 +86,7 @@ struct DeclaredHostileTests {
         let books = (0..<10).map { "http://a.test/\($0)" }
         let site = FakeSite(["http://a.test/": .page(books)])
         for (index, book) in books.enumerated() {
-            // Three of four have all; of the last page none has.
+            // Three of each page's four items have both fields. The last page has no complete item.
             let good = index < 9 ? "<li><b>x</b><i>1</i><li><b>x</b><i>2</i><li><b>y</b><i>3</i>" : ""
             site.set(book, FakeAnswer(body: Array((good + "<li><b>z</b>").utf8)))
         }
@@ -109,7 +109,7 @@ struct DeclaredHostileTests {
         #expect(told.count == 1 && told[0].items >= 20 && told[0].field == "price")
     }
 
-    @Test("Pages on which no item is found any more alarm as well")
+    @Test("Pages without any matching item raise the missing-field alert")
     func noElements() async throws {
         let module = try module(
             """
@@ -128,7 +128,7 @@ struct DeclaredHostileTests {
         #expect(missing.field == "text" && missing.count == 30 && missing.isAlarming)
     }
 
-    @Test("A module's times are read with it")
+    @Test("A declared module's cron schedule is read, and an invalid one is refused")
     func cron() throws {
         let node = "[[modules.nodes]]\nkey = \"page\"\n"
         let nightly = try module("cron = \"0 3 * * *\"\n" + node)
@@ -140,7 +140,7 @@ struct DeclaredHostileTests {
         }
     }
 
-    @Test("Values become what their type says")
+    @Test("Extracted values are converted to their field's declared type")
     func types() async throws {
         let page = try module(
             """
@@ -165,7 +165,7 @@ struct DeclaredHostileTests {
             ])
     }
 
-    @Test("URLs go by the page's base, and a pattern looks at the link")
+    @Test("A URL field resolves against the page's base, and its pattern applies to the link")
     func links() async throws {
         let page = try module(
             """
@@ -179,7 +179,7 @@ struct DeclaredHostileTests {
         #expect(output.items == [#"{"link":"http://a.test/b/c?d","part":"http://a.test/b/c"}"#])
     }
 
-    @Test("Fields of all requests are for the sites that the module names")
+    @Test("A module's Authorization header is not sent to other sites")
     func moduleHeaders() async throws {
         let page = try module(
             """
@@ -205,7 +205,7 @@ struct DeclaredHostileTests {
     }
 
     @Test(
-        "Ways on which everything would fail are refused",
+        "A declared workflow in which every input would fail is refused",
         arguments: [
             ("[[modules.edges]]\nfrom = \"b\"\nto = \"a\"", "the first step cannot receive items"),
             ("[[modules.edges]]\nfrom = \"b\"\nto = \"b\"", "forms a cycle"),
@@ -228,7 +228,7 @@ struct DeclaredHostileTests {
         #expect(performing: { _ = try module(nodes + more) }, throws: { "\($0)".contains(message) })
     }
 
-    @Test("Keys of very many parts are refused")
+    @Test("A dotted key with 100,000 parts in a module file is refused")
     func deepKeys() {
         let key = Array(repeating: "a", count: 100_000).joined(separator: ".")
         #expect(throws: FileFaults.self) { _ = try module("\(key) = 1") }

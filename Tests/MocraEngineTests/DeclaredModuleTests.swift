@@ -1,4 +1,4 @@
-// Modules from files: those of examples/ against sites in memory, and what is said of wrong ones.
+// Runs the declared modules in examples/ against in-memory sites, and tests errors in module files.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -40,7 +40,7 @@ struct DeclaredModuleTests {
 
     // MARK: The examples
 
-    @Test("The guide has the examples as they are")
+    @Test("The declared modules guide quotes the example files exactly")
     func guide() throws {
         let guide = try readText(TestData.packageRoot + "/docs/guides/declared-modules.md")
         for name in ["catalogue.toml", "api.toml"] {
@@ -48,7 +48,7 @@ struct DeclaredModuleTests {
         }
     }
 
-    @Test("A catalogue with pages")
+    @Test("The catalogue example follows pagination and extracts each book")
     func catalogue() async throws {
         let site = FakeSite([
             "https://books.example/": html(
@@ -69,7 +69,7 @@ struct DeclaredModuleTests {
         #expect(summary.ledger.done == 4 && summary.ledger.dead == 0)
     }
 
-    @Test("An interface with a token, a cursor, and details of some")
+    @Test("The API example sends its token, follows a cursor and fetches selected details")
     func api() async throws {
         let directory = try TemporaryDirectory(prefix: "mocra-declared")
         try FileManager.default.createDirectory(
@@ -98,7 +98,7 @@ struct DeclaredModuleTests {
         #expect(tokens == Array(repeating: "Bearer s3cret", count: 4))
     }
 
-    @Test("An item that waits for a person")
+    @Test("A declared step that needs approval runs only for approved items")
     func approval() async throws {
         let offer = "<div class=offer data-id=%><h2>No. %</h2><i class=price>%</i></div>"
         let site = FakeSite([
@@ -126,7 +126,7 @@ struct DeclaredModuleTests {
         #expect(try await run.outcome == .completed && sink.lines == [#"{"title":"No. 3","stock":17}"#])
     }
 
-    @Test("What a sitemap lists, declared in YAML")
+    @Test("The YAML sitemap example extracts the pages that a sitemap lists")
     func sitemap() async throws {
         let site = FakeSite([
             "https://docs.example/sitemap.xml": FakeAnswer(
@@ -167,7 +167,7 @@ struct DeclaredModuleTests {
         #expect(summary.skips[.incomplete] == 1)
     }
 
-    @Test("Items choose their way, split, and come together")
+    @Test("A declared workflow routes items by condition, splits them and joins them")
     func edges() async throws {
         let modules = try read(
             """
@@ -248,9 +248,9 @@ struct DeclaredModuleTests {
         #expect(fields["http://b.test/"] == ["X-Other"])
     }
 
-    // MARK: What is wrong
+    // MARK: Errors
 
-    @Test("Every error has its line and its key")
+    @Test("Each error in a module file is reported with its line and key")
     func faults() {
         let text = """
             [[modules]]
@@ -292,7 +292,7 @@ struct DeclaredModuleTests {
     }
 
     @Test(
-        "Files that are none",
+        "A malformed module file is refused with a reason",
         arguments: [
             ("", "found no module"), ("[[modules]", "test.toml:1"), ("modules = 3", "accepted: a table"),
             ("[[modules]]\nname = 'a'\nname = 'b'", "test.toml:3"),
@@ -310,7 +310,7 @@ struct DeclaredModuleTests {
         #expect(performing: { _ = try read(text) }, throws: { "\($0)".contains(message) })
     }
 
-    @Test("YAML that grows, or goes too deep, is refused")
+    @Test("YAML with exponential aliases, a cycle or very deep nesting is refused")
     func hostileYAML() {
         var lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x, x]"]
         for level in 1..<12 {

@@ -76,7 +76,8 @@ struct EmbeddingGuideTests {
     }
 
     @Test(
-        "The examples match the code above", arguments: ["embed-fast-path", "messaging", "guides/middleware"])
+        "The embedding guides' examples match the code compiled in this file",
+        arguments: ["embed-fast-path", "messaging", "guides/middleware"])
     func isCompiled(_ page: String) throws {
         let code = try readText(#filePath).replacing("\n        ", with: "\n")
         let text = try readText(TestData.packageRoot + "/docs/\(page).md")

@@ -1,4 +1,4 @@
-// Sessions in whole runs: who gets which cookie, over redirects, lanes, modules, and a process that dies.
+// Tests cookies across redirects, lanes, modules and restarts.
 
 import MocraFastPath
 import TestSupport
@@ -14,7 +14,7 @@ struct EngineCookieTests {
         return answer
     }
 
-    /// What the site was sent with a visit; nil where there was no field.
+    /// The Cookie header of each request for `url`, or nil for a request without one.
     private func sent(_ site: FakeSite, _ url: String) -> [String?] {
         site.visits.filter { $0.url == url }.map { visit in
             let fields = visit.request.headers.filter { $0.name.lowercased() == "cookie" }
@@ -136,7 +136,7 @@ struct EngineCookieTests {
         #expect(error?.description.contains("secret") == false)
     }
 
-    /// What a page set is there again when the page is, however the process ended.
+    /// Cookies are committed together with the page that set them.
     @Test func `are kept with the page that set them`() async throws {
         let site = FakeSite()
         site.set("https://shop.test/", Self.page(["/a"], setting: "sid=1; Max-Age=1000", "gone=2", "kept=3"))
@@ -184,7 +184,7 @@ struct EngineCookieTests {
     }
 }
 
-/// Its second page never comes to an end by itself.
+/// A module whose second page hangs until it is cancelled.
 private struct Waiting: Module {
     static let name = "waiting"
     let reached: Locked<Bool>
@@ -206,7 +206,7 @@ private struct Waiting: Module {
                 return output
             }
             reached.set(true)
-            // tidy: allow sleep because the page is to be under way when the run is broken off.
+            // tidy: allow sleep because the page must be in flight when the run is aborted.
             try await Task.sleep(nanoseconds: 60_000_000_000)
             return NodeOutput()
         }

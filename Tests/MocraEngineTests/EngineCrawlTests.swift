@@ -1,4 +1,4 @@
-// Whole crawls of a web in memory with the site module: what is reached, what is written, what is refused.
+// Tests whole crawls of in-memory sites with the site module.
 
 import MocraFastPath
 import Testing
@@ -101,7 +101,7 @@ struct EngineCrawlTests {
         #expect(crawled.item("http://a.test/r2")?.location == "http://a.test/r3")
         let last = try #require(crawled.item("http://a.test/r3"))
         #expect(last.error == "redirect_loop" && last.redirectChain.count == 3)
-        // It was answered, so it has its status, and where it led.
+        // The server responded, so the item has a status and a location.
         #expect(last.status == 302 && last.location == "http://a.test/r4")
         #expect(crawled.item("http://a.test/r4") == nil)
         #expect(crawled.summary.errors == [.redirectLoop: 1])
@@ -214,7 +214,7 @@ struct EngineCrawlTests {
         #expect(crawled.summary.errors == [.connect: 2])
         #expect(crawled.urls == ["http://b.test/", "http://b.test/2"])
         #expect(crawled.items.allSatisfy { $0.error == "connect" && $0.message == "the fake connect" })
-        // Each page of a host that does not answer has a try of its own.
+        // Each page of an unreachable host causes its own attempt at robots.txt.
         #expect(
             site.urls.sorted() == ["http://a.test/robots.txt"]
                 + Array(repeating: "http://b.test/robots.txt", count: 2))

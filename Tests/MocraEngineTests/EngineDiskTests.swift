@@ -1,4 +1,4 @@
-// A kept run whose disk fills: it begins nothing more, finishes what runs, and goes on when there is room.
+// Tests that a persistent run pauses when its disk fills, and continues once space is freed.
 
 import MocraFastPath
 import TestSupport
@@ -40,7 +40,7 @@ struct EngineDiskTests {
         let sink = KeepingSink()
         let engine = try engine(directory, sink)
         let free = Locked<UInt64>(1 << 30)
-        // Whoever looks after the first pages finds a disk that is nearly full.
+        // After the first ten requests, the disk appears nearly full.
         let running = Task {
             try await engine.run(RunOptions(), downloader: FakeDownloader(site, lanes: lanes), store: nil) {
                 #expect($0 == directory.path)
@@ -49,7 +49,7 @@ struct EngineDiskTests {
             }
         }
         #expect(try await eventually { engine.pause != nil })
-        // What runs is finished: then nobody visits any more, however long it takes.
+        // Fetches in flight finish, and no new ones start.
         #expect(try await eventually { await engine.progress().ledger.leased == 0 })
         let (visits, paused) = (site.visits.count, await engine.progress())
         #expect(visits < Self.pages && paused.ledger.queued > 0 && paused.ledger.done == visits)
@@ -57,7 +57,7 @@ struct EngineDiskTests {
         #expect(ProgressLine.plain(paused, previous: nil).contains("paused: disk has 4.9 KiB free"))
         #expect(paused.notices.first?.kind == "disk_full")
         let looks = Locked(0)
-        // Above the reserve, but not by so much that it would last.
+        // This much free space is not enough to end the pause.
         free.set(1 << 20)
         #expect(
             try await eventually {

@@ -1,4 +1,4 @@
-// Runs that are kept: broken off at any moment they go on where they were, and nothing is lost or doubled.
+// Tests that persistent runs resume after an abort without losing or duplicating pages.
 
 import Foundation
 import MocraFastPath
@@ -11,7 +11,7 @@ import Testing
 struct EngineDurableTests {
     private static let pages = 60
 
-    /// Pages that link on, some that heal after a failure, one that is not there.
+    /// Linked pages, of which some recover after a failure and one is missing.
     private func web(delayMs: Int = 0) -> (site: FakeSite, urls: Set<String>) {
         let site = FakeSite()
         var urls: Set<String> = []
@@ -75,7 +75,7 @@ struct EngineDurableTests {
             try #require(runs < 200)
             let engine = try engine(["http://h0.test/0"], [JSONLinesSink(path: path)])
             let wanted = site.visits.count + 5 + runs
-            // Broken off after some more visits than before, so that the breaks fall anywhere.
+            // Each run is aborted after a few more requests, so the aborts fall throughout the crawl.
             let breaker = Task {
                 _ = try await eventually { site.visits.count >= wanted }
                 engine.cancel()
@@ -110,7 +110,7 @@ struct EngineDurableTests {
         let limited = try await first.run(
             RunOptions(), downloader: FakeDownloader(site, lanes: 2), store: Reopened(store))
         #expect(limited.outcome == .limited(.maxPages))
-        // Some of the twenty wait for another try.
+        // Some of the twenty pages are waiting for a retry.
         #expect((1...20).contains(limited.ledger.done))
         #expect(limited.ledger.queued > 0 && limited.ledger.isBalanced)
         let rest = KeepingSink()
@@ -128,7 +128,7 @@ struct EngineDurableTests {
         #expect(site.visits.count == visits)
     }
 
-    /// More links than the smallest budget has room for, of few hosts or of many.
+    /// More links than fit in the smallest memory budget, on few hosts or on many.
     @Test(arguments: TestSize.pick([2], full: [1, 2]), [2, 600])
     func `what does not fit into memory waits on the disk`(lanes: Int, hosts: Int) async throws {
         let site = FakeSite()
@@ -232,7 +232,7 @@ struct EngineDurableTests {
     }
 }
 
-/// What was given up, and how it comes back.
+/// Tests dead-lettering and requeuing.
 @Suite("Engine: dead letters and poison", .timeLimit(.minutes(10)))
 struct EngineDeadLetterTests {
     private func run(
@@ -322,7 +322,7 @@ struct EngineDeadLetterTests {
         store.close()
         let key = try #require(keys.first)
         for death in 1...3 {
-            // What a process leaves that ended while a module had the page.
+            // Recreates the lease file of a process that crashed while a module handled the page.
             do {
                 let board = LeaseBoard(try LeaseFile(path: directory.path + "/leases"), owner: .init())
                 board.set(try #require(board.newSlot()), LeaseMark.request(key).bytes)
@@ -334,7 +334,7 @@ struct EngineDeadLetterTests {
             let summary = try await run(site, directory.path, maxPages: 1).summary
             #expect(summary.ledger.dead == (death < 3 ? 0 : 1), "after \(death) deaths")
             #expect(summary.ledger.isBalanced)
-            // A start after a clean end counts nothing.
+            // A resume after a clean exit does not count as a crash.
             #expect(try await run(site, directory.path, maxPages: 1).summary.ledger == summary.ledger)
         }
         #expect(site.count("http://a.test/1") == 0)

@@ -1,4 +1,4 @@
-// What a run tells those who listen, and what its modules do before and after it.
+// Tests a run's events, and its modules' preProcess and postProcess hooks.
 
 import MocraFastPath
 import TestSupport
@@ -77,7 +77,7 @@ struct EngineEventsTests {
             RunOptions(), downloader: FakeDownloader(Self.site()), store: isKept ? MemoryStore() : nil)
         let names = await listened
         #expect(names.first == "began" && names.last == "ended completed")
-        // What a page leads to may be fetched before its items are told of.
+        // A page's links may be fetched before the event for its items is emitted.
         #expect(names[1...3] == ["node listed.list", "request /", "response / 200"])
         #expect(
             names.contains("failure /gone dns") && names.contains("items / 1")

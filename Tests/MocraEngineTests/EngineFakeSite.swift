@@ -1,20 +1,19 @@
-// A web in memory, and a downloader that serves it on threads of its own, so that the engine's tests need no
-// ring. Must not know what a test expects of the engine.
+// In-memory sites and their downloader, which let the engine's tests run without io_uring.
 
 import MocraFastPath
 import Synchronization
 
 @testable import MocraEngine
 
-/// One answer of the web in memory.
+/// A scripted response.
 struct FakeAnswer: Sendable {
     var status = 200
     var headers: [HeaderField] = [HeaderField("Content-Type", "text/html")]
     var body: [UInt8] = []
     var failure: FetchError?
-    /// How long the answer takes.
+    /// The delay before the response.
     var delayMs = 0
-    /// The answer comes when the fetch is cancelled, and not before.
+    /// Whether the fetch hangs until it is cancelled.
     var hangs = false
 
     static func page(_ links: [String] = [], title: String = "") -> FakeAnswer {
@@ -42,7 +41,7 @@ struct FakeAnswer: Sendable {
     }
 }
 
-/// A fetch as the web saw it.
+/// A request that the site received.
 struct FakeVisit: Sendable {
     var url: String
     var host: String
@@ -50,7 +49,7 @@ struct FakeVisit: Sendable {
     var request: FetchRequest
 }
 
-/// What is where, and who came for it.
+/// Holds the responses for each URL, and records the requests.
 final class FakeSite: Sendable {
     private struct State {
         var answers: [String: [FakeAnswer]] = [:]
@@ -68,12 +67,12 @@ final class FakeSite: Sendable {
         }
     }
 
-    /// Answers in turn; the last one stays.
+    /// Serves the responses in order, and then repeats the last one.
     func set(_ url: String, _ answers: FakeAnswer...) {
         state.withLock { $0.answers[url] = answers }
     }
 
-    /// Says where a host is; otherwise it is nowhere.
+    /// Gives a host an address. By default it has none.
     func locate(_ host: String, at address: String) {
         state.withLock { $0.addresses[host] = InternetAddress(address) }
     }
@@ -82,7 +81,7 @@ final class FakeSite: Sendable {
         state.withLock { $0.addresses[String(host)] }
     }
 
-    /// Fetches that ran at the same time, at most.
+    /// The peak number of concurrent fetches.
     var busiest: Int { state.withLock { $0.busiest } }
     var visits: [FakeVisit] { state.withLock { $0.visits } }
     var urls: [String] { visits.map(\.url) }
@@ -140,7 +139,7 @@ final class FakeLane: DownloadLane {
         Task.detached { [thread] in
             let now = LoopInstant.now()
             do {
-                // tidy: allow sleep because this is the alarm clock itself.
+                // tidy: allow sleep because this implements the timer.
                 if instant > now { try await Task.sleep(nanoseconds: instant.nanoseconds - now.nanoseconds) }
             } catch {
                 return
@@ -171,7 +170,7 @@ final class FakeLane: DownloadLane {
         }
         if let failure = answer.failure { throw failure }
         var owned = OwnedAnswer(status: answer.status, headers: answer.headers, body: answer.body)
-        // At least a microsecond, since nought stands for a time that nobody took.
+        // At least a microsecond, because zero means that the time was not measured.
         owned.timing.totalUs = max(1, Int((LoopInstant.now().nanoseconds - visitedAt.nanoseconds) / 1_000))
         owned.remoteAddress = site.address(of: request.url.host)
         return Download(owned)

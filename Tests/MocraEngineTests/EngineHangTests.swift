@@ -1,4 +1,4 @@
-// Modules that never return: their worker is written off, and what they had goes on without them.
+// Tests that the engine abandons a hung module's worker, and continues its work.
 
 import MocraFastPath
 import TestSupport
@@ -6,7 +6,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// Never returns from what it is told, as often as it is told.
+/// A module that hangs in `place`, up to `timesMax` times.
 private struct Stuck: Module {
     enum Place: Sendable, CaseIterable { case generate, parse, handleFailure }
 
@@ -14,7 +14,7 @@ private struct Stuck: Module {
     let site: FakeSite
     let place: Place
     let timesMax: Int
-    /// What is done while it hangs.
+    /// Called when the module hangs.
     var meanwhile: @Sendable () -> Void = {}
     let times = Locked(0)
 
@@ -24,7 +24,7 @@ private struct Stuck: Module {
         guard place == self.place, times.value < timesMax else { return }
         times.set(times.value + 1)
         meanwhile()
-        // A continuation that nobody resumes heeds no cancellation either. It is leaked on purpose.
+        // The continuation is leaked on purpose, so that even cancellation cannot end the wait.
         unsafe await withUnsafeContinuation { (_: UnsafeContinuation<Void, Never>) in }
     }
 }
@@ -51,7 +51,7 @@ private struct StuckNode: Node {
     }
 }
 
-/// A downloader that a response holds open, which some module never gives back.
+/// A downloader whose shutdown hangs, as if a module still held one of its responses.
 private struct HeldDownloader: Downloader {
     let downloader: FakeDownloader
     var lanes: [FakeLane] { downloader.lanes }
@@ -62,7 +62,7 @@ private struct HeldDownloader: Downloader {
     }
 }
 
-/// Computes without end on what it is told, until the test lets it go.
+/// A module that blocks its thread until the test sets `isFree`.
 private struct Busy: Module {
     struct Page: Node {
         static let key: NodeKey = "page"
@@ -171,12 +171,12 @@ struct EngineHangTests {
         let module = Busy(urls: ["http://a.test/stuck", "http://a.test/1"])
         defer { module.isFree.set(true) }
         let engine = try engine()
-        // Without a sink, which would get its item when the test lets it go.
+        // There is no sink, because it would get a late item when the test releases the module.
         try engine.register(module)
         await #expect(throws: EngineError.stuck(afterMs: 1_000)) {
             _ = try await engine.run(RunOptions(), downloader: FakeDownloader(site()))
         }
-        // Whoever asks is not held up either.
+        // Reading the progress does not block either.
         _ = await engine.progress()
     }
 

@@ -1,5 +1,4 @@
-// What a kept run must not lose when something beside the crawl goes wrong: other names of a file, inputs
-// that fail, sinks that take nothing.
+// Tests that a persistent run loses nothing when output paths change, steps fail or sinks hang.
 
 import Foundation
 import MocraFastPath
@@ -9,7 +8,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// Fails until it is mended.
+/// Fails until the test calls `mend()`.
 private struct Fragile: Module {
     final class Source: Sendable {
         private let mended = Atomic(false)
@@ -41,7 +40,7 @@ private struct Fragile: Module {
     var workflow: Workflow { Workflow { Page(source: source) } }
 }
 
-/// Takes nothing, and never says so.
+/// A sink that hangs without reporting an error.
 private struct StuckSink: Sink {
     func write(_ items: ItemBatch) async throws(SinkError) {
         // tidy: allow sleep because this waits for its cancellation.
@@ -52,7 +51,7 @@ private struct StuckSink: Sink {
     func close() async throws(SinkError) {}
 }
 
-/// Each page has a megabyte to say.
+/// Emits a megabyte for each page.
 private struct Talkative: Spider {
     static let name = "talkative"
     var start: [Request] { ["http://a.test/"] }
@@ -121,7 +120,7 @@ struct EngineKeepingTests {
         return (try await engine.run(downloader: FakeDownloader(site)), sink.lines)
     }
 
-    /// Queues all letters again, and says what they were about.
+    /// Requeues all dead letters, and returns them.
     private func requeue(_ directory: TemporaryDirectory) async throws -> [DeadLetter] {
         let kept = try StoredRun(changing: directory.path)
         let letters = try kept.letters.list(.init()).compactMap { entry in
@@ -147,7 +146,7 @@ struct EngineKeepingTests {
         #expect(summary.outcome == .completed && lines == ["\"http://a.test/\""])
     }
 
-    /// Nothing was fetched of them, so they take nothing of the budget.
+    /// The pages were never fetched, so they do not count against the page budget.
     @Test func `pages that end with their host's robots_txt come back from their letters`() async throws {
         let directory = try TemporaryDirectory()
         site.set("http://a.test/robots.txt", .failure(.protocol))
@@ -184,7 +183,7 @@ struct EngineKeepingTests {
         try engine.add(StuckSink())
         let site = site
         let breaker = Task {
-            // By then more waits than there is room for.
+            // By then the pending items exceed the buffer's capacity.
             _ = try await eventually { site.visits.count >= 25 }
             engine.cancel()
         }

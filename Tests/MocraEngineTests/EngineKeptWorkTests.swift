@@ -1,5 +1,4 @@
-// What a kept run does with work that its modules have no use for any more, with sinks of different speed,
-// and with more requests than fit into memory.
+// Tests persistent runs with removed steps, slow sinks, and more requests than fit in memory.
 
 import MocraFastPath
 import Synchronization
@@ -59,7 +58,7 @@ private struct Many: Module {
     let count: Int
     let sent: Locked<Int>
     let seen: Locked<Int>
-    /// The most that were on their way.
+    /// The peak number of requests that were sent but not yet parsed.
     let most: Locked<Int>
 
     var workflow: Workflow { Workflow { Source(module: self) } }
@@ -85,7 +84,7 @@ private struct Many: Module {
     }
 }
 
-/// Takes nothing until another sink has everything.
+/// Blocks until another sink has received every item.
 private final class LateSink: Sink {
     let name: String
     let first: KeepingSink
@@ -128,7 +127,7 @@ struct EngineKeptWorkTests {
         #expect(first.summary.outcome == .stopped && first.summary.ledger.queued == 30)
         let second = try await run(Growing(hasDetail: false, stopsFirst: false), site, store)
         #expect(second.summary.outcome == .completed && second.summary.ledger.dead == 30)
-        // The input as well.
+        // The 31st error is for the step input.
         #expect(second.summary.errors == [.config: 31] && second.lines.isEmpty)
         let third = try await run(Growing(hasDetail: true, stopsFirst: false), site, store)
         #expect(third.summary.ledger.dead == 30 && third.summary.errors == [.config: 31])
@@ -168,7 +167,7 @@ struct EngineKeptWorkTests {
         let summary = try await engine.run(
             RunOptions(), downloader: site, store: isKept ? MemoryStore() : nil)
         #expect(summary.ledger.done == count && summary.outcome == .completed && many.seen.value == count)
-        // A mebibyte of queued URLs, a batch on its way and one that is being gathered.
+        // A mebibyte of queued URLs, one batch in flight and one being filled.
         #expect(many.most.value < 1_024 + 2 * 1_000 + 100, "\(many.most.value)")
     }
 
@@ -187,7 +186,7 @@ struct EngineKeptWorkTests {
         #expect(summary.ledger.done == 3_000)
     }
 
-    /// Its server is away for ever.
+    /// A sink whose server never responds.
     private final class AwaySink: Sink {
         let name = "away"
 
@@ -212,7 +211,7 @@ struct EngineKeptWorkTests {
             RunOptions(maxTimeMs: 1_000), downloader: FakeDownloader(site), store: Reopened(store))
         #expect(summary.outcome == .limited(.maxTime) && quick.lines.count == 2)
         #expect(summary.notices.first?.message.contains("on resume") == true)
-        // What it did not get waits for it.
+        // A resume delivers the items that the sink missed.
         let again = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try again.register(SiteModule(starts: [try WebURL("http://a.test/")]))
         let late = LateSink(name: "away", behind: quick, count: 2)

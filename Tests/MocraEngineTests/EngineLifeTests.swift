@@ -22,7 +22,7 @@ private struct Endless: Spider {
     }
 }
 
-/// A web in which every URL that the spider finds is a page, to more depth than a test waits for.
+/// Serves a tree of pages that is too deep for a test to finish.
 private final class EndlessDownloader: Downloader {
     let site = FakeSite()
     let inner: FakeDownloader
@@ -68,7 +68,7 @@ struct EngineLifeTests {
         #expect(site.visits.count == 57)
         #expect(summary.pages == 57 && summary.outcome == .limited(.maxPages))
         #expect(summary.ledger.done == 57 && summary.ledger.isBalanced)
-        // A run that is kept leaves the rest for a larger budget.
+        // A persistent run keeps the rest queued for a resume with a larger budget.
         #expect(testStore == nil ? summary.ledger.queued == 0 : summary.ledger.filtered == 0)
         #expect(summary.skips[.budget, default: 0] == summary.ledger.filtered)
     }
@@ -127,7 +127,7 @@ struct EngineLifeTests {
         engine.cancel()
         let summary = try await run.value
         #expect(summary.outcome == .cancelled)
-        // The three that hung, and the page of the host whose robots.txt never came, are as if never begun.
+        // The hung pages are queued again, as is the page whose robots.txt hung.
         #expect(summary.ledger.queued == 3 && summary.ledger.leased == 0 && summary.ledger.done == 1)
         #expect(summary.ledger.isBalanced)
     }
@@ -180,7 +180,7 @@ struct EngineLifeTests {
             try await engine.crawl(downloader: FakeDownloader(site, lanes: lanes))
         }
         let progress = await engine.progress()
-        // In a run that is kept pages are done, and their items wait for a sink that works.
+        // In a persistent run the pages count as done, and their items wait in the outbox.
         #expect((progress.ledger.done == 0) == (testStore == nil) && progress.ledger.isBalanced)
     }
 

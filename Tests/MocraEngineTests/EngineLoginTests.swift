@@ -1,5 +1,4 @@
-// Modules that sign in: once for all pages, again when the session ends, and not for ever with a wrong
-// password.
+// Tests logins: sharing one between pages, renewing expired sessions, and wrong passwords.
 
 import MocraFastPath
 import Synchronization
@@ -8,11 +7,11 @@ import Testing
 
 @testable import MocraEngine
 
-/// A server that shows its pages to sessions alone, each of which is good for some of them.
+/// A server that requires a session, and expires each session after a number of pages.
 private final class Members: Sendable {
     struct State {
         var logins = 0
-        /// By session, the pages that it is still good for.
+        /// The number of pages left for each session.
         var sessions: [String: Int] = [:]
         var refused = 0
         var running = 0
@@ -133,7 +132,7 @@ struct EngineLoginTests {
         #expect(summary.outcome == .completed && summary.items == 61 && summary.pages == 61)
         #expect(sink.lines.count == 61 && summary.ledger.isBalanced)
         forum.state.withLock { state in
-            // 61 pages at 25 a session.
+            // 61 pages at 25 per session need three logins.
             #expect(state.logins == 3 && state.loginsAtOnce == 1)
         }
     }
@@ -185,7 +184,7 @@ struct EngineLoginTests {
         }
     }
 
-    /// Every third page is forbidden to all: an answer like any other, which costs no login each.
+    /// Every third page is forbidden even with a valid session.
     @Test func `pages that are for nobody do not cost a login each`() async throws {
         let forum = Members(pages: 90, pagesPerSession: 1_000, forbidden: { $0 % 3 == 0 })
         let (engine, sink) = try engine(Reader())

@@ -58,7 +58,7 @@ private struct Catalogue: Module {
     }
 }
 
-/// A module made of closures, for a test each.
+/// A module whose behaviour each test supplies as closures.
 private struct Probe: Module {
     static let name = "probe"
     var start: [Request]
@@ -112,7 +112,7 @@ struct EngineModuleTests {
         for id in 7...10 { site.set("http://shop.test/item/\(id)", .page()) }
         let (summary, lines) = try await run(Catalogue(), site, lanes: lanes)
         #expect(lines.sorted() == [10, 7, 8, 9].map { "\"\($0) at depth 1 by detail\"" })
-        // The input of the wrong type and the node that is not there are errors of their own.
+        // The wrongly typed input and the unknown step each count as an error.
         #expect(summary.errors == [.generate: 2])
         let messages = summary.notices.map(\.message).joined(separator: "\n")
         #expect(messages.contains("takes an input of type Input, not String"))
@@ -226,7 +226,7 @@ struct EngineModuleTests {
         let sink = KeepingSink()
         try engine.add(sink)
         _ = try await engine.crawl(downloader: FakeDownloader(site, lanes: 2))
-        // Without a scope it stays where it started.
+        // Without a scope, the spider stays on its seed URL's host.
         let titles =
             switch scope {
             case nil: ["A", "B"]
@@ -249,7 +249,7 @@ struct EngineModuleTests {
     }
 }
 
-/// A spider that looks for what its page may not have.
+/// A spider whose selector may match nothing.
 private struct Picky: Spider {
     static let name = "picky"
     let selector: String

@@ -1,4 +1,4 @@
-// Several modules in one engine: what one asks for, and what goes wrong with it, is nothing to the others.
+// Tests that one module's options and failures do not affect other modules in the engine.
 
 import MocraFastPath
 import TestSupport
@@ -170,7 +170,7 @@ struct EngineNeighboursTests {
     @Test func `a request that was asked for by its key is there once`() async throws {
         let site = site()
         let left = Left { request in request.idempotencyKey = "page \(request.url.path.utf8.count)" }
-        // Ten of them have one digit.
+        // The page numbers have one or two digits, which gives two distinct keys.
         #expect(try await run(left, nil, site).left == 2)
         let posts = Left(count: 3) { request in
             request.method = "POST"

@@ -1,4 +1,4 @@
-// What a whole run makes of a host's byte budget and of the strategy.
+// Tests per-host byte budgets and fetch order in whole runs.
 
 import MocraFastPath
 import Testing
@@ -16,7 +16,7 @@ struct EngineOrderTests {
             $0.politeness.perHostConcurrency = 1
             $0.frontier.maxBytesPerHost = 3_000
         }
-        // The start has some hundred bytes of its own.
+        // The seed page itself uses a few hundred bytes of the budget.
         #expect(site.visits.count == 4)
         #expect(crawled.summary.skips[.budget] == 6 && crawled.summary.ledger.isBalanced)
     }
@@ -27,7 +27,7 @@ struct EngineOrderTests {
     ]) func `the strategy decides whether depth goes before discovery`(
         strategy: FrontierStrategy, order: [String]
     ) async throws {
-        // What a page redirects to is as deep as the page.
+        // A redirect does not add depth.
         let site = FakeSite([
             "http://a.test/": .page(["/a", "/b"]), "http://a.test/a": .page(["/deep"]),
             "http://a.test/b": .redirect(301, "/moved"), "http://a.test/moved": .page(),
@@ -36,7 +36,7 @@ struct EngineOrderTests {
         _ = try await crawl(site, from: ["http://a.test/"]) {
             $0.politeness.robots = .ignore
             $0.politeness.perHostConcurrency = 1
-            // Time for what a page led to: a run that is kept commits it first, and goes on meanwhile.
+            // The delay lets a persistent run commit a page's links before it picks the next URL.
             $0.politeness.delayMs = 300
             $0.frontier.strategy = strategy
         }

@@ -124,7 +124,8 @@ private struct FormSpider: Spider {
         return (sink.lines.map { $0.filter { $0 != "\"" } }.sorted(), warnings)
     }
 
-    @Test func eachInputIsItsOwnWorkAndLinksAreNot() async throws {
+    @Test("a URL is fetched once for each step input, but only once for all links to it")
+    func eachInputIsItsOwnWorkAndLinksAreNot() async throws {
         let result = try await crawl(SharedAuthors()) { _ in
             html("<a href=0></a><a href=1></a>")
         }
@@ -132,7 +133,8 @@ private struct FormSpider: Spider {
         #expect(result.lines == books + ["link /authors/0", "link /authors/1"])
     }
 
-    @Test func aTermNeverGetsTheResultsOfAnother() async throws {
+    @Test("searches that share a session each get the results of their own term")
+    func aTermNeverGetsTheResultsOfAnother() async throws {
         let term = Mutex("")
         let result = try await crawl(SpiderModule(spider: Searches())) { request in
             if request.method == "POST" {
@@ -170,7 +172,8 @@ private struct FormSpider: Spider {
         #expect(result.warnings == ["selector_unmatched forum/page h9"])
     }
 
-    @Test func aRunKeepsTheIdentitiesThatItBeganWith() async throws {
+    @Test("a run from an earlier version keeps its way of deduplicating requests")
+    func aRunKeepsTheIdentitiesThatItBeganWith() async throws {
         let store = MemoryStore()
         var batch = StoreBatch()
         batch.put(.meta, Array("run".utf8), [UInt8](repeating: 7, count: 16))

@@ -126,7 +126,8 @@ private struct Titles: Spider {
         #expect(run.summary.notices.contains { $0.message.contains("middleware") })
     }
 
-    @Test(arguments: [false, true]) func failingMiddlewareCostsItsPage(hangs: Bool) async throws {
+    @Test("a page is dead-lettered if middleware throws or hangs on it", arguments: [false, true])
+    func failingMiddlewareCostsItsPage(hangs: Bool) async throws {
         site.set(home, .page(["/bad", "/good"]))
         site.set(home + "good", .page())
         let middleware = Deciding(onResponse: { status, _, _ in
@@ -139,7 +140,10 @@ private struct Titles: Spider {
         #expect(run.items.count == 2 && run.summary.ledger.dead == 1)
     }
 
-    @Test(arguments: ["Cookie", "Authorization"]) func aSessionInAHeaderExpires(name: String) async throws {
+    @Test(
+        "when a session given in a header expires, pages are dead-lettered with a warning",
+        arguments: ["Cookie", "Authorization"])
+    func aSessionInAHeaderExpires(name: String) async throws {
         site.set(home, .page((0..<6).map { "/\($0)" }))
         for page in 0..<6 { site.set(home + "\(page)", page < 2 ? .page() : .redirect(302, "/login")) }
         site.set(home + "login", FakeAnswer(body: Array("<form><input type=password name=word></form>".utf8)))

@@ -1,5 +1,4 @@
-// Runs whose operator treats some failures otherwise than the table does, and runs that are gentle with
-// machines that have many names.
+// Tests overrides of the failure policy, and the concurrency limit per address.
 
 import MocraFastPath
 import Testing
@@ -60,8 +59,7 @@ struct EnginePolicyTests {
         }
     }
 
-    /// Twelve hosts at one address, on lanes of their own: never more fetches there than allowed, and all
-    /// pages are reached.
+    /// Twelve hosts share one address, and its limit must hold across lanes.
     @Test(arguments: [1, 3]) func `an address is asked for so much at a time`(lanes: Int) async throws {
         let site = FakeSite()
         var urls: [String] = []

@@ -1,4 +1,4 @@
-// The crawl log loses its oldest rows, and whoever asks for one of them is told.
+// Tests the retention of crawl log rows and dead letters.
 
 import MocraFastPath
 import TestSupport
@@ -39,7 +39,7 @@ struct EngineRetentionTests {
         try store.write(batch, durably: true)
         var left: [Int] = []
         var frontier = try frontier(store)
-        // The last one is of the moment itself, and stays.
+        // The row dated exactly at the cutoff is kept.
         let moment = WallClockInstant(milliseconds: 11_000)
         var hasMore = true
         while hasMore {
@@ -100,7 +100,7 @@ struct EngineRetentionTests {
         let begun = WallClockInstant.now().milliseconds
         #expect(try await eventually { WallClockInstant.now().milliseconds > begun + 1_100 })
         #expect(try await run(keptMs: nil) == 1)
-        // The crawl is over at once; what is dropped before that is up to chance, so it is asked again.
+        // The run may end before the cleanup does, so the test repeats it.
         #expect(try await eventually { try await run(keptMs: 1_000) == 0 })
     }
 

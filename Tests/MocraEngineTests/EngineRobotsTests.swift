@@ -1,4 +1,4 @@
-// robots.txt in whole crawls of a web in memory: what a slow or failing one holds up, and what is asked for.
+// Tests requests for robots.txt in whole crawls, including slow and failing ones.
 
 import MocraFastPath
 import TestSupport

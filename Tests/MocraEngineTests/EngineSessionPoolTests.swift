@@ -1,4 +1,4 @@
-// Several sessions beside one another, fetches by other downloaders, and how many of a module run at a time.
+// Tests session pools, named downloaders and a module's concurrency limit.
 
 import MocraFastPath
 import Synchronization
@@ -11,7 +11,7 @@ import Testing
 private final class Wary: Sendable {
     struct State {
         var made = 0
-        /// By visitor, the pages that it still gets.
+        /// The number of pages left for each visitor.
         var left: [String: Int] = [:]
         var pages: [String: Int] = [:]
         var refused = 0
@@ -84,7 +84,8 @@ struct EngineSessionPoolTests {
         #expect(sink.lines.count == 60)
         let seen = site.state.withLock { $0 }
         #expect(seen.pages.count == 60 && seen.pages.values.allSatisfy { $0 == 1 })
-        // Sixty pages by sevens; a visitor may have been on its way again when it was turned away.
+        // Sixty pages at seven per session need nine sessions. A refused session may already have another
+        // request in flight.
         #expect(seen.made >= 9 && seen.refused >= 5 && seen.stubborn <= seen.refused)
     }
 
@@ -172,7 +173,7 @@ struct EngineSessionPoolTests {
     @Test func `a downloader that never answers does not hold the run`() async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Stuck())
-        // It does not heed its cancellation either.
+        // This downloader also ignores cancellation.
         try engine.use(
             { _ in
                 unsafe await withUnsafeContinuation { (_: UnsafeContinuation<Void, Never>) in }

@@ -1,5 +1,4 @@
-// Sitemaps in whole crawls of a web in memory: what they lead to, in which order, and what a broken one
-// costs.
+// Tests sitemap discovery, priorities and errors in whole crawls.
 
 import Foundation
 import MocraFastPath

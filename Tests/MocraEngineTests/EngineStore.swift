@@ -1,5 +1,4 @@
-// On which store the engine's tests run: none, or one that MOCRA_TEST_STORE names, so that all of them hold
-// for runs that are kept too.
+// MOCRA_TEST_STORE selects a store, so that the engine's tests can also cover persistent runs.
 
 import Foundation
 import TestSupport

@@ -1,4 +1,4 @@
-// Runs whose module fails again and again: they stop with a reason, and a site's own failures stop nothing.
+// Tests that repeated module errors stop a run, and that a site's failures do not.
 
 import Foundation
 import MocraFastPath
@@ -48,7 +48,7 @@ struct EngineThresholdTests {
     func `a module that fails on every page stops the run`(lanes: Int) async throws {
         let summary = try await run(web { _ in .page(title: "changed") }, lanes: lanes)
         #expect(summary.outcome == .limited(.moduleMaxErrors))
-        // What ran when the threshold was reached was finished.
+        // Fetches that were in flight at the threshold still finish.
         let failed = summary.errors[.parse, default: 0]
         #expect((20..<20 + 4 * lanes).contains(failed), "\(failed)")
         #expect(summary.ledger.queued == Self.pages - failed && summary.ledger.isBalanced)
@@ -67,7 +67,7 @@ struct EngineThresholdTests {
     }
 
     @Test func `some pages that fail stop nothing, however many they are`() async throws {
-        // Of four fetches at a time never twenty fail in a row.
+        // Every fourth page succeeds, so there are never twenty failures in a row.
         let summary = try await run(web { .page(title: $0 % 4 == 0 ? "fine" : "changed") })
         #expect(summary.outcome == .completed && summary.errors[.parse] == 90)
         let switchedOff = try await run(web { _ in .page(title: "changed") }) {

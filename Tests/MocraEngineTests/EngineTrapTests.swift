@@ -1,5 +1,4 @@
-// A site with a list without end, crawled by the whole engine: the list ends, the rest does not, and a start
-// later that is still known.
+// Tests the trap guard in whole crawls of a site with an endless list, including a resume.
 
 import MocraFastPath
 import TestSupport
@@ -11,7 +10,7 @@ import Testing
 struct EngineTrapTests {
     private static let pages = 120
 
-    /// Pages in a row that differ, each with a way into a list whose pages do not.
+    /// A chain of distinct pages, each of which links into a list of repetitive pages.
     private func web() -> FakeSite {
         let site = FakeSite()
         let text =

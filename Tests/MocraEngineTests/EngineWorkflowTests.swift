@@ -1,5 +1,4 @@
-// Workflows in a running engine: what joins, what starts by itself, what comes back, and that each happens
-// once however often the run is broken off.
+// Tests joins, steps without input and loops in a running engine, including aborted runs.
 
 import MocraFastPath
 import Synchronization
@@ -8,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A shop: a list of numbers, for each number a page and its reviews, for both together a line.
+/// A shop module that lists product IDs, fetches each product and its reviews, and joins the two.
 private struct Shop: Module {
     static let name = "shop"
     var workflow: Workflow { Workflow { List() --> [Detail(), Reviews()] --> Merge() } }
@@ -24,7 +23,7 @@ private struct Shop: Module {
 
         func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
             var output = NodeOutput()
-            // To both nodes behind, which take such an input.
+            // Goes to both successors, because both accept this input type.
             for id in response.text().split(separator: " ") { output.next(Item(id: Int(id) ?? 0)) }
             return output
         }
@@ -85,7 +84,7 @@ private struct Shop: Module {
     }
 }
 
-/// Steps that take nothing from each other, and one that asks again and again.
+/// Steps without input, one of which loops.
 private struct Steps: Module {
     static let name = "steps"
     var workflow: Workflow {
@@ -127,7 +126,7 @@ private struct Steps: Module {
             ["http://a.test/report"]
         }
         func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-            // Neither may be come back to.
+            // Neither step may be started again.
             var output = NodeOutput.next(Login.self, NoInput())
             output.next(Report.self, NoInput())
             output.emit("report")
@@ -242,7 +241,7 @@ struct EngineWorkflowTests {
         #expect(site.count("http://a.test/use") == 1)
     }
 
-    /// What starts at the end of a run, with something between that sends to the last one.
+    /// A workflow whose last step starts at the end of the run, after the steps that send to it.
     private struct Closing: Module {
         static let name = "closing"
         var workflow: Workflow {
@@ -304,7 +303,7 @@ struct EngineWorkflowTests {
         #expect(sink.lines.count == 1 && sink.lines[0].contains("/sum3") && summary.skips.isEmpty)
     }
 
-    /// The engine is cancelled at random moments, as if the process had ended, and goes on with the store.
+    /// Cancels the engine at random moments to simulate crashes, and resumes from the store.
     @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
     func `an aborted run joins everything once`(seed: UInt64) async throws {
         let store = MemoryStore()
@@ -329,7 +328,7 @@ struct EngineWorkflowTests {
             sink.set(sink.value + keeping.lines)
             if summary.outcome == .completed { break }
         }
-        // A sink that cannot go back may get an item twice, with the same identity.
+        // A sink that cannot roll back may get an item twice, with the same ID.
         let lines = Set(sink.value).map { $0.replacing(/,"_mocra_id":"[^"]*"/, with: "") }
         #expect(
             lines.sorted()

@@ -1,4 +1,4 @@
-// The code of docs/guides/extraction.md, as it stands there, and what it gives. A test compares the two.
+// Compiles and runs the code of docs/guides/extraction.md.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -23,7 +23,8 @@ struct Books: Spider {
 
 @Suite("The guide to extraction", .timeLimit(.minutes(5)))
 struct ExtractionGuideTests {
-    @Test func theSpider() async throws {
+    @Test("the extraction guide's spider extracts a book and follows the next link")
+    func theSpider() async throws {
         var page = FakeAnswer.page()
         page.body = Array(
             """
@@ -41,7 +42,8 @@ struct ExtractionGuideTests {
         #expect(sink.lines[0].contains(#""id":"7","price":"51.77","title":"A long title""#), "\(sink.lines)")
     }
 
-    @Test func html() throws {
+    @Test("the extraction guide's CSS and XPath examples return text and links")
+    func html() throws {
         let page = HTMLDocument(
             "<ul><li>One <b>two</b><li><a href=/3>Three</a></ul>", url: try WebURL("http://a.test/"))
         let items = page.css("li").texts
@@ -51,7 +53,8 @@ struct ExtractionGuideTests {
         #expect(items == ["One two", "Three"] && ownTexts == ["One "] && target == "http://a.test/3")
     }
 
-    @Test func json() throws {
+    @Test("the extraction guide's JSONPath examples select and decode values")
+    func json() throws {
         let feed = try JSONDocument(
             #"{"items": [{"id": 12345678901234567890, "price": 9.5}, {"id": 2, "price": 20}]}"#)
         let ids = feed.json("$.items[*].id").texts
@@ -62,7 +65,8 @@ struct ExtractionGuideTests {
         #expect(offers.map(\.id) == [12_345_678_901_234_567_890, 2] && offers[1].price == 20)
     }
 
-    @Test func jsonInAPage() throws {
+    @Test("the extraction guide's JSON-LD example reads a price from a page")
+    func jsonInAPage() throws {
         let shop = HTMLDocument(
             #"<script type="application/ld+json">{"offers": {"price": "7.50"}}</script>"#,
             url: try WebURL("http://a.test/"))
@@ -70,15 +74,17 @@ struct ExtractionGuideTests {
         #expect(price == "7.50")
     }
 
-    @Test func regularExpressions() throws {
+    @Test("the extraction guide's regex examples return their capture groups")
+    func regularExpressions() throws {
         let list = HTMLDocument("<p>7: Zoë, 12: Jürgen</p>", url: try WebURL("http://a.test/"))
         let names = list.css("p").regex(#"\d+: (\w+)"#).texts
         let numbers = list.regex(#"(?<number>\d+): (?<name>\w+)"#).compactMap { $0["number"] }
         #expect(names == ["Zoë", "Jürgen"] && numbers == ["7", "12"])
     }
 
-    /// Indentation aside, each piece of code in the guide stands in this file.
-    @Test func theGuideHasThisCode() throws {
+    /// Each code block of the guide must appear in this file, apart from indentation.
+    @Test("the extraction guide's examples match the code compiled in this file")
+    func theGuideHasThisCode() throws {
         func lines(_ path: String) throws -> [String] {
             let text = try String(contentsOfFile: TestData.packageRoot + path, encoding: .utf8)
             return text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }

@@ -7,7 +7,9 @@ import Testing
 @testable import MocraExtraction
 
 @Suite struct ExtractionLimitsTests {
-    @Test("Only the default page limit is reported", arguments: ["", ", max = 10000"])
+    @Test(
+        "Pagination warns at the default page limit, but not at an explicit one",
+        arguments: ["", ", max = 10000"])
     func pageLimit(max: String) async throws {
         let text = """
             [[modules]]

@@ -1,4 +1,4 @@
-// What the progress line says about a run's end, against runs whose end is known.
+// Tests the progress line's estimate of the time left.
 
 import MocraFastPath
 import TestSupport
@@ -19,17 +19,17 @@ struct ForecastTests {
     /// After ten seconds at ten pages a second.
     @Test(
         arguments: [
-            // Nothing new is found: what waits is all there is.
+            // No new URLs are found, so only the queue remains.
             (1_000, 900, nil, nil, Forecast.about(ms: 90_000)),
-            // Half of what is done is found again: between 95 s and 190 s.
+            // One new URL is found per two pages, which gives between 95 s and 190 s.
             (1_000, 950, nil, nil, .about(ms: 142_500)),
-            // It hardly shrinks: all that is known is that what waits has to be fetched.
+            // The queue hardly shrinks, so only a lower bound is known.
             (1_000, 990, nil, nil, .over(ms: 99_000)),
             (1_000, 1_000, nil, nil, .over(ms: 100_000)),
             (1_000, 5_000, nil, nil, .over(ms: 500_000)),
-            // Less than a minute of it is no news.
+            // A lower bound of under a minute is not shown.
             (10, 500, nil, nil, nil),
-            // A limit ends a frontier that grows, and one that would last longer.
+            // A page or time limit caps the estimate.
             (10, 500, 600, nil, .about(ms: 50_000)),
             (1_000, 900, 150, nil, .about(ms: 5_000)),
             (10, 500, nil, 40_000, .about(ms: 30_000)),

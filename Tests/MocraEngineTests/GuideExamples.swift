@@ -43,7 +43,9 @@ private enum GuideExamples {
 
 @Suite("Swift in the guides")
 struct GuideExampleTests {
-    @Test("is what is compiled here", arguments: ["scheduling", "network-sinks"])
+    @Test(
+        "the scheduling and network sink guides match the code compiled in this file",
+        arguments: ["scheduling", "network-sinks"])
     func isCompiled(_ guide: String) throws {
         let folder = TestData.packageRoot
         let code = try readText(folder + "/Tests/MocraEngineTests/GuideExamples.swift")

@@ -53,7 +53,9 @@ struct GuideModulesTests {
         #expect(items.count == 10 && summary.ledger.dead == 0)
     }
 
-    @Test("is what is compiled here", arguments: ["first-module", "testing"])
+    @Test(
+        "the first-module and testing guides match the code compiled in this file",
+        arguments: ["first-module", "testing"])
     func isCompiled(_ guide: String) throws {
         let code = try readText(#filePath).replacing("private struct", with: "struct")
         let text = try readText(TestData.packageRoot + "/docs/guides/\(guide).md")

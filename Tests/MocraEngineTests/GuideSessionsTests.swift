@@ -1,4 +1,4 @@
-// The code of docs/guides/sessions.md, as it stands there: compiled, and run against a site with a login.
+// Compiles the code of docs/guides/sessions.md, and runs it against a site with a login.
 
 import Foundation
 import MocraEngine
@@ -46,7 +46,7 @@ struct Token: Login {
 
 @Suite("Guide: sessions", .timeLimit(.minutes(5)))
 struct GuideSessionsTests {
-    /// A forum that shows its threads to whoever has logged in, until he logs out.
+    /// A forum that shows its threads only to logged-in users.
     private func forum() throws -> ScriptedOrigin {
         let isOpen = Locked(false)
         return try ScriptedOrigin { request in

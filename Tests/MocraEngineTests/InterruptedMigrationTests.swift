@@ -36,7 +36,8 @@ struct InterruptedMigrationTests {
         _ = try BackupArchive.restore(archive, to: folder.file("restored"))
     }
 
-    @Test func itsBackupCanBeRestored() throws {
+    @Test("a backup made after an interrupted migration can be restored")
+    func itsBackupCanBeRestored() throws {
         try backUpAndRestore()
         let store = try RocksDBStore.openReadOnly(path: folder.file("restored/runs/old/store"))
         #expect(try store.value(.seen, [1]) == [2])
@@ -49,7 +50,8 @@ struct InterruptedMigrationTests {
         #expect(error?.description.contains("it is empty") == true)
     }
 
-    @Test func onlyADatabaseWithRowsIsAnotherPrograms() throws {
+    @Test("verification distinguishes an empty database from another program's")
+    func onlyADatabaseWithRowsIsAnotherPrograms() throws {
         try makeDatabaseWithoutMeta(folder.file("other"), hasRow: true)
         let reasons = ["data/shared/store": "it is empty", "other": "it is another program's database"]
         for (name, reason) in reasons {

@@ -11,7 +11,7 @@ struct LeaseFileTests {
 
     init() throws { folder = try TemporaryDirectory() }
 
-    /// The file as a process finds it that starts after this one was killed.
+    /// The file as the next process would find it after a kill.
     private func afterCrash(of name: String) throws -> LeaseFile {
         try OwnedFile.replace(folder.file(name + "+"), try #require(try OwnedFile.read(folder.file(name))))
         return try LeaseFile(path: folder.file(name + "+"))

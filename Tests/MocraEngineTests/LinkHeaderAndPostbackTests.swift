@@ -5,16 +5,19 @@ import Testing
 @testable import MocraModel
 
 @Suite struct LinkHeaderAndPostbackTests {
-    @Test(arguments: [
-        (#"</a>; rel="next""#, "/a"), ("</a>;rel=prev, </b,c>;REL=Next", "/b,c"),
-        (#"</a>; title="\"; rel=next, <x>", </b>; rel="up next""#, "/b"),
-        (#"</a>; rel=prev; rel=next"#, nil), (#"</a>; rel="nextpage""#, nil), ("</a; rel=next", nil),
-    ])
+    @Test(
+        "the rel=next target is read from a Link header",
+        arguments: [
+            (#"</a>; rel="next""#, "/a"), ("</a>;rel=prev, </b,c>;REL=Next", "/b,c"),
+            (#"</a>; title="\"; rel=next, <x>", </b>; rel="up next""#, "/b"),
+            (#"</a>; rel=prev; rel=next"#, nil), (#"</a>; rel="nextpage""#, nil), ("</a; rel=next", nil),
+        ])
     func linkHeader(field: String, target: String?) {
         #expect(LinkHeader.target(of: "next", in: field) == target)
     }
 
     @Test(
+        "an ASP.NET postback script yields its form fields and action",
         arguments: [
             ("javascript:__doPostBack('a$b','Page$2')", ["a$b", "Page$2"], nil),
             (#"setTimeout('__doPostBack(\'a\',\'\')', 0)"#, ["a", ""], nil),
@@ -29,7 +32,8 @@ import Testing
         #expect(postback?.fields.compactMap(\.value) == values && postback?.action == action)
     }
 
-    @Test func randomInputGivesOnlyPartsOfItself() {
+    @Test("the Link header, postback and form parsers tolerate random text")
+    func randomInputGivesOnlyPartsOfItself() {
         let pieces = [
             "<", ">", ";", ",", "\"", "'", "\\", "rel=next", "é", "\u{301}", " ", "__doPostBack(", ")", "a",
             "1", "%",
@@ -49,7 +53,8 @@ import Testing
         #expect(found > 0)
     }
 
-    @Test func workIsStoredWithItsRequestButIsNotMeta() throws {
+    @Test("a request's internal state is stored with it, apart from its meta values")
+    func workIsStoredWithItsRequestButIsNotMeta() throws {
         var request: Request = "http://shop.test/results"
         request.meta = ["term": "tea"]
         request.work = RequestWork(salt: .max, [.urgent, .holdsSession])

@@ -1,11 +1,11 @@
-// What stands between modules and the crawl: requests, tries, answers and items that are changed or dropped.
+// Tests middleware that changes or drops requests, attempts, responses and items.
 import MocraFastPath
 import TestSupport
 import Testing
 
 @testable import MocraEngine
 
-/// Signs each try, keeps away from a path, refuses empty pages, and changes items.
+/// Signs each attempt, drops requests for /private, refuses empty pages, and changes items.
 private struct Shaping: Middleware {
     var weight: Int { 5 }
 
@@ -29,7 +29,7 @@ private struct Shaping: Middleware {
     }
 }
 
-/// Sees items after the one above, since it is lighter.
+/// Sees items after `Shaping`, because its weight is lower.
 private struct Last: Middleware {
     func item(_ item: JSONNode, _ place: MiddlewarePlace) async throws -> ItemVerdict {
         item.kind == .array ? .keep : .drop
@@ -62,7 +62,7 @@ struct MiddlewareTests {
         return (sink.items.sorted(), summary, site)
     }
 
-    @Test("Requests, answers and items are changed and dropped, in order of weight")
+    @Test("Middleware changes or drops requests, responses and items in order of weight")
     func everything() async throws {
         let (lines, summary, site) = try await run([Shaping(), Last()])
         #expect(lines == [#"["title","A"]"#, #"["title","B"]"#])
@@ -73,7 +73,7 @@ struct MiddlewareTests {
         #expect(fields.sorted() == ["X-From=site", "X-Signature=/b"])
     }
 
-    @Test("One that throws fails the page; one for other modules sees nothing")
+    @Test("Middleware that throws fails the page, unless it applies only to other modules")
     func failures() async throws {
         let failed = try await run([Failing()])
         #expect(failed.summary.ledger.dead == 1 && failed.lines.isEmpty)

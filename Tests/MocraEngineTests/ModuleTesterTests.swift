@@ -1,4 +1,4 @@
-// The kit with which authors test modules.
+// Tests ModuleTester, with which authors test their modules.
 import Foundation
 import MocraEngine
 import MocraFastPath
@@ -20,7 +20,8 @@ private struct Quotes: Spider {
 struct ModuleTesterTests {
     private let first = "<p class=quote>One</p><p class=quote>Two</p><li class=next><a href=/page/2/>next</a>"
 
-    @Test func oneNode() async throws {
+    @Test("ModuleTester runs one step and returns its items and requests")
+    func oneNode() async throws {
         let tester = try ModuleTester(Quotes())
         #expect(try await tester.generate().map(\.url.href) == ["https://quotes.example/"])
         let output = try await tester.parse(try FixturePage("https://quotes.example/", html: first))
@@ -30,7 +31,8 @@ struct ModuleTesterTests {
         await #expect(throws: ModuleTesterError.self) { try await tester.generate("detail", "x") }
     }
 
-    @Test func aWholeRun() async throws {
+    @Test("ModuleTester runs a whole crawl on fixture pages")
+    func aWholeRun() async throws {
         let pages = [
             try FixturePage("https://quotes.example/", html: first),
             try FixturePage("https://quotes.example/page/2/", html: "<p class=quote>Three</p>"),

@@ -11,7 +11,8 @@ struct PageContentTests {
         return Response(FixturePage(url, headers: [HeaderField("Content-Type", type)], body: body))
     }
 
-    @Test func mainContentAndMetadata() async throws {
+    @Test("a page's content is its main text as Markdown, with its metadata")
+    func mainContentAndMetadata() async throws {
         let html = """
             <html lang=en><meta property=og:image content=/bee.png><nav><a href=/>Home</a></nav>
             <article><h1>Bees</h1><p>\(sentences)<a href=c>More</a></article><footer>Imprint</footer>
@@ -33,7 +34,8 @@ struct PageContentTests {
         #expect(html.body == "<pre>é&lt;</pre>")
     }
 
-    @Test func otherTypesAreRefused() async {
+    @Test("extracting content from an image fails with unsupported_type")
+    func otherTypesAreRefused() async {
         let error = await #expect(throws: ContentError.self) {
             try await response("image/png", [0x89]).content()
         }
@@ -41,7 +43,9 @@ struct PageContentTests {
     }
 
     /// The shortcut for plain references must agree with the URL parser.
-    @Test(arguments: ["", "#x", "#a`b", "c#é", "../c", "./", "/c?d", "//other.example", "c d", "%7e/."])
+    @Test(
+        "links in extracted content are resolved against the page's base",
+        arguments: ["", "#x", "#a`b", "c#é", "../c", "./", "/c?d", "//other.example", "c d", "%7e/."])
     func linksAreResolved(_ reference: String) async throws {
         let page = try response("text/html", Array("<base href=/x/y/z?q><a href='\(reference)'>a</a>".utf8))
         let content = try await page.content(.html, wholePage: true)

@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test(
-        "what a browser sends",
+        "a form yields the request that a browser would send",
         arguments: [
             ("<form><input name=q value='a b&amp;c=é*'>", "GET http://a.test/dir/page?q=a+b%26c%3D%C3%A9*"),
             ("<form action=''>", "GET http://a.test/dir/page"),
@@ -70,7 +70,7 @@ import Testing
     }
 
     @Test(
-        "also where a browser sees more than the tree",
+        "a form with misnested tags or disabled controls sends what a browser would",
         arguments: [
             (
                 "<table><form method=post><tr><td><input type=hidden name=csrf value=1></td></tr>"
@@ -94,14 +94,14 @@ import Testing
         #expect(request.hasSuffix(" " + expected), "\(request)")
     }
 
-    @Test("a page cannot ask for more text than it has")
+    @Test("a form whose nested options multiply the page's text is refused")
     func texts() throws {
         let options = String(repeating: "<option selected><div>", count: 300)
         let html = "<form><select multiple name=a>" + options + String(repeating: "x", count: 1_000_000)
         #expect(throws: ExtractionError.tooCostly(selector: "form")) { try sent(html) }
     }
 
-    @Test("values stand where the page has them, and new ones behind")
+    @Test("given values replace a form's fields in place, and new fields are appended")
     func values() throws {
         let html =
             "<form id=one method=post><input name=token value=t><input name=user value=x><input name=keep "
@@ -111,11 +111,11 @@ import Testing
             try sent(
                 html, "#one", ["user": user, "keep": nil, "tag": "c", "more": "1", "tag": "d", "gone": nil])
                 == "POST http://a.test/dir/page?old=1 token=t&user=ann&tag=c&tag=d&more=1")
-        // What lies in a form stands for it.
+        // A selector that matches an element inside a form selects that form.
         #expect(try sent("<form><input name=a></form><form><input name=b>", "input[name=b]").hasSuffix("?b="))
     }
 
-    @Test("a button says where its form goes")
+    @Test("a submit button adds its value, and can override the form's action and method")
     func buttons() throws {
         let html =
             "<form method=post action=/save><button name=do value=save>Save</button><button id=d name=do "
@@ -126,7 +126,7 @@ import Testing
         #expect(try sent(html, button: "[type=image]") == "POST http://a.test/save map.x=0&map.y=0")
     }
 
-    @Test("what cannot be sent says why")
+    @Test("a form that cannot be submitted throws an error with the reason")
     func faults() throws {
         #expect(throws: ExtractionError.missing(selector: "#login")) { try sent("<form>", "#login") }
         #expect(throws: ExtractionError.missing(selector: "p")) { try sent("<p>", "p") }
@@ -139,7 +139,7 @@ import Testing
         #expect(performing: { try sent("<form>", "form", ["a": long]) }, throws: { "\($0)".contains("long") })
     }
 
-    @Test("requests bring parameters, fields, JSON and files along")
+    @Test("a request encodes query parameters, form fields and JSON")
     func bodies() throws {
         let url = try WebURL("http://a.test/?a=1")
         #expect(
@@ -153,7 +153,7 @@ import Testing
         #expect(throws: JSONEncodingError.self) { try Request(url, json: [Double.nan]) }
     }
 
-    @Test("files go in parts that Python reads, and the same ones are the same request")
+    @Test("a multipart body is deterministic, and Python can parse it")
     func parts() async throws {
         let url = try WebURL("http://a.test/")
         let file = [UInt8]("--mocra\r\n\r\n".utf8) + (0...255).map { UInt8($0) }

@@ -1,4 +1,4 @@
-// Which proxy is next, and that no fetch of a crawl goes without one.
+// Tests proxy selection, and that a crawl never bypasses its proxies.
 
 import MocraFastPath
 import Synchronization
@@ -53,7 +53,7 @@ struct ProxyPoolTests {
         var machine = ProxyPoolMachine(options())
         let proxies = try Self.proxies("broken", "a", "b")
         machine.list([proxies])
-        // A dead site convicts no proxy, and its attempts use all of them.
+        // A dead site counts against no proxy, and its attempts use all of them.
         let tried = try (0..<9).map { _ in
             let next = try #require(take(&machine, "dead.test", at(0)))
             machine.ended(next.number, for: "dead.test", .doubtful, at: at(0))

@@ -52,7 +52,8 @@ struct OneStepSpider: Spider {
         }
     }
 
-    @Test func removals() throws {
+    @Test("a recrawl reports an item as removed only after repeated misses")
+    func removals() throws {
         func row(_ name: Comment, _ expected: RemovalMachine.Verdict, _ change: (inout Situation) -> Void)
             throws
         {
@@ -88,14 +89,17 @@ struct OneStepSpider: Spider {
         }
     }
 
-    @Test(arguments: [(1, 1, false), (2, 2, true), (4, 5, false), (5, 14, true), (5, 15, false)])
+    @Test(
+        "removals count as a mass removal by their number and their share of all items",
+        arguments: [(1, 1, false), (2, 2, true), (4, 5, false), (5, 14, true), (5, 15, false)])
     func massRemovals(count: Int, total: Int, isMass: Bool) {
         #expect(RemovalMachine.isMass(count, of: total) == isMass)
     }
 
     private let machine = RevisitMachine(Duration.seconds(1)...Duration.seconds(900))
 
-    @Test func intervalsFollowTheChangesAndAtMostDouble() {
+    @Test("a page that changes less often gets longer revisit intervals, which at most double")
+    func intervalsFollowTheChangesAndAtMostDouble() {
         let last = [1, 5, 1_000].map { (period: Int) -> Int64 in
             var state = RevisitMachine.State()
             var interval = machine.visited(&state, sinceMs: nil, hasChanged: true)
@@ -118,7 +122,8 @@ struct OneStepSpider: Spider {
         #expect(machine.failed(&state) == 1_000)
     }
 
-    @Test func announcements() {
+    @Test("a sitemap's lastmod causes an early revisit only if it is new and credible")
+    func announcements() {
         let day: Int64 = 86_400_000
         let table: [(name: Comment, known: Int64, new: Int64, falseOnes: Int, isEarly: Bool)] = [
             ("after the last reading", 1, day + 600, 0, true), ("before it", 1, day + 400, 0, false),

@@ -18,26 +18,32 @@ import Testing
         return try response("\(markup)<p>\(text)</p><script src=a.js></script>").scriptSigns
     }
 
-    @Test(arguments: [
-        "<i class='icon Spinner'></i>", "<p class=skeleton>", "<p role=progressbar>", "<p class=page-loader>",
-        "<p class=loading>", "<p aria-busy=\"true\">", "<p ng-view>", "<p data-ui-view>", "<li v-for=a>",
-        "<p data-bind=a>", "<p>{{a}}", "<div id=app></div>",
-    ])
+    @Test(
+        "a JavaScript hint suggests rendering only if the page has little text",
+        arguments: [
+            "<i class='icon Spinner'></i>", "<p class=skeleton>", "<p role=progressbar>",
+            "<p class=page-loader>",
+            "<p class=loading>", "<p aria-busy=\"true\">", "<p ng-view>", "<p data-ui-view>", "<li v-for=a>",
+            "<p data-bind=a>", "<p>{{a}}", "<div id=app></div>",
+        ])
     func aHintCountsOnlyBesideLittleText(_ markup: String) throws {
         #expect(try signs(words: 100, markup) == .likely)
         #expect(try signs(words: 1_000, markup) == .none)
     }
 
-    @Test(arguments: [
-        "", "<img src=a loading=lazy>", "<a href=/loader>a</a>", "<a class=spinner href=/>a</a>",
-    ])
+    @Test(
+        "without a JavaScript hint, the amount of text decides whether to render a page",
+        arguments: [
+            "", "<img src=a loading=lazy>", "<a href=/loader>a</a>", "<a class=spinner href=/>a</a>",
+        ])
     func textDecidesWithoutAHint(_ markup: String) throws {
         #expect(try signs(words: 1, markup) == .blank)
         #expect(try signs(words: 20, markup) == .likely)
         #expect(try signs(words: 100, markup) == .none)
     }
 
-    @Test func routeMarks() throws {
+    @Test("only a page that contains #/ or #! may have hash routes")
+    func routeMarks() throws {
         for html in ["#/", "#!", "<a href=#top><a href=##/a>"] {
             let isFound = try response(html).mayHaveRoutes
             #expect(isFound, "\(html)")

@@ -2,7 +2,7 @@
 @_exported public import LayerTestSupport
 import MocraEngine
 
-/// A store that outlives its close, as a directory does.
+/// A store that keeps its data after it is closed, like one on disk.
 final class Reopened: StoreWrapper {
     let inner: any Store
 

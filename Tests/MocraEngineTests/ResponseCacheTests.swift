@@ -1,4 +1,4 @@
-// What a cache of answers keeps, and when it asks: the rules of HTTP case by case, then whole crawls.
+// Tests the response cache: first HTTP's caching rules, then whole crawls.
 
 import MocraFastPath
 import Synchronization
@@ -25,7 +25,7 @@ struct ResponseCacheTests {
         ("Cache-Control:max-age=x", 0), ("Cache-Control:max-age=60, no-cache", 0),
         ("Cache-Control:max-age=99999999999999999999", Int(Int32.max)),
         ("Cache-Control:max-age=60|Age:15", 45), ("Cache-Control:max-age=60|Age:90", 0),
-        // The answer took a second.
+        // The response took a second.
         ("Cache-Control:max-age=60|Age:0", 59),
         ("Date:Sun, 06 Nov 1994 08:49:07 GMT|Cache-Control:max-age=60", 30),
         ("Date:Sun, 06 Nov 1994 08:49:37 GMT|Expires:Sun, 06 Nov 1994 08:59:37 GMT", 600),
@@ -80,7 +80,7 @@ struct ResponseCacheTests {
 
     // MARK: Crawls
 
-    /// A site of which a test says what each answer is.
+    /// A site whose responses the test supplies.
     private final class Origin: Sendable {
         let visits = Mutex<[FetchRequest]>([])
         let answer: @Sendable (FetchRequest) -> OwnedAnswer
@@ -94,7 +94,7 @@ struct ResponseCacheTests {
             }
         }
 
-        /// Fetches one URL after the other through a cache in `store`; bodies and where they came from.
+        /// Fetches the URLs in order through a cache in `store`. Returns each status, body and source.
         func fetch(
             _ requests: [FetchRequest], _ store: MemoryStore, _ options: ResponseCache.Options = .init()
         ) async throws -> [String] {
@@ -140,7 +140,7 @@ struct ResponseCacheTests {
                 "200 f network", "200 s network", "503  network", "200 f cache", "200 s confirmedCache",
                 "503  network",
             ])
-        // Another crawl, with what the confirmation said.
+        // A later crawl uses the lifetime from the 304 response.
         #expect(try await origin.fetch(Array(paths[..<2]), store) == ["200 f cache", "200 s cache"])
         #expect(origin.visits.withLock { $0.count } == 5)
     }
@@ -214,7 +214,7 @@ struct ResponseCacheTests {
         for use in [nil, CacheUse.asServed, .fixed(.seconds(60)), .never, .fixed(.zero)] {
             _ = try await lane.fetch(request, cache: use, requested: nil)
         }
-        // The first, the one that wants none, and the one for which everything is too old.
+        // Only the first fetch, `.never` and `.fixed(.zero)` reach the origin.
         #expect(origin.visits.withLock { $0.count } == 3)
         await downloader.shutdown()
     }

@@ -31,10 +31,12 @@ struct RobotsCacheTests {
         return nil
     }
 
-    @Test(arguments: [
-        (nil, 7 * day, day), (nil, 5_000, 5_000), (0, day, 600_000), (900_000, day, 900_000),
-        (900_000, 5_000, 5_000),
-    ])
+    @Test(
+        "a shared robots.txt response expires as it does in a single run",
+        arguments: [
+            (nil, 7 * day, day), (nil, 5_000, 5_000), (0, day, 600_000), (900_000, day, 900_000),
+            (900_000, 5_000, 5_000),
+        ])
     func aResponseExpiresAsInASingleRun(freshMs: Int?, ttlMs: Int, lifetimeMs: Int) async {
         let (cache, key) = (RobotsCache(), key("a.test"))
         await age(key, in: cache, response: .rules(.allowAll, freshMs: freshMs))
@@ -47,7 +49,8 @@ struct RobotsCacheTests {
         #expect(ruling.until == at(lifetimeMs), "a hit does not extend the lifetime")
     }
 
-    @Test func identitiesAndAddressPoliciesDoNotMix() async {
+    @Test("robots.txt is cached separately for each identity and address policy")
+    func identitiesAndAddressPoliciesDoNotMix() async {
         let cache = RobotsCache()
         await age(key("a.test"), in: cache, response: .rules(.allowAll, freshMs: nil))
         #expect(await age(key("a.test"), in: cache) == 0)
@@ -65,7 +68,8 @@ struct RobotsCacheTests {
         #expect(cached == ["a", "c"])
     }
 
-    @Test(arguments: 0..<10) func theLRUCacheMatchesAList(seed: UInt64) {
+    @Test("after random operations, the LRU cache matches a simple model", arguments: 0..<10)
+    func theLRUCacheMatchesAList(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var cache = LRUCache<Int, Int>(bytesMax: 100)
         var model: [(key: Int, value: Int, bytes: Int)] = []

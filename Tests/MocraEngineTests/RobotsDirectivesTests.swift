@@ -1,4 +1,4 @@
-// X-Robots-Tag and meta robots: what they say to whom, and what the site module makes of it.
+// Tests parsing X-Robots-Tag and robots meta elements, and their effect on a crawl.
 
 import MocraFastPath
 import TestSupport
@@ -23,6 +23,7 @@ struct RobotsDirectivesTests {
 
     /// Fields, noindex, nofollow, unavailable_after.
     @Test(
+        "X-Robots-Tag headers yield noindex, nofollow and unavailable_after",
         arguments: [
             ([], false, false, nil), ([""], false, false, nil), (["all"], false, false, nil),
             (["index, follow"], false, false, nil), (["noindex"], true, false, nil),
@@ -65,22 +66,24 @@ struct RobotsDirectivesTests {
         return unsafe HTMLExtractor.facts(of: Array(html.utf8).span.bytes, documentURL: url, charset: nil)
     }
 
-    @Test(arguments: [
-        ("<meta name=robots content=noindex>", true, false),
-        ("<META NAME=\"ROBOTS\" CONTENT=\"NOINDEX, NOFOLLOW\">", true, true),
-        ("<meta name=robots content=none>", true, true), ("<meta name=robots content=all>", false, false),
-        ("<meta name=mocra content=nofollow>", false, true),
-        ("<meta name=googlebot content=noindex>", false, false),
-        ("<meta name=robots content=noindex><meta name=mocra content='index,nofollow'>", true, true),
-        ("<meta name=robots>", false, false), ("<meta content=noindex>", false, false),
-        ("<meta name='' content=noindex>", false, false),
-        ("<meta name=description content='none of this is noindex'>", false, false),
-        ("<meta property=robots content=noindex>", false, false),
-        ("<body><p>x<meta name=robots content=noindex></body>", true, false),
-        ("<textarea><meta name=robots content=noindex></textarea>", false, false),
-        ("<!-- <meta name=robots content=noindex> -->", false, false),
-        ("<meta name=robots content='unavailable_after: 2010-06-25'>", false, false),
-    ])
+    @Test(
+        "robots meta elements yield noindex, nofollow and unavailable_after",
+        arguments: [
+            ("<meta name=robots content=noindex>", true, false),
+            ("<META NAME=\"ROBOTS\" CONTENT=\"NOINDEX, NOFOLLOW\">", true, true),
+            ("<meta name=robots content=none>", true, true), ("<meta name=robots content=all>", false, false),
+            ("<meta name=mocra content=nofollow>", false, true),
+            ("<meta name=googlebot content=noindex>", false, false),
+            ("<meta name=robots content=noindex><meta name=mocra content='index,nofollow'>", true, true),
+            ("<meta name=robots>", false, false), ("<meta content=noindex>", false, false),
+            ("<meta name='' content=noindex>", false, false),
+            ("<meta name=description content='none of this is noindex'>", false, false),
+            ("<meta property=robots content=noindex>", false, false),
+            ("<body><p>x<meta name=robots content=noindex></body>", true, false),
+            ("<textarea><meta name=robots content=noindex></textarea>", false, false),
+            ("<!-- <meta name=robots content=noindex> -->", false, false),
+            ("<meta name=robots content='unavailable_after: 2010-06-25'>", false, false),
+        ])
     func metaElements(_ html: String, _ noindex: Bool, _ nofollow: Bool) throws {
         var found = policy.directives(headers: [], metas: try page(html).robots)
         let later = WallClockInstant(milliseconds: 1_277_424_000_000)
@@ -90,7 +93,8 @@ struct RobotsDirectivesTests {
         #expect(found == directives(noindex, nofollow))
     }
 
-    @Test func metaElementsAreBounded() throws {
+    @Test("robots meta elements are limited in number and length")
+    func metaElementsAreBounded() throws {
         let many = try page(String(repeating: "<meta name=robots content=noindex>", count: 5_000))
         #expect(many.robots.count == 32)
         let long = String(repeating: "x", count: 4_000)
@@ -98,12 +102,14 @@ struct RobotsDirectivesTests {
         #expect(policy.directives(headers: [long + long + ", noindex"], metas: []) == RobotsDirectives())
     }
 
-    @Test func fieldsAndElementsAddUp() {
+    @Test("robots directives from headers and meta elements are combined")
+    func fieldsAndElementsAddUp() {
         let metas = [PageRobotsMeta(name: "robots", content: "nofollow")]
         #expect(policy.directives(headers: ["noindex"], metas: metas) == directives(true, true))
     }
 
-    @Test func aSingleLinksNofollowIsFollowedUnlessThePolicySaysElse() throws {
+    @Test("a rel=nofollow link is followed unless the policy forbids it")
+    func aSingleLinksNofollowIsFollowedUnlessThePolicySaysElse() throws {
         let link = PageLink(url: try WebURL("http://a.test/"), kind: .a, nofollow: true)
         #expect(policy.follows(link, RobotsDirectives()))
         #expect(!policy.follows(link, directives(false, true)))
@@ -114,7 +120,8 @@ struct RobotsDirectivesTests {
         #expect(strict.follows(link, RobotsDirectives()))
     }
 
-    @Test(arguments: 1...4) func randomTextGivesSomething(round: UInt64) {
+    @Test("a second X-Robots-Tag never lifts the restrictions of a random first one", arguments: 1...4)
+    func randomTextGivesSomething(round: UInt64) {
         let seed = round == 1 ? 1 : UInt64.random(in: .min ... .max)
         var random = SeededRandom(seed: seed)
         let pieces = [
@@ -161,6 +168,7 @@ struct RobotsDirectivesTests {
 @Suite("Dates of pages and feeds")
 struct CalendarDateTests {
     @Test(
+        "a date is parsed only if it is in a supported format",
         arguments: [
             ("1997", 852_076_800_000), ("1997-07", 867_715_200_000), ("1997-07-16", 869_011_200_000),
             ("1997-07-16T19:20Z", 869_080_800_000), ("1997-07-16T19:20+01:00", 869_077_200_000),
@@ -187,7 +195,8 @@ struct CalendarDateTests {
         #expect(CalendarDate.parse(text)?.milliseconds == milliseconds)
     }
 
-    @Test func everyTruncationAndRandomTextIsReadWithoutFault() {
+    @Test("truncated dates and random text do not crash the date parser")
+    func everyTruncationAndRandomTextIsReadWithoutFault() {
         for text in ["1997-07-16T19:20:30.45+01:00", "Sunday, 06-Nov-94 08:49:37 +0100"] {
             for length in 0...text.utf8.count { _ = CalendarDate.parse(text.prefix(length)) }
         }

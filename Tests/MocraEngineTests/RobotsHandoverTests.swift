@@ -31,7 +31,8 @@ struct RobotsHandoverTests {
         return try #require(RobotsHandover.export(from: owner, ShardMap(count: 2, own: 1, run: "run")))
     }
 
-    @Test func passesTheRulesOfOneShardWithoutRenewingThem() throws {
+    @Test("a handover passes on one shard's robots.txt rules without extending their lifetime")
+    func passesTheRulesOfOneShardWithoutRenewingThem() throws {
         let receivedAt = LoopInstant(nanoseconds: LoopInstant.now().nanoseconds - 1_000_000_000)
         let requestedAt = LoopInstant.now()
         let handover = try #require(
@@ -47,7 +48,8 @@ struct RobotsHandoverTests {
         #expect(entries(stranger).isEmpty)
     }
 
-    @Test func damagedBytesAreRefusedOrGiveUsableRules() throws {
+    @Test("a damaged robots.txt handover is refused or yields usable rules")
+    func damagedBytesAreRefusedOrGiveUsableRules() throws {
         let bytes = try export()
         var (random, refused) = (SeededRandom(seed: 24), 0)
         for _ in 0..<300 {

@@ -1,5 +1,5 @@
-// How long a robots.txt holds, and what holds while it cannot be had (RFC 9309 §2.3.1.4, §2.4), under virtual
-// time.
+// Tests how long robots.txt is cached, and which rules apply while it is unreachable (RFC 9309 §2.3.1.4,
+// §2.4).
 
 import MocraFastPath
 import Testing
@@ -14,7 +14,7 @@ struct RobotsMemoryTests {
 
     private static let reset = FetchFailure(kind: .reset, message: "reset", isRetryable: true)
 
-    /// What holds, in a word, and for how long.
+    /// Returns the name of the ruling and its lifetime.
     private mutating func settle(
         _ outcome: RobotsOutcome, freshMs: Int? = nil, ttlMs: Int = RobotsMemoryTests.day
     ) -> (outcome: String, ms: Int) {
@@ -32,7 +32,7 @@ struct RobotsMemoryTests {
     private let rules = RobotsOutcome.rules(
         RobotsRules.parse("User-agent: *\nDisallow: /no".utf8.span, productToken: "mocra"))
 
-    /// Configured, told by the answer, kept.
+    /// Each row has the configured TTL, the response's lifetime and the expected lifetime.
     @Test(
         arguments: [
             (86_400_000, nil, 86_400_000), (604_800_000, nil, 86_400_000), (3_600_000, nil, 3_600_000),
@@ -88,6 +88,7 @@ struct RobotsMemoryTests {
 
     /// Cache-Control, Expires, Date, Age, freshness in seconds.
     @Test(
+        "the lifetime of robots.txt follows Cache-Control, Expires, Date and Age",
         arguments: [
             (nil, nil, nil, nil, nil), ("", nil, nil, nil, nil), ("public", nil, nil, nil, nil),
             ("max-age=60", nil, nil, nil, 60), ("public, MAX-AGE = 60", nil, nil, nil, 60),

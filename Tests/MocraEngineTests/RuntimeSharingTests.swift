@@ -71,7 +71,8 @@ struct SharedRobotsTests {
         try ScriptedOrigin { .html($0.target.hasSuffix("/robots.txt") ? rules : "<h1>Page</h1>") }
     }
 
-    @Test(arguments: [200, 404]) func concurrentAndLaterRunsMakeOneRequest(status: Int) async throws {
+    @Test("concurrent and later runs share one request for robots.txt", arguments: [200, 404])
+    func concurrentAndLaterRunsMakeOneRequest(status: Int) async throws {
         let (test, isOpen) = (try TestRuntime(), Locked(false))
         let origin = try ScriptedOrigin { request in
             guard request.target == "/robots.txt" else { return .html("<h1>Page</h1>") }
@@ -95,7 +96,8 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test func eachRedirectIsRequestedOnce() async throws {
+    @Test("concurrent runs follow each redirect of robots.txt only once")
+    func eachRedirectIsRequestedOnce() async throws {
         let test = try TestRuntime()
         let target = try ScriptedOrigin(address: "127.0.0.2") { _ in .html(Self.rules) }
         let origin = try ScriptedOrigin { request in
@@ -110,7 +112,8 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test func anotherRunTakesOverFromACancelledOne() async throws {
+    @Test("another run fetches robots.txt when the run that was fetching it is cancelled")
+    func anotherRunTakesOverFromACancelledOne() async throws {
         let test = try TestRuntime()
         let origin = try ScriptedOrigin { $0.index == 0 ? [.hold] : .html(Self.rules) }
         let first = try test.start(origin.url("/first"))
@@ -127,7 +130,9 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test(arguments: [Script.html("", status: 500), [.reset]])
+    @Test(
+        "a failed fetch of robots.txt affects only the run that made it",
+        arguments: [Script.html("", status: 500), [.reset]])
     func aFailureHoldsOnlyForTheRunThatMetIt(failure: Script) async throws {
         let test = try TestRuntime()
         let origin = try ScriptedOrigin { $0.index == 0 ? failure : .html(Self.rules) }
@@ -137,7 +142,8 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test func eachProductTokenGetsItsOwnRules() async throws {
+    @Test("runs with different product tokens get their own robots.txt rules")
+    func eachProductTokenGetsItsOwnRules() async throws {
         let (test, origin) = (try TestRuntime(), try Self.origin())
         for agent in ["mocra/1", "other/1", "mocra/1", "other/1"] {
             let run = try test.start(
@@ -150,7 +156,8 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test func proxiesAndConnectionSettingsDoNotMix() async throws {
+    @Test("runs with different proxies or TLS settings do not share robots.txt")
+    func proxiesAndConnectionSettingsDoNotMix() async throws {
         let (test, origin, proxy) = (try TestRuntime(), try Self.origin(), try Self.origin())
         let address = try FetchProxy("127.0.0.1:\(proxy.port)", isTrusted: true)
         let (url, pools) = (origin.url("/public"), [ProxyPool([address]), ProxyPool([address])])
@@ -165,7 +172,8 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test func aRunWithAnArchiveRecordsTheFileItself() async throws {
+    @Test("a run with an archive fetches and records robots.txt itself")
+    func aRunWithAnArchiveRecordsTheFileItself() async throws {
         let (test, origin) = (try TestRuntime(), try Self.origin())
         let path = test.folder.file("pages.warc")
         _ = try await test.start(origin.url("/public")).summary
@@ -175,7 +183,8 @@ struct SharedRobotsTests {
         await test.runtime.close()
     }
 
-    @Test func aRunWithAShorterTTLFetchesAgain() async throws {
+    @Test("a run with a shorter TTL fetches a cached robots.txt again")
+    func aRunWithAShorterTTLFetchesAgain() async throws {
         let (test, origin) = (try TestRuntime(), try Self.origin())
         _ = try await test.start(origin.url("/public")).summary
         let expiry = LoopInstant.now().advanced(byMs: 1_001)

@@ -37,7 +37,8 @@ private func start(_ name: String, _ time: String, goesOn: Bool = false) throws 
 
 @Suite("Scheduler machine")
 struct SchedulerMachineTests {
-    @Test func startsAtItsTimes() throws {
+    @Test("a schedule starts a run exactly at its cron time")
+    func startsAtItsTimes() throws {
         var scheduler = try VirtualScheduler("2026-01-01T00:00:00Z")
         #expect(try scheduler.add("a", "0 3 * * *") == [.remember])
         #expect(scheduler.machine.wakesAt == (try instant("2026-01-01T03:00:00Z")))
@@ -48,8 +49,9 @@ struct SchedulerMachineTests {
         #expect(scheduler.machine.next("a") == (try instant("2026-01-02T03:00:00Z")))
     }
 
-    /// A machine that slept: the last time within the tolerance is made up for, once.
-    @Test func lateStarts() throws {
+    /// After the machine has slept, only the latest missed run within the tolerance starts.
+    @Test("a late scheduled run starts within the tolerance, and is missed beyond it")
+    func lateStarts() throws {
         var scheduler = try VirtualScheduler("2026-01-01T00:00:00Z")
         _ = try scheduler.add("hourly", "0 * * * *")
         _ = try scheduler.add("often", "* * * * *", mayOverlap: true)
@@ -63,24 +65,26 @@ struct SchedulerMachineTests {
         #expect(scheduler.machine.next("hourly") == (try instant("2026-01-01T09:00:00Z")))
     }
 
-    @Test func aRunThatTakesLong() throws {
+    @Test("a scheduled run waits for the previous one, and is missed if that takes too long")
+    func aRunThatTakesLong() throws {
         var scheduler = try VirtualScheduler("2026-01-01T00:59:00Z")
         _ = try scheduler.add("a", "0 * * * *")
         let first = try instant("2026-01-01T01:00:00Z")
         _ = try scheduler.at("2026-01-01T01:00:00Z")
-        // The next time waits while the tolerance lasts, and starts at the end of the run before.
+        // Within the tolerance, the next run waits and starts when the previous one ends.
         #expect(try scheduler.at("2026-01-01T02:00:00Z") == [])
         scheduler.now = try instant("2026-01-01T02:04:00Z")
         let second = try start("a", "2026-01-01T02:00:00Z")
         #expect(scheduler.machine.ended("a", run: first, at: scheduler.now) == [.remember, second])
-        // That one takes longer than the tolerance.
+        // The second run outlasts the tolerance.
         _ = try scheduler.at("2026-01-01T03:00:00Z")
         let missed = SchedulerMachine.Action.missed("a", at: try instant("2026-01-01T03:00:00Z"), .running)
         #expect(scheduler.machine.wakesAt == (try instant("2026-01-01T03:05:00.001Z")))
         #expect(try scheduler.at("2026-01-01T03:05:01Z").contains(missed))
     }
 
-    @Test func runsAtOnce() throws {
+    @Test("scheduled runs stay within the concurrency limit")
+    func runsAtOnce() throws {
         var scheduler = try VirtualScheduler("2026-01-01T00:59:00Z", concurrency: 2)
         for name in ["a", "b", "c"] { _ = try scheduler.add(name, "0 * * * *") }
         let one = "2026-01-01T01:00:00Z"
@@ -89,7 +93,7 @@ struct SchedulerMachineTests {
             try scheduler.machine.ended("a", run: instant(one), at: scheduler.now) == [
                 .remember, start("c", one),
             ])
-        // One that may overlap has its next run beside the last, within the bound.
+        // A schedule that allows overlap has concurrent runs, up to the limit.
         var other = try VirtualScheduler("2026-01-01T00:59:00Z", concurrency: 2)
         _ = try other.add("a", "*/10 * * * *", mayOverlap: true)
         #expect(
@@ -99,31 +103,33 @@ struct SchedulerMachineTests {
         #expect(try other.at("2026-01-01T01:26:00Z").contains(missed))
     }
 
-    @Test func aClockThatIsPutBack() throws {
+    @Test("setting the clock back neither repeats a scheduled run nor postpones the next")
+    func aClockThatIsPutBack() throws {
         var scheduler = try VirtualScheduler("2026-01-01T02:59:00Z")
         _ = try scheduler.add("a", "0 3 * * *")
         let three = try instant("2026-01-01T03:00:00Z")
         _ = try scheduler.at("2026-01-01T03:00:01Z")
         _ = scheduler.machine.ended("a", run: three, at: scheduler.now)
-        // A correction does not make a time come twice.
+        // A small clock correction does not repeat a run.
         #expect(try scheduler.at("2026-01-01T02:59:30Z") == [] && scheduler.at("2026-01-01T03:00:00Z") == [])
-        // A clock that was a year ahead has no say about this year.
+        // A clock that was a year ahead does not suppress this year's runs.
         _ = try scheduler.at("2027-01-01T00:00:00Z")
         _ = try scheduler.at("2026-01-01T12:00:00Z")
         #expect(scheduler.machine.next("a") == (try instant("2026-01-02T03:00:00Z")))
     }
 
-    @Test func restarts() throws {
+    @Test("a restarted scheduler resumes aborted runs and starts recently missed ones")
+    func restarts() throws {
         var first = try VirtualScheduler("2026-01-01T02:00:00Z")
         _ = try first.add("a", "0 3 * * *")
         _ = try first.at("2026-01-01T03:00:00Z")
         var memory = try #require(first.machine.memories["a"])
         #expect(memory.running == [try instant("2026-01-01T03:00:00Z")])
-        // What was broken off goes on, whenever that is.
+        // An aborted run resumes, however late the restart is.
         var second = try VirtualScheduler("2026-01-01T09:00:00Z")
         let goesOn = try start("a", "2026-01-01T03:00:00Z", goesOn: true)
         #expect(try second.add("a", "0 3 * * *", memory: memory) == [goesOn])
-        // A time that passed meanwhile is made up for within the tolerance.
+        // A run that was due during the downtime starts if it is within the tolerance.
         memory.running = []
         var third = try VirtualScheduler("2026-01-02T03:04:00Z")
         #expect(
@@ -133,12 +139,13 @@ struct SchedulerMachineTests {
         var fourth = try VirtualScheduler("2026-01-02T04:00:00Z")
         let late = SchedulerMachine.Action.missed("a", at: try instant("2026-01-02T03:00:00Z"), .late)
         #expect(try fourth.add("a", "0 3 * * *", memory: memory) == [.remember, late])
-        // Another expression has no past.
+        // A changed cron expression has no missed runs.
         var fifth = try VirtualScheduler("2026-01-02T12:01:00Z")
         #expect(try fifth.add("a", "0 12 * * *", memory: memory) == [.remember])
     }
 
-    @Test func askedFor() throws {
+    @Test("a paused schedule can be triggered manually, but skips its cron times")
+    func askedFor() throws {
         var scheduler = try VirtualScheduler("2026-01-01T10:00:00Z")
         _ = try scheduler.add("a", "0 3 * * *")
         _ = scheduler.machine.setPaused("a", true, at: scheduler.now)
@@ -150,7 +157,7 @@ struct SchedulerMachineTests {
         #expect(scheduler.machine.fire("a", at: scheduler.now) == nil)
         #expect(scheduler.machine.fire("unknown", at: scheduler.now) == nil)
         _ = scheduler.machine.ended("a", run: run, at: scheduler.now)
-        // Paused, its own times pass, and are not made up for.
+        // Runs that are due during a pause are skipped for good.
         #expect(try scheduler.at("2026-01-02T03:00:00Z") == [.remember])
         #expect(scheduler.machine.next("a") == nil)
         scheduler.now = try instant("2026-01-02T03:01:00Z")
@@ -158,9 +165,11 @@ struct SchedulerMachineTests {
         #expect(scheduler.machine.next("a") == (try instant("2026-01-03T03:00:00Z")))
     }
 
-    /// Random schedules, ends, jumps and restarts: no time runs twice, none of a schedule beside another,
-    /// never more than allowed, and what is remembered names what runs.
-    @Test(arguments: TestSize.first(6, of: 0..<20 as Range<UInt64>))
+    /// Also checks that a schedule's runs never overlap, that the concurrency limit holds, and that the
+    /// stored state lists exactly the active runs.
+    @Test(
+        "random clock changes and restarts never start a scheduled run twice",
+        arguments: TestSize.first(6, of: 0..<20 as Range<UInt64>))
     func randomLives(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var scheduler = try VirtualScheduler("2026-03-28T22:00:00Z", concurrency: 3)
@@ -200,7 +209,7 @@ struct SchedulerMachineTests {
                 running[name] = nil
                 follow(scheduler.machine.ended(name, run: time, at: scheduler.now))
             case 9:
-                // Corrections go either way.
+                // The clock may be corrected in either direction.
                 scheduler.now.milliseconds += Int64.random(in: -50_000...50_000, using: &random)
                 follow(scheduler.machine.tick(at: scheduler.now))
             default:

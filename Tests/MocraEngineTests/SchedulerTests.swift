@@ -1,4 +1,4 @@
-// Schedules that run real engines: again and again, over restarts, and until somebody stops them.
+// Tests schedules with real engines, including stops and restarts.
 
 import Foundation
 import MocraFastPath
@@ -8,7 +8,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A scheduler of one crawl every second, with what it told.
+/// A scheduler that starts a crawl every second, and records its events.
 private final class EverySecond: Sendable {
     let directory: String
     let scheduler: Scheduler
@@ -64,7 +64,8 @@ private final class EventBox: Sendable {
 
 @Suite("Scheduler", .serialized, .timeLimit(.minutes(5)))
 struct SchedulerTests {
-    @Test func runsAgainAndAgain() async throws {
+    @Test("a scheduler runs a crawl repeatedly, and deletes old runs")
+    func runsAgainAndAgain() async throws {
         let origin = try ScriptedOrigin(["/": .html("<a href=/a>a</a>"), "/a": .html("a")])
         let folder = try TemporaryDirectory()
         let every = try EverySecond(origin, in: folder.path) { $0.runsKept = 2 }
@@ -80,8 +81,9 @@ struct SchedulerTests {
         #expect(kept.count <= 3)
     }
 
-    /// Stopped in the middle of a run: it ends within its bound, and the next process goes on with that run.
-    @Test func stopsWithinItsBoundAndGoesOn() async throws {
+    /// The stop ends the run within `drainMs`, and the next scheduler resumes it.
+    @Test("a scheduler that is stopped during a run resumes that run after a restart")
+    func stopsWithinItsBoundAndGoesOn() async throws {
         let links = (0..<40).map { "<a href=/\($0)>x</a>" }.joined()
         // The held responses outlast the stop, so only `drainMs` can end the first run.
         let gate = OriginGate(after: 4)
@@ -106,7 +108,8 @@ struct SchedulerTests {
         #expect(try second.urls(run) == ([origin.url("/")] + (0..<40).map { origin.url("/\($0)") }).sorted())
     }
 
-    @Test func asksAndPauses() async throws {
+    @Test("a schedule can be triggered manually, and its pause survives a restart")
+    func asksAndPauses() async throws {
         let origin = try ScriptedOrigin(["/": .html("a")])
         let folder = try TemporaryDirectory()
         let never = try EverySecond(origin, in: folder.path, cron: "0 0 29 2 *")
@@ -128,7 +131,8 @@ struct SchedulerTests {
         try await again.value
     }
 
-    @Test func refusesWhatCannotBe() async throws {
+    @Test("a scheduler refuses bad names, a directory in use and damaged state")
+    func refusesWhatCannotBe() async throws {
         let origin = try ScriptedOrigin(["/": .html("a")])
         let folder = try TemporaryDirectory()
         let every = try EverySecond(origin, in: folder.path)

@@ -10,7 +10,8 @@ import Testing
     private func url(_ path: String) throws -> WebURL { try WebURL(path, base: try WebURL("http://a.test/")) }
 
     /// The rows are one crawl, in which the watch learns the site.
-    @Test func signsOfAnExpiredSession() throws {
+    @Test("responses that show an expired session are distinguished from ordinary ones")
+    func signsOfAnExpiredSession() throws {
         let module = try CompiledModule(SpiderModule(spider: OneStepSpider()))
         let watch = LoginWatch([module], hasSession: [false], marks: RunMarks([]) { _ in })
         func row(
@@ -55,7 +56,8 @@ import Testing
         }
     }
 
-    @Test func refusalsUnderALogin() {
+    @Test("a refused page causes a new login or fails, depending on earlier logins")
+    func refusalsUnderALogin() {
         func row(_ name: Comment, _ expected: AccessMachine.Action, _ change: (inout AccessMachine) -> Void) {
             var machine = AccessMachine(
                 isOwnLogin: false, wasLoginUsed: false, refusals: 0, isLoggedOut: true, hasErrorStatus: false,
@@ -77,7 +79,8 @@ import Testing
         row("the module's check", .stillLoggedOut) { ($0.isOwnLogin, $0.isLoggedOut) = (true, false) }
     }
 
-    @Test func requestsThatContinueASearch() throws {
+    @Test("only links that continue a search keep hold of its session")
+    func requestsThatContinueASearch() throws {
         let modules = [try CompiledModule(SpiderModule(spider: OneStepSpider()))]
         let flow = SearchFlow(modules, RequestOwnership(modules, hasSession: [true], isEnabled: true))
         let table:

@@ -1,4 +1,4 @@
-// Several runs at one host: one has it at a time, and each gets its turn.
+// Tests that runs take turns at a shared host.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -9,7 +9,7 @@ import Testing
 struct SharedHostTests {
     private static func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
 
-    @Test("a host changes hands once its run has nothing under way, and the longer delay has passed")
+    @Test("a host passes to another run after its fetches end and the longer delay elapses")
     func turns() {
         var host = SharedHostMachine()
         #expect(host.begin(1, at: Self.at(0), delayMs: 100) == true)
@@ -32,7 +32,7 @@ struct SharedHostTests {
         #expect(host.isIdle(at: Self.at(4_000_000)))
     }
 
-    @Test("a host that asks to be left alone is, by all runs")
+    @Test("a host's backoff applies to all runs")
     func blocks() {
         var host = SharedHostMachine()
         #expect(host.begin(1, at: Self.at(0), delayMs: 0) == true)
@@ -73,7 +73,7 @@ struct SharedHostTests {
         #expect(await !isBlocked("busy.test", delayMs: 600_000))
     }
 
-    @Test("of many fetches of three runs none meets one of another run, and all get through")
+    @Test("three runs never fetch from one host at the same time, and all of them finish")
     func crowd() async {
         let hosts = SharedHosts()
         let atHost = Locked((run: 0, count: 0, mixed: 0))
@@ -97,7 +97,7 @@ struct SharedHostTests {
         #expect(atHost.value.mixed == 0)
     }
 
-    @Test("who is cancelled while waiting is told so, and holds nobody up")
+    @Test("a run that is cancelled while waiting for a host does not block other runs")
     func cancelling() async {
         let hosts = SharedHosts()
         let (first, second, third) = (hosts.join(), hosts.join(), hosts.join())

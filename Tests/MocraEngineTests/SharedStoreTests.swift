@@ -275,7 +275,8 @@ struct SharedStoreTests {
         #expect(try await loadRecords() == ["a": [1]] && RunDirectory(folder.file("runs/a")).isShared)
     }
 
-    @Test func theRecordFileOfARunWithItsOwnStoreCounts() async throws {
+    @Test("a run with its own store has its record read from run.json")
+    func theRecordFileOfARunWithItsOwnStoreCounts() async throws {
         try FileManager.default.createDirectory(
             atPath: folder.file("runs/old/store"), withIntermediateDirectories: true)
         for text in ["first", "changed by 0.1.0"] {
@@ -327,7 +328,8 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test func formatTwoIsRaisedOnlyByAWriter() throws {
+    @Test("a store in format 2 is upgraded only when it is opened for writing")
+    func formatTwoIsRaisedOnlyByAWriter() throws {
         let place = try StorePlace()
         let old = try place.open()
         try old.put(.meta, StoreFormat.key, StoreFormat.value(of: 2))

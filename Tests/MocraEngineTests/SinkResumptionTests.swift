@@ -8,7 +8,8 @@ import Testing
 
 @Suite("CSV escaping and sink resumption")
 struct SinkResumptionTests {
-    @Test func formulasBecomeTextAndNumbersStay() throws {
+    @Test("CSV output escapes formulas but not numbers")
+    func formulasBecomeTextAndNumbersStay() throws {
         var table = CSVTable(.only(["@a"]))
         #expect(table.header == Array("'@a\r\n".utf8))
         try table.adopt(["'@a"])

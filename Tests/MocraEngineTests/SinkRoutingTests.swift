@@ -59,19 +59,23 @@ import Testing
         return sinks.map(\.items)
     }
 
-    @Test func stepOverridesItsModule() async throws {
+    @Test("a step's sinks override those of its module")
+    func stepOverridesItsModule() async throws {
         let (index, detail) = (#"{"step":"index"}"#, #"{"step":"detail"}"#)
         #expect(try await crawl(sinks: ["lists"]) == [[index], [detail], [index, detail]])
         #expect(try await crawl(sinks: nil) == [[index], [index, detail], [index, detail]])
     }
 
-    @Test(arguments: [(["list"], "only details, lists"), ([], "an empty list")])
+    @Test(
+        "an invalid route to a sink is refused",
+        arguments: [(["list"], "only details, lists"), ([], "an empty list")])
     func wrongRouteIsRefused(names: [String], reason: String) async {
         let error = await #expect(throws: EngineError.self) { try await crawl(sinks: names) }
         #expect(error?.description.contains(reason) == true)
     }
 
-    @Test func nameIsUnique() throws {
+    @Test("a second sink with the same name is refused")
+    func nameIsUnique() throws {
         let engine = try Engine()
         try engine.add(ListSink(), named: "lists")
         #expect(throws: EngineError.self) { try engine.add(ListSink(), named: "lists") }

@@ -1,4 +1,4 @@
-// The Swift code of docs/guides/sinks.md, compiled: what stands in the guide stands here.
+// Compiles the Swift code of docs/guides/sinks.md.
 import Foundation
 import MocraEngine
 import TestSupport

@@ -1,4 +1,4 @@
-// Archives that are written: what is in them, what becomes of a torn end, and that pages wait for them.
+// Tests writing WARC files: their records, recovery from torn writes, and when pages count as done.
 import Foundation
 import Glibc
 import MocraFastPath
@@ -63,7 +63,7 @@ struct SinksWARCTests {
         #expect(index[0].hasPrefix("test,a)/1 20260921"))
     }
 
-    /// Processes that die, with a part of their last write in the file, and the index as far as it came.
+    /// Simulates crashes that leave a partial last write and an incomplete index.
     @Test(arguments: ["a.warc", "a.warc.gz"], [nil, 20_000]) func `a torn end is cut off, and nothing else`(
         name: String, rotateBytes: Int?
     ) throws {
@@ -210,7 +210,7 @@ struct SinksWARCTests {
         #expect(Set(types) == ["text/html", "text/plain"])
         let kinds = try records(path).map(\.kind)
         #expect(kinds.count { $0 == .revisit } == 1)
-        // Each answer is there: robots.txt, and the one that asked to come again.
+        // Every response is archived, including robots.txt and the one that caused a retry.
         #expect(kinds.count { $0 == .request } == site.visits.count)
     }
 

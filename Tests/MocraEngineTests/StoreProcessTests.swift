@@ -21,7 +21,8 @@ private func lines(of process: RunningProcess) -> [Substring] {
 }
 
 @Suite struct StoreProcessTests {
-    @Test func refusesASecondOpeningOfAnotherProcess() async throws {
+    @Test("a store that another process has open is refused until that process ends")
+    func refusesASecondOpeningOfAnotherProcess() async throws {
         let place = try StorePlace()
         var ends: [Int32] = [-1, -1]
         try #require(unsafe pipe(&ends) == 0)
@@ -31,14 +32,14 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(throws: StoreError.locked(path: place.path)) { try place.open() }
         let second = try await run(storeChild, ["hold", place.path])
         #expect(second.standardOutput.contains("in use by another mocra"))
-        // The end of the process is the end of its lock, whatever it was doing.
+        // The lock is released however the process ends.
         child.kill(SIGKILL)
         _ = try await child.ended(withinMs: 60_000)
         close(ends[1])
         try place.open().close()
     }
 
-    /// Kills a process that commits, again and again; each number it told of has to be there, with both rows.
+    /// Repeatedly kills a process that commits. Both rows of each acknowledged commit must survive.
     @Test(arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
     func nothingAcknowledgedIsLostByKill(seed: UInt64) async throws {
         var random = SeededRandom(seed: seed)
@@ -56,7 +57,7 @@ private func lines(of process: RunningProcess) -> [Substring] {
             #expect(told.first == "open" && told.count > 1, "\(told.prefix(3))")
             acknowledged.formUnion(told.dropFirst().compactMap { Int($0) })
             if round % 2 == 1 {
-                // A write that was never told of may have left a piece of itself.
+                // An unacknowledged write may leave a partial record.
                 let log = try #require(try place.files(suffix: ".log").last)
                 try place.overwrite(log, try place.bytes(log) + [1, 2, 3, 4, 200, 1, 1, 9, 9])
             }
@@ -92,11 +93,12 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(items.split(separator: "\n").count == 39)
     }
 
-    @Test func aWatchedProgramEndsWhenItIsAsked() async throws {
+    @Test("the supervisor restarts a killed child, and ends with it on SIGTERM")
+    func aWatchedProgramEndsWhenItIsAsked() async throws {
         let watcher = try RunningProcess(storeChild, ["rest", "-"])
         #expect(try await eventually { !lines(of: watcher).isEmpty })
         let child = try #require(lines(of: watcher).first.flatMap { pid_t($0) })
-        // As the kernel does without memory: another one takes its place.
+        // Simulates the OOM killer. The supervisor starts another child.
         kill(child, SIGKILL)
         #expect(try await eventually { lines(of: watcher).count == 2 })
         watcher.kill(SIGTERM)
@@ -114,7 +116,9 @@ private func lines(of process: RunningProcess) -> [Substring] {
 
     private static let mayMount = unsafe access("/usr/bin/unshare", X_OK) == 0 && geteuid() == 0
 
-    @Test(.enabled(if: mayMount, "mounting takes root and unshare(1)"))
+    @Test(
+        "a store reports a full disk, and loses no acknowledged write",
+        .enabled(if: mayMount, "mounting takes root and unshare(1)"))
     func aFullDiskIsToldAndNothingIsLost() async throws {
         let place = try StorePlace()
         try FileManager.default.createDirectory(atPath: place.path, withIntermediateDirectories: false)
@@ -140,7 +144,9 @@ private func lines(of process: RunningProcess) -> [Substring] {
         #expect(told.contains { $0.hasPrefix("again: ") && $0.dropFirst(7) == error.dropFirst(7) })
     }
 
-    @Test(.enabled(if: mayMount, "mounting takes root and unshare(1)"))
+    @Test(
+        "a store on a read-only disk refuses writers but can be read",
+        .enabled(if: mayMount, "mounting takes root and unshare(1)"))
     func aReadOnlyDiskIsToldAndCanBeRead() async throws {
         let place = try StorePlace()
         try place.open().put(.frontier, [UInt8](number: 77), [1])

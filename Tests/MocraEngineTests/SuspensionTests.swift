@@ -1,5 +1,4 @@
-// Inputs that wait for a person: each goes on once or not at all, whoever decides, and however often the run
-// is broken off.
+// Tests that inputs suspended for approval continue at most once, even across aborted runs.
 
 import MocraFastPath
 import TestSupport
@@ -7,7 +6,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A list of numbers, for each of which a person is asked; a report comes last.
+/// A module that asks for approval of each order in a list, and ends with a report.
 private struct Orders: Module {
     static let name = "orders"
     var timeout: Duration?
@@ -86,7 +85,7 @@ struct SuspensionTests {
         return (engine, sink)
     }
 
-    /// What waits once so many do.
+    /// Waits until exactly `count` inputs are suspended, and returns them.
     private func waiting(_ count: Int, _ engine: Engine) async -> [Suspension] {
         while true {
             let all = await engine.suspensions()
@@ -152,7 +151,7 @@ struct SuspensionTests {
     @Test func `a run does not end beside a decision, and takes none after its end`() async {
         let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
         coordinator.addOutstanding(1)
-        // Someone decides just when the last page was dealt with.
+        // A decision arrives just as the last page finishes.
         coordinator.beforeCompletion {
             #expect(coordinator.addOutstandingFromOutside())
             return false
@@ -168,7 +167,7 @@ struct SuspensionTests {
         #expect(!coordinator.addOutstandingFromOutside())
     }
 
-    /// The engine is cancelled at random moments, as if the process had ended; someone decides at random.
+    /// Cancels the engine at random moments to simulate crashes, and makes decisions at random.
     @Test(arguments: TestSize.first(2, of: 1...4 as ClosedRange<UInt64>))
     func `each input goes on once, through crashes`(seed: UInt64) async throws {
         let store = MemoryStore()
@@ -199,7 +198,7 @@ struct SuspensionTests {
                 break
             }
         }
-        // A sink that cannot go back may get an item twice, with the same identity.
+        // A sink that cannot roll back may get an item twice, with the same ID.
         let orders = stride(from: 0, to: 40, by: 2).map { "\"/order/\($0)\"" }
         #expect(Set(lines).sorted() == (orders + ["\"report\""]).sorted())
     }

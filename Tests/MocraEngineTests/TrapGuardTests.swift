@@ -11,7 +11,7 @@ private struct GuardedHost {
     var guardMachine = TrapGuardMachine()
     var fetched = 0
     var read = 0
-    /// What the last page brought to light.
+    /// The guard's finding for the last page.
     var finding: TrapGuardMachine.Finding?
 
     /// Returns whether the page was fetched.
@@ -44,7 +44,7 @@ private let words = [
 
 private let allWords = words.joined(separator: " ")
 
-/// A name of its own for each number below 8,000.
+/// A distinct name for each number below 8,000.
 private func name(_ number: Int, _ between: String = " ") -> String {
     [number / 400, number / 20 % 20, number % 20].map { words[$0 % 20] }.joined(separator: between)
 }
@@ -191,7 +191,7 @@ struct TrapGuardTests {
         #expect(try next.visit("/list?page=1&all=1", filler))
     }
 
-    /// A process that never lives for a whole trap.
+    /// No single process sees enough pages to detect the trap.
     @Test func `a trap ends although its process is killed every sixty pages`() throws {
         var known = StoredHost()
         var fetched = 0

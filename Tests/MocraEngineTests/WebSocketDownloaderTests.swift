@@ -1,4 +1,4 @@
-// A module whose pages a real WebSocket server says.
+// Tests a module that gets its pages from a real WebSocket server.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -15,7 +15,7 @@ struct WebSocketDownloaderTests {
         }
     }
 
-    @Test("what a server says is a page, and its silence ends it")
+    @Test("WebSocket messages form a page, which ends on close or timeout")
     func listening() async throws {
         let origin = try await onThread { try WebSocketOrigin() }
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })

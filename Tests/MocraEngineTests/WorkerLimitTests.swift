@@ -14,7 +14,8 @@ struct WorkerLimitTests {
         }
     }
 
-    @Test func followsTheLagOfTheLoop() {
+    @Test("the worker limit falls while the loop lags, and rises when it recovers")
+    func followsTheLagOfTheLoop() {
         var machine = WorkerLimitMachine(limitMax: 1_000, .shard)
         end(10, lagMs: 100, running: 1_000, &machine)
         #expect(machine.limit == nil)
@@ -26,7 +27,8 @@ struct WorkerLimitTests {
         #expect(machine.limit == 64)
     }
 
-    @Test func doublesWhileNoPageIsLate() {
+    @Test("the worker limit doubles periodically while no page is late")
+    func doublesWhileNoPageIsLate() {
         var machine = WorkerLimitMachine(limitMax: 100, .shard)
         end(1, lagMs: 500, running: 1, &machine)
         #expect(machine.limit == 96)
@@ -54,7 +56,9 @@ struct WorkerLimitTests {
         #expect(allows(32) && !allows(100))
     }
 
-    @Test(arguments: [(1, 1_536), (2, 1_200), (4, 600), (16, 512)])
+    @Test(
+        "a lagging lane without shards keeps enough workers for large commits",
+        arguments: [(1, 1_536), (2, 1_200), (4, 600), (16, 512)])
     func aLateLaneWithoutShardsKeepsLargeCommits(lanes: Int, workers: Int) {
         var pool = WorkerPool(limit: 1_536, lanes: lanes, handover: nil)
         func allows(_ workers: Int) -> Bool { pool.isWithinLoadLimit(adding: workers) }
@@ -63,7 +67,8 @@ struct WorkerLimitTests {
         #expect(allows(workers + 1) == (lanes == 1))
     }
 
-    @Test func leavesAFewWorkersAlone() {
+    @Test("a pool of only eight workers is not limited when the loop lags")
+    func leavesAFewWorkersAlone() {
         var machine = WorkerLimitMachine(limitMax: 8, .shard)
         end(100, lagMs: 500, running: 8, &machine)
         #expect(machine.limit == nil)

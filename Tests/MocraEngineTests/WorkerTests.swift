@@ -50,7 +50,8 @@ import Testing
         #expect(actions == [.fail(call: 1)])
     }
 
-    @Test func seedsStayWithTheirWorker() {
+    @Test("later calls for seeds go to the worker that handled the first one")
+    func seedsStayWithTheirWorker() {
         var machine = DispatchMachine(workers: 2, timeoutMs: 100)
         _ = machine.submit(1, isForSeeds: true, atMs: 0)
         _ = machine.becameReady(1, atMs: 1) + machine.becameReady(0, atMs: 1)
@@ -61,7 +62,8 @@ import Testing
 }
 
 @Suite struct WorkerFrameTests {
-    @Test func aFrameArrivesByteByByte() throws {
+    @Test("a worker's frame is decoded when it arrives byte by byte")
+    func aFrameArrivesByteByByte() throws {
         let text = String(repeating: "x", count: 5_000)
         let frame = Frame.encoded(.fields(["type": .string("error"), "message": .string(text)]))
         var reader = FrameReader()
@@ -83,7 +85,8 @@ import Testing
         }
     }
 
-    @Test func aFieldOfAnotherTypeIsNamed() {
+    @Test("a worker message with a field of the wrong type gives an error that names the field")
+    func aFieldOfAnotherTypeIsNamed() {
         let value = MessagePackValue.fields(["type": .string("done"), "id": .string("1")])
         #expect(throws: ProtocolError("id: expected an integer")) { try WorkerMessage(value) }
     }

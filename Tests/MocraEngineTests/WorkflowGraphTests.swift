@@ -1,4 +1,4 @@
-// The drawing of workflows: what the builder makes of arrows, and what is refused.
+// Tests building and validating workflow graphs.
 
 import MocraFastPath
 import Testing
@@ -140,7 +140,7 @@ struct WorkflowGraphTests {
         }
     }
 
-    /// Warshall's algorithm: which node leads to which, over others too.
+    /// Computes the transitive closure with Warshall's algorithm.
     private static func closure(_ count: Int, _ arrows: Set<WorkflowArrow>) -> [[Bool]] {
         var leads = Array(repeating: Array(repeating: false, count: count), count: count)
         for arrow in arrows { leads[arrow.from][arrow.to] = true }

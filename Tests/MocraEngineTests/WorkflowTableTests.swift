@@ -1,4 +1,4 @@
-// What workflows remember: joins against a plain model, in memory and in a store that is killed at times.
+// Tests join and suspension state against a model, in memory and in a store with simulated crashes.
 
 import MocraFastPath
 import TestSupport
@@ -49,7 +49,7 @@ struct WorkflowTableTests {
             #expect(try rows.openRest(place, rule) == nil)
         }
         #expect(try rows.add(part(2, .all)) == .late)
-        // What has no end of its own goes on.
+        // A join with the rule `.end` accepts further parts after it has fired.
         #expect(try rows.add(part(2, .end, key: "all")) == .waits)
     }
 
@@ -67,8 +67,8 @@ struct WorkflowTableTests {
         #expect(try !rows.start(1) && !rows.start(2))
     }
 
-    /// Parts in random order to random joins. The store forgets at random all that was not written; whoever
-    /// sent it sends it again, as an engine fetches a page again whose commit was lost.
+    /// Sends parts in random order to random joins. Simulated crashes drop unwritten parts, which are then
+    /// sent again, just as the engine refetches a page whose commit was lost.
     @Test(arguments: TestSize.first(5, of: 1...20 as ClosedRange<UInt64>))
     func `every part is in one input or late, through crashes`(seed: UInt64) throws {
         var random = RandomSource(seed: seed)
@@ -100,7 +100,7 @@ struct WorkflowTableTests {
                 written.add(pending)
                 (pending, sent) = (Outcome(), [])
             case 1:
-                // The process ends: all since then is lost.
+                // A crash loses everything since the last write.
                 workflow = StoredWorkflow(store)
                 batch.removeAll()
                 todo += sent.reversed()
@@ -124,7 +124,7 @@ struct WorkflowTableTests {
         }
     }
 
-    /// Inputs that wait for a person, decided on at random; what was not written is lost, as above.
+    /// Decides suspended inputs at random. Simulated crashes drop unwritten changes.
     @Test(arguments: 1...10) func `every input that waits is decided once, through crashes`(
         seed: UInt64
     ) throws {
@@ -133,7 +133,7 @@ struct WorkflowTableTests {
         var workflow = StoredWorkflow(store)
         var batch = StoreBatch()
         let now = WallClockInstant(milliseconds: 1_000_000)
-        /// What each input came to: 0 waits, 1 started, 2 was dropped.
+        /// The state of each input: 0 is waiting, 1 is started and 2 is dropped.
         var (written, pending): ([Int], [Int]) = ([], [])
         var steps = 0
         while steps < 600 || pending.contains(0) {
@@ -182,7 +182,7 @@ struct WorkflowTableTests {
     private struct Outcome {
         var parts: [Int] = []
         var late: [Int] = []
-        /// By key, how many inputs came of it.
+        /// The number of inputs that each join key produced.
         var inputs: [Int: Int] = [:]
 
         mutating func note(_ step: JoinStep, _ part: (value: Int, key: Int, from: Int)) throws {

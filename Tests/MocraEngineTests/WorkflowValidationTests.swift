@@ -1,4 +1,4 @@
-// What is refused when a module is registered, and how the refusal reads.
+// Tests module validation and its error messages.
 
 import MocraFastPath
 import Synchronization

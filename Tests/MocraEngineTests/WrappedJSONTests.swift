@@ -14,48 +14,55 @@ struct WrappedJSONTests {
         return try Response(page).jsonDocument().root.text
     }
 
-    @Test(arguments: [
-        (#"cb({"a": 1});"#, "text/javascript", #"{"a":1}"#), ("cb([])", "text/html", "[]"),
-        ("cb([1]) // 3 ms", "text/html", "[1]"),
-        (#"/**/ typeof cb === 'function' && cb({"a": 1});"#, "text/javascript", #"{"a":1}"#),
-        ("var data = [1, 2];\n", "text/javascript", "[1,2]"), (")]}',\n[1]", "application/json", "[1]"),
-        (")]}'\n[1]", "application/json", "[1]"), ("for (;;);{}", "application/json", "{}"),
-        ("{\"a\":1}\r\n\n{\"a\":2}\n", "text/plain", #"[{"a":1},{"a":2}]"#),
-        ("{\"a\":1}\n", "application/x-ndjson", #"[{"a":1}]"#), ("", "application/jsonl", "[]"),
-        ("\u{1E}1\n\u{1E}2\n", "application/json-seq", "[1,2]"),
-    ])
+    @Test(
+        "JSON is extracted from a response body that wraps it",
+        arguments: [
+            (#"cb({"a": 1});"#, "text/javascript", #"{"a":1}"#), ("cb([])", "text/html", "[]"),
+            ("cb([1]) // 3 ms", "text/html", "[1]"),
+            (#"/**/ typeof cb === 'function' && cb({"a": 1});"#, "text/javascript", #"{"a":1}"#),
+            ("var data = [1, 2];\n", "text/javascript", "[1,2]"), (")]}',\n[1]", "application/json", "[1]"),
+            (")]}'\n[1]", "application/json", "[1]"), ("for (;;);{}", "application/json", "{}"),
+            ("{\"a\":1}\r\n\n{\"a\":2}\n", "text/plain", #"[{"a":1},{"a":2}]"#),
+            ("{\"a\":1}\n", "application/x-ndjson", #"[{"a":1}]"#), ("", "application/jsonl", "[]"),
+            ("\u{1E}1\n\u{1E}2\n", "application/json-seq", "[1,2]"),
+        ])
     func unwraps(_ body: String, _ type: String, _ expected: String) throws {
         #expect(try json(body, type) == expected)
     }
 
-    @Test(arguments: [
-        #"cb({"a": [1], "b": "#, #"{"a": [1], "b": "#, "Error: [1]", "<p>x = [1]", "{a: 1}", "[1]\n2, 3",
-    ])
+    @Test(
+        "a damaged JSON body is refused",
+        arguments: [
+            #"cb({"a": [1], "b": "#, #"{"a": [1], "b": "#, "Error: [1]", "<p>x = [1]", "{a: 1}", "[1]\n2, 3",
+        ])
     func refusesDamagedBodies(_ body: String) {
         #expect(throws: ExtractionError.self) { try json(body, "application/json") }
     }
 
-    @Test func namesTheBrokenLine() {
+    @Test("an error in NDJSON gives its line and column")
+    func namesTheBrokenLine() {
         #expect(throws: ExtractionError.malformed(line: 3, column: 2, reason: "expected a value")) {
             try json("[1]\n\n[", "application/x-ndjson")
         }
     }
 
-    @Test(arguments: [
-        (
-            "x = {a: !0, 'b': [.5, -1e3, 0x1F, 1_000, 5.], 3: `t`,}",
-            #"{"a":true,"b":[0.5,-1e3,31,1000,5],"3":"t"}"#
-        ),
-        (
-            #"x = {f() { return /}'/ }, ...rest, a: g(1, 2), b: 1 + 2, c: undefined}"#,
-            #"{"a":null,"b":null,"c":null}"#
-        ),
-        (#"window["x"] = JSON.parse('{"a":"it\'s \\"\x41\\""}')"#, #"{"a":"it's \"A\""}"#),
-        ("x = Object.freeze({a: JSON.parse(decodeURIComponent('%5B1%5D'))})", #"{"a":[1]}"#),
-        ("window.x = window.x || {a: 1}", #"{"a":1}"#),
-        ("// x = [1]\n'x = [2]'; max = [3]; a.x = [4]", "[4]"),
-        ("if (x == [1]) x = 'a' + b; x = {}; x('c')", "c"), ("x = {a: [1], b: ", ""),
-    ])
+    @Test(
+        "a JavaScript variable's literal value is extracted from a script",
+        arguments: [
+            (
+                "x = {a: !0, 'b': [.5, -1e3, 0x1F, 1_000, 5.], 3: `t`,}",
+                #"{"a":true,"b":[0.5,-1e3,31,1000,5],"3":"t"}"#
+            ),
+            (
+                #"x = {f() { return /}'/ }, ...rest, a: g(1, 2), b: 1 + 2, c: undefined}"#,
+                #"{"a":null,"b":null,"c":null}"#
+            ),
+            (#"window["x"] = JSON.parse('{"a":"it\'s \\"\x41\\""}')"#, #"{"a":"it's \"A\""}"#),
+            ("x = Object.freeze({a: JSON.parse(decodeURIComponent('%5B1%5D'))})", #"{"a":[1]}"#),
+            ("window.x = window.x || {a: 1}", #"{"a":1}"#),
+            ("// x = [1]\n'x = [2]'; max = [3]; a.x = [4]", "[4]"),
+            ("if (x == [1]) x = 'a' + b; x = {}; x('c')", "c"), ("x = {a: [1], b: ", ""),
+        ])
     func readsLiterals(_ script: String, _ expected: String) throws {
         let page = HTMLDocument("<script>\(script)</script>", url: try WebURL("http://a.test/"))
         #expect(page.js("x").texts.joined(separator: " ") == expected)

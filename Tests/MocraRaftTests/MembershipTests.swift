@@ -23,7 +23,8 @@ struct MembershipTests {
         #expect(group.commands.isEmpty && group.leader == nil && group[4].role == .follower)
     }
 
-    @Test func aNewLeaderChangesNothingUntilItHasCommitted() throws {
+    @Test("a new leader changes no membership until it has committed an entry")
+    func aNewLeaderChangesNothingUntilItHasCommitted() throws {
         let group = try Group()
         try group[1].transferLeadership(to: 2)
         group.drops = \.isAppend
@@ -61,7 +62,8 @@ struct MembershipTests {
         #expect(group.leader == 2 && group[2].membership == Membership(voters: [2]))
     }
 
-    @Test func anOverwrittenChangeIsUndone() throws {
+    @Test("a membership change is undone when its log entry is overwritten")
+    func anOverwrittenChangeIsUndone() throws {
         let group = try Group()
         group.isolate(1)
         try group[1].proposeChange(.setAddress(2, "elsewhere:1"))
@@ -72,7 +74,8 @@ struct MembershipTests {
         #expect(group[1].membership == Membership(voters: [1, 2, 3]))
     }
 
-    @Test func impossibleChangesAreRefused() throws {
+    @Test("impossible membership changes are refused")
+    func impossibleChangesAreRefused() throws {
         let group = try Group()
         group.isolate(3)
         group.advance(ms: 1_100)

@@ -29,7 +29,8 @@ struct SimulationTests {
         if count > 40 { print(Simulation.Counter.allCases.map { "\($0) \(totals[$0, default: 0])" }) }
     }
 
-    @Test func aSeedDeterminesTheRun() throws {
+    @Test("Raft simulations with the same seed give the same result")
+    func aSeedDeterminesTheRun() throws {
         let (one, other) = (Simulation(seed: 7), Simulation(seed: 7))
         try one.run()
         try other.run()
