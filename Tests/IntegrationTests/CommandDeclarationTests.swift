@@ -43,7 +43,7 @@ struct CommandDeclarationTests {
         }
     }
 
-    @Test func `a name that an option group also has is found`() {
+    @Test func `validation rejects a flag that a command and its option group both declare`() {
         #expect(withGroups(Duplicate.self).count == 2)
         #expect(throws: (any Error).self) { try Duplicate._validate(parent: nil) }
     }

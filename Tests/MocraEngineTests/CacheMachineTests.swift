@@ -66,7 +66,8 @@ struct CacheMachineTests {
         ])
     }
 
-    @Test(arguments: UInt64(1)...4) func `it agrees with a model and with a restored replica`(seed: UInt64)
+    @Test(arguments: UInt64(1)...4)
+    func `after random operations, the cache matches a model and a restored replica`(seed: UInt64)
         throws
     {
         var random = SeededRandom(seed: seed)
@@ -115,7 +116,7 @@ struct CacheMachineTests {
         #expect(machine.read(.get(key: "e\u{301}"), atMs: 0) == .value(nil))
     }
 
-    @Test func `the encodings are stable`() {
+    @Test func `cache operations, results and snapshots encode to fixed bytes`() {
         let set = CacheOperation.set(key: "k", value: CacheValue([7]), ttlMs: 300)
         var machine = CacheMachine()
         #expect(set.bytes == [1, 2, 1, 107, 0, 1, 7, 0xac, 2])

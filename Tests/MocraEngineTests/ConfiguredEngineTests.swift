@@ -6,7 +6,7 @@ import Testing
 
 @Suite("How the engine uses its configuration")
 struct ConfiguredEngineTests {
-    @Test func `all faults are reported at once`() throws {
+    @Test func `all configuration errors are reported at once`() throws {
         var configuration = EngineConfiguration()
         configuration.politeness.delayMs = -5
         configuration.frontier.maxDepth = -1

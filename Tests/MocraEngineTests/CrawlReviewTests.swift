@@ -20,7 +20,9 @@ struct CrawlReviewTests {
         ("/a?s=$own /b?s=$own", "/a?s=$own /b?s=$own"), ("/a?id=$ /b?id=$", "/a?id=$ /b?id=$"),
     ]
 
-    @Test(arguments: links) func `only session ids are removed`(links: String, expected: String) throws {
+    @Test(arguments: links) func `session IDs are removed from URLs, and other parameters are not`(
+        links: String, expected: String
+    ) throws {
         let page = try WebURL("http://a.test/" + (links.contains("own") ? "?s=\(Self.token)own" : ""))
         let requests = try links.replacing("$", with: Self.token).split(separator: " ").map {
             try Request(String($0), base: page)
@@ -31,7 +33,7 @@ struct CrawlReviewTests {
         #expect(targets.replacing(Self.token, with: "$") == expected)
     }
 
-    @Test func `the scanners take any text`() throws {
+    @Test func `stub page detection and session ID removal tolerate random text`() throws {
         var random = RandomSource(seed: 1)
         let parts = [
             "?", "&", ";", "=", "#", "/", "zenid=\(Self.token)", "<", ">", "<!--", "<script", "<noscript",

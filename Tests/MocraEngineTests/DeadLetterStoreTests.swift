@@ -28,7 +28,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `everything that it takes to do it again comes back`() async throws {
+    @Test func `a stored dead letter keeps its whole request and failure history`() async throws {
         try await withWriter { writer, letters in
             let letter = someLetter(5)
             try await letters.add(letter, by: writer)
@@ -55,7 +55,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `a plain request comes back as plain as it was`() throws {
+    @Test func `a request without options gains none from being dead-lettered`() throws {
         let work = FailedWork(
             "http://a.example/", module: "m", node: "n", run: RunIdentifier(high: 1, low: 2))
         let letter = DeadLetter(
@@ -67,7 +67,7 @@ struct DeadLetterStoreTests {
         #expect(letter.message.firstFailed == 9 && letter.message.attempts == 0)
     }
 
-    @Test func `of a long history the last attempts are kept`() {
+    @Test func `a dead letter keeps only the last 64 attempts of its history`() {
         var failure = FailureRecord(.dns, reason: "attempts", text: "")
         failure.history = (0..<1_000).map { FailedAttempt(time: UInt64($0), error: "dns") }
         let work = FailedWork(
@@ -78,7 +78,7 @@ struct DeadLetterStoreTests {
         #expect(letter.message.history.count == 64 && letter.message.history.last?.time == 999)
     }
 
-    @Test func `lists are filtered, the newest first, and bounded`() async throws {
+    @Test func `dead letters are listed newest first, with filters and a limit`() async throws {
         try await withWriter { writer, letters in
             for number in 1...9 {
                 let letter = someLetter(
@@ -111,7 +111,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `of two requeues at once one wins and the other is told`() async throws {
+    @Test func `concurrent requeues take each dead letter exactly once`() async throws {
         try await withWriter { writer, letters in
             let all = (1...50).map { someLetter($0) }
             for letter in all { try await letters.add(letter, by: writer) }
@@ -141,7 +141,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `two parts of one batch do not take a letter twice`() throws {
+    @Test func `one batch cannot take the same dead letter twice`() throws {
         let letters = DeadLetterStore(memory)
         let letter = someLetter(1)
         var batch = StoreBatch()
@@ -158,7 +158,7 @@ struct DeadLetterStoreTests {
         #expect(try letters.take(letter.id, in: &batch) { _, _ in })
     }
 
-    @Test func `work that cannot be added leaves its letter and the batch as they were`() async throws {
+    @Test func `a failed requeue keeps the dead letter and writes nothing`() async throws {
         try await withWriter { writer, letters in
             let letter = someLetter(1)
             try await letters.add(letter, by: writer)
@@ -174,7 +174,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `a disk that is gone takes no letter out`() async throws {
+    @Test func `a dead letter survives a disk failure during its requeue`() async throws {
         let failing = FailingStore(memory)
         let writer = StoreWriter(failing, syncMode: .fsync)
         let letters = DeadLetterStore(failing)
@@ -188,7 +188,7 @@ struct DeadLetterStoreTests {
         #expect(try DeadLetterStore(memory).letter(letter.id) == letter)
     }
 
-    @Test func `remove and purge take what they name and say what was gone`() async throws {
+    @Test func `remove and purge delete the selected dead letters and report them`() async throws {
         try await withWriter { writer, letters in
             for number in 1...600 {
                 let letter = someLetter(number, kind: number % 2 == 0 ? .parse : .hang)
@@ -207,7 +207,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `a large message lies in the blob store and goes with its letter`() async throws {
+    @Test func `a large dead letter is stored as a blob, which is deleted with it`() async throws {
         let folder = try TemporaryDirectory()
         let blobs = try FileBlobStore(folder: folder.file("blobs"))
         let writer = StoreWriter(memory, syncMode: .fsync)
@@ -237,7 +237,7 @@ struct DeadLetterStoreTests {
         await writer.stop()
     }
 
-    @Test func `any damage to a row is named, and hides no other letter`() async throws {
+    @Test func `a damaged dead letter does not hide others from the list`() async throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
         let letters = DeadLetterStore(memory)
@@ -272,7 +272,7 @@ struct DeadLetterStoreTests {
         }
     }
 
-    @Test func `a row that cannot be read is refused by name and can be purged`() async throws {
+    @Test func `an unreadable dead letter is reported by ID and can be purged`() async throws {
         try await withWriter { writer, letters in
             let letter = someLetter(1)
             var batch = StoreBatch()

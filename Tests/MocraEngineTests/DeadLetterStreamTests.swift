@@ -52,7 +52,7 @@ struct DeadLetterStreamTests {
         return result
     }
 
-    @Test(arguments: EnvelopeCodec.allCases) func `out and in again, cut anywhere, and once more`(
+    @Test(arguments: EnvelopeCodec.allCases) func `exported dead letters import unchanged, and only once`(
         codec: EnvelopeCodec
     ) async throws {
         let seed = UInt64.random(in: 0...(.max))
@@ -74,7 +74,7 @@ struct DeadLetterStreamTests {
         #expect(try exported(DeadLetterStore(target), codec) == bytes)
     }
 
-    @Test(arguments: EnvelopeCodec.allCases) func `a letter twice in a stream is added once`(
+    @Test(arguments: EnvelopeCodec.allCases) func `a duplicate dead letter is imported once`(
         codec: EnvelopeCodec
     ) async throws {
         let record = someLetter(1).record(codec)
@@ -82,7 +82,7 @@ struct DeadLetterStreamTests {
         #expect(result.added == 1 && result.present == 1)
     }
 
-    @Test func `a line can be read by a person`() throws {
+    @Test func `a dead letter exports as one line of readable JSON`() throws {
         let line = String(decoding: someLetter(7).record(.json), as: UTF8.self)
         for text in [
             "\"error\":\"http_503\"", "\"url\":\"http://a.example/page/7", "\"node_id\":\"node-1\"",
@@ -93,7 +93,7 @@ struct DeadLetterStreamTests {
         #expect(line.hasSuffix("}\n"))
     }
 
-    @Test func `damaged and foreign lines are named by their number, skipped or refused`() async throws {
+    @Test func `a dead-letter import skips or refuses bad lines, and gives their numbers`() async throws {
         let good = [someLetter(1), someLetter(2), someLetter(3)].map {
             String(decoding: $0.record(.json), as: UTF8.self)
         }
@@ -111,7 +111,7 @@ struct DeadLetterStreamTests {
         #expect(refused.added == 0 && refused.present == 1)
     }
 
-    @Test func `an envelope of another kind is no dead letter`() async throws {
+    @Test func `a dead-letter import rejects an envelope of another kind`() async throws {
         let envelope = Envelope(
             .task, namespace: "", module: "m", node: "n", id: UUIDv7(high: 1, low: 1), created: 1)
         for codec in EnvelopeCodec.allCases {
@@ -120,7 +120,7 @@ struct DeadLetterStreamTests {
         }
     }
 
-    @Test func `behind damage in MessagePack nothing is read, and that is said`() async throws {
+    @Test func `a dead-letter import stops at damaged MessagePack and reports it`() async throws {
         let (one, two) = (someLetter(1).record(.messagePack), someLetter(2).record(.messagePack))
         let result = try await imported(one + [0xc1, 0xc1] + two, .skip, sizes: [one.count - 3, 4, 1])
         #expect(result.added == 1 && result.faults.map(\.number) == [2])
@@ -129,7 +129,7 @@ struct DeadLetterStreamTests {
         #expect(cut.added == 0 && cut.present == 1 && cut.faults.map(\.number) == [2])
     }
 
-    @Test func `what has no end is given up at the bound, and only that`() async throws {
+    @Test func `a dead-letter import rejects records above its size limit`() async throws {
         let small = DeadLetterStream(recordBytesMax: 5_000)
         let endless = [UInt8](repeating: UInt8(ascii: "x"), count: 20_000)
         let line = someLetter(1).record(.json)
@@ -148,12 +148,12 @@ struct DeadLetterStreamTests {
         #expect(bombs.added == 0 && bombs.faults.count == 1)
     }
 
-    @Test func `nothing at all is nothing`() async throws {
+    @Test func `empty input imports no dead letters and reports no error`() async throws {
         #expect(try await imported([]) == DeadLetterImport())
         #expect(try await imported(Array("\n\n \r\n".utf8)) == DeadLetterImport())
     }
 
-    @Test func `random bytes end in faults, never in more`() async throws {
+    @Test func `importing a randomly damaged export adds no extra dead letters`() async throws {
         let seed = UInt64.random(in: 0...(.max))
         var random = SeededRandom(seed: seed)
         let whole = someLetter(1).record(.json) + someLetter(2).record(.json)
@@ -174,7 +174,7 @@ struct DeadLetterStreamTests {
         }
     }
 
-    @Test func `an export of the newest goes from the oldest of them on`() throws {
+    @Test func `a limited export writes the newest dead letters, oldest first`() throws {
         let letters = try filled(20)
         var filter = DeadLetter.Filter()
         filter.limit = 3

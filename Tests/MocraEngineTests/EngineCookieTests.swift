@@ -35,7 +35,7 @@ struct EngineCookieTests {
         return engine
     }
 
-    @Test(arguments: [1, 3]) func `follow from page to page, and from host to host of a site`(lanes: Int)
+    @Test(arguments: [1, 3]) func `cookies are sent to later pages and hosts of their domain`(lanes: Int)
         async throws
     {
         let hosts = (0..<8).map { "https://h\($0).shop.test/" }
@@ -54,7 +54,7 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/robots.txt") == [nil])
     }
 
-    @Test func `are left alone unless they are asked for`() async throws {
+    @Test func `cookies are not sent unless sessions are enabled`() async throws {
         let site = FakeSite([
             "https://shop.test/": Self.page(["/next"], setting: "sid=1"),
             "https://shop.test/next": Self.page(),
@@ -68,7 +68,7 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/next") == [nil, "sid=1"])
     }
 
-    @Test func `come with a redirect, which may lead back to the page`() async throws {
+    @Test func `a redirect that sets a cookie may lead back to the same page`() async throws {
         let site = FakeSite()
         var gate = FakeAnswer.redirect(302, "/")
         gate.headers.append(HeaderField("Set-Cookie", "passed=1"))
@@ -81,7 +81,7 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/next") == ["passed=1"])
     }
 
-    @Test func `a page that leads to itself for ever ends with an error`() async throws {
+    @Test func `with cookies, a page that always redirects to itself fails as a loop`() async throws {
         let site = FakeSite()
         site.set("https://shop.test/", .redirect(302, "/"))
         let summary = try await engine(["https://shop.test/"]) { $0.download.maxRedirects = 4 }
@@ -91,7 +91,7 @@ struct EngineCookieTests {
         #expect(summary.errors[.redirectLoop] == 1)
     }
 
-    @Test func `a field of the request's own wins by name`() async throws {
+    @Test func `a request's own cookie overrides a stored one of the same name`() async throws {
         let site = FakeSite([
             "https://shop.test/": Self.page(["/next"], setting: "a=jar", "b=jar", "c"),
             "https://shop.test/next": Self.page(),
@@ -104,7 +104,7 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/next") == ["b=mine; e=mine; d=given; a=jar; c"])
     }
 
-    @Test func `modules do not share them`() async throws {
+    @Test func `modules do not share cookies`() async throws {
         struct Other: Spider {
             static let name = "other"
             var options: ModuleOptions { ModuleOptions(session: true) }
@@ -126,7 +126,7 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/third") == ["sid=second"])
     }
 
-    @Test func `a cookie that no server could set is refused with its module`() throws {
+    @Test func `a module with a cookie for a top-level domain is refused`() throws {
         let error = #expect(throws: EngineError.self) {
             try engine(
                 ["https://shop.test/"],
@@ -137,7 +137,7 @@ struct EngineCookieTests {
     }
 
     /// Cookies are committed together with the page that set them.
-    @Test func `are kept with the page that set them`() async throws {
+    @Test func `the cookies of committed pages survive a resume`() async throws {
         let site = FakeSite()
         site.set("https://shop.test/", Self.page(["/a"], setting: "sid=1; Max-Age=1000", "gone=2", "kept=3"))
         site.set("https://shop.test/a", Self.page(["/b"], setting: "gone=; Max-Age=0", "given=changed"))
@@ -159,7 +159,7 @@ struct EngineCookieTests {
         #expect(sent(site, "https://shop.test/c").last == "given=changed; sid=1; kept=3")
     }
 
-    @Test func `a page that was not committed left none`() async throws {
+    @Test func `the cookies of an uncommitted page are not stored`() async throws {
         let site = FakeSite()
         site.set("https://shop.test/", Self.page(["/slow"], setting: "sid=1"))
         site.set("https://shop.test/slow", Self.page(setting: "late=1"))

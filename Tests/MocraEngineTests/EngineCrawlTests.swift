@@ -46,7 +46,7 @@ struct EngineCrawlTests {
         #expect(crawled.summary.statusClasses[4] == 40)
     }
 
-    @Test(arguments: [1, 2, 4]) func `the scope is the hosts of the starts`(lanes: Int) async throws {
+    @Test(arguments: [1, 2, 4]) func `a crawl stays on the hosts of its seed URLs`(lanes: Int) async throws {
         let (site, urls) = web(hosts: 3, pages: 10)
         let crawled = try await crawl(site, from: ["http://h0.test/0", "http://h1.test/0"], lanes: lanes)
         #expect(crawled.urls == urls.filter { !$0.hasPrefix("http://h2") })
@@ -54,7 +54,7 @@ struct EngineCrawlTests {
         #expect(site.visits.allSatisfy { $0.host != "elsewhere.test" && $0.host != "h2.test" })
     }
 
-    @Test func `an item tells what is to be known of a page`() async throws {
+    @Test func `a page's item has its status, depth, parent, title and size`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/x", "/y", "/x"], title: "Start"), "http://a.test/x": .text("x"),
         ])
@@ -91,7 +91,7 @@ struct EngineCrawlTests {
         #expect(site.count("http://a.test/mid") == 1 && site.count("http://a.test/end") == 1)
     }
 
-    @Test func `a circle of redirects ends, a chain too long is an error`() async throws {
+    @Test func `a redirect loop ends, and an overlong redirect chain is an error`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/r0", "/c"]), "http://a.test/c": .redirect(302, "/c"),
         ])
@@ -123,7 +123,7 @@ struct EngineCrawlTests {
         #expect(site.count("http://b.test/y") == 1)
     }
 
-    @Test func `a start that redirects out of the scope is told by name`() async throws {
+    @Test func `a seed URL that redirects out of scope gets a notice with the target`() async throws {
         let site = FakeSite(["http://a.test/": .redirect(301, "http://www.b.test/")])
         let crawled = try await crawl(site, from: ["http://a.test/"], lanes: 2)
         let notice = try #require(crawled.summary.notices.first)
@@ -134,7 +134,7 @@ struct EngineCrawlTests {
 
     // MARK: Failures and retries
 
-    @Test func `failures are items with their kind, and the crawl goes on`() async throws {
+    @Test func `a failed fetch yields an item with its error, and the crawl continues`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/reset", "/tls", "/ok"]),
             "http://a.test/reset": .failure(.reset, isRetryable: true),
@@ -149,7 +149,7 @@ struct EngineCrawlTests {
         #expect(crawled.summary.ledger.done == 4)
     }
 
-    @Test func `a 503 with Retry-After is tried again after that, and nothing of its host before`()
+    @Test func `a 503 with Retry-After pauses the whole host before the retry`()
         async throws
     {
         let site = FakeSite(["http://a.test/": .page(["/busy", "/other"]), "http://a.test/other": .page()])
@@ -168,7 +168,7 @@ struct EngineCrawlTests {
         #expect(visits.count == busy + 3)
     }
 
-    @Test func `a status left after the retries is an item with it`() async throws {
+    @Test func `a 500 on the last attempt yields an item with that status`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/500"]), "http://a.test/500": .status(500)])
         let crawled = try await crawl(site, from: ["http://a.test/"])
         #expect(crawled.item("http://a.test/500")?.status == 500)
@@ -176,7 +176,7 @@ struct EngineCrawlTests {
         #expect(crawled.summary.statusClasses[5] == 1)
     }
 
-    @Test func `a blocked address is skipped and told, not an error`() async throws {
+    @Test func `a blocked address is reported as a skip, not as an error`() async throws {
         let site = FakeSite(["http://a.test/robots.txt": .failure(.blocked)])
         let crawled = try await crawl(site, from: ["http://a.test/"])
         #expect(crawled.items.isEmpty)
@@ -187,7 +187,7 @@ struct EngineCrawlTests {
 
     // MARK: robots.txt
 
-    @Test func `robots_txt is fetched once an origin and obeyed`() async throws {
+    @Test func `robots_txt is fetched once per origin and obeyed`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/no/1", "/yes", "http://a.test:81/no/2"]),
             "http://a.test/robots.txt": .text(
@@ -201,7 +201,7 @@ struct EngineCrawlTests {
         #expect(site.count("http://a.test/no/1") == 0)
     }
 
-    @Test func `a robots_txt that fails refuses, one that cannot be had ends the pages with its failure`()
+    @Test func `pages are skipped if robots_txt returns 500, and fail if it is unreachable`()
         async throws
     {
         let site = FakeSite([

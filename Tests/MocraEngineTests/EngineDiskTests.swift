@@ -34,7 +34,7 @@ struct EngineDiskTests {
     }
 
     @Test(arguments: [1, 3])
-    func `it pauses, says so, and goes on by itself to the whole truth`(lanes: Int) async throws {
+    func `a run pauses on a full disk, and completes once space is freed`(lanes: Int) async throws {
         let directory = try TemporaryDirectory()
         let site = web()
         let sink = KeepingSink()
@@ -74,7 +74,7 @@ struct EngineDiskTests {
         #expect(summary.notices.first?.message.contains("paused once") == true)
     }
 
-    @Test func `a stop during a pause ends the run, and the rest is kept`() async throws {
+    @Test func `a stop during a full-disk pause ends the run and keeps its queue`() async throws {
         let directory = try TemporaryDirectory()
         let (site, sink) = (web(), KeepingSink())
         let engine = try engine(directory, sink)
@@ -89,7 +89,7 @@ struct EngineDiskTests {
         #expect(summary.outcome == .stopped && summary.ledger.queued > 0 && summary.ledger.isBalanced)
     }
 
-    @Test func `a start on a disk that is nearly full is refused before anything is asked`() async throws {
+    @Test func `a run on a nearly full disk is refused before any request`() async throws {
         let directory = try TemporaryDirectory()
         let (site, sink) = (web(), KeepingSink())
         let engine = try engine(directory, sink)

@@ -61,7 +61,7 @@ struct EngineDurableTests {
         }
     }
 
-    @Test(arguments: [1, 3]) func `aborted again and again, every page is in the file once`(lanes: Int)
+    @Test(arguments: [1, 3]) func `a repeatedly aborted crawl writes every page once`(lanes: Int)
         async throws
     {
         let directory = try TemporaryDirectory()
@@ -102,7 +102,7 @@ struct EngineDurableTests {
         #expect(lines.count == urls.count, "an item came twice")
     }
 
-    @Test func `a stop leaves the rest queued, and the next start goes on there`() async throws {
+    @Test func `a crawl that stopped at its page limit fetches the rest on resume`() async throws {
         let (site, urls) = web()
         let store = MemoryStore()
         let sink = KeepingSink()
@@ -130,7 +130,7 @@ struct EngineDurableTests {
 
     /// More links than fit in the smallest memory budget, on few hosts or on many.
     @Test(arguments: TestSize.pick([2], full: [1, 2]), [2, 600])
-    func `what does not fit into memory waits on the disk`(lanes: Int, hosts: Int) async throws {
+    func `a frontier beyond the memory budget loses no URL`(lanes: Int, hosts: Int) async throws {
         let site = FakeSite()
         var urls: Set<String> = []
         for host in 0..<hosts {
@@ -162,7 +162,7 @@ struct EngineDurableTests {
         #expect(site.visits.count == urls.count && begun.lines.count + rest.lines.count == urls.count)
     }
 
-    @Test func `after a start each known host waits its whole delay`() async throws {
+    @Test func `after a resume each known host waits its whole delay`() async throws {
         let (site, _) = web()
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) { $0.frontier.maxPages = 3 }
@@ -197,7 +197,7 @@ struct EngineDurableTests {
         #expect(hosts.count == 3 && hosts.values.allSatisfy { $0.count == 10 }, "\(hosts)")
     }
 
-    @Test func `what a host in trouble got is known to the next start`() async throws {
+    @Test func `a host's backoff penalty survives a restart`() async throws {
         let site = FakeSite(["http://h0.test/0": .page(["/1"]), "http://h0.test/1": .status(503)])
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) { $0.crawler.requestMaxRetries = 0 }
@@ -213,7 +213,7 @@ struct EngineDurableTests {
         #expect(next.machine.hosts[0].politeness.distanceMs == known.penaltyMs)
     }
 
-    @Test func `what one store wrote a store of other modules refuses`() async throws {
+    @Test func `a resume with different modules is refused`() async throws {
         struct Other: Spider {
             static let name = "other"
             var start: [Request] { ["http://h0.test/0"] }
@@ -266,7 +266,7 @@ struct EngineDeadLetterTests {
         await stored.close()
     }
 
-    @Test func `a page that heals comes back from its letter, and counts once`() async throws {
+    @Test func `a requeued dead letter whose page has recovered counts once`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1", "/2"]), "http://a.test/2": .page()])
         site.set("http://a.test/1", .status(503), .status(503), .page(title: "healed"))
@@ -304,7 +304,7 @@ struct EngineDeadLetterTests {
         #expect(try StoredRun.verify(directory.path).isWhole)
     }
 
-    @Test func `a page that takes the process down three times is given up`() async throws {
+    @Test func `a page that crashes the process three times is dead-lettered`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1", "/2"])])
         _ = try await run(site, directory.path, maxPages: 1)

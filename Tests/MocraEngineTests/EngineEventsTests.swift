@@ -69,7 +69,9 @@ struct EngineEventsTests {
         }
     }
 
-    @Test(arguments: [false, true]) func `tell of everything, in order`(isKept: Bool) async throws {
+    @Test(arguments: [false, true]) func `a run emits events in order, from its start to its end`(
+        isKept: Bool
+    ) async throws {
         let engine = try engine(Listed(calls: Locked([])))
         let events = engine.events()
         async let listened = events.reduce(into: []) { $0.append(name($1)) }
@@ -87,14 +89,14 @@ struct EngineEventsTests {
         #expect(await late.next() == nil, "a run that is over tells nothing more")
     }
 
-    @Test func `wait for no listener`() async throws {
+    @Test func `a full event buffer drops events instead of blocking the run`() async throws {
         let engine = try engine(Listed(calls: Locked([])))
         let events = engine.events(buffering: 2)
         _ = try await engine.run(RunOptions(), downloader: FakeDownloader(Self.site()), store: nil)
         #expect(await events.reduce(into: []) { $0.append(name($1)) } == ["began", "node listed.list"])
     }
 
-    @Test func `a module prepares itself, and hears of the end`() async throws {
+    @Test func `a failed preProcess ends the run, and a failed postProcess is a notice`() async throws {
         let (calls, store) = (Locked<[String]>([]), MemoryStore())
         for _ in 0..<2 {
             let engine = try engine(Listed(calls: calls, failsAfter: true))

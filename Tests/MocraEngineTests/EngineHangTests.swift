@@ -118,20 +118,20 @@ struct EngineHangTests {
     }
 
     @Test(arguments: [Stuck.Place.generate, .parse])
-    fileprivate func `what was lost with a module comes back`(place: Stuck.Place) async throws {
+    fileprivate func `work is retried after its module hangs once`(place: Stuck.Place) async throws {
         let (summary, _) = try await run(place, timesMax: 1)
         #expect(summary.outcome == .completed && summary.ledger.done == 3 && summary.items == 3)
         #expect(summary.errors.isEmpty && summary.ledger.isBalanced)
     }
 
-    @Test func `a page is given up when the module hangs again`() async throws {
+    @Test func `a page is dead-lettered when its module hangs twice`() async throws {
         let (summary, site) = try await run(.parse, timesMax: 9)
         #expect(summary.outcome == .completed && summary.ledger.done == 2 && summary.ledger.dead == 1)
         #expect(summary.errors == [.hang: 1] && summary.ledger.isBalanced)
         #expect(site.count("http://a.test/stuck") == 2)
     }
 
-    @Test func `a URL that has ended is not fetched again for a module that hangs over its failure`()
+    @Test func `a failed URL is not fetched again when its failure handler hangs`()
         async throws
     {
         let (summary, site) = try await run(.handleFailure, timesMax: 9)
@@ -140,7 +140,7 @@ struct EngineHangTests {
         #expect(site.count("http://a.test/stuck") == 1)
     }
 
-    @Test func `a run that is cancelled does not wait for a module that heeds nothing`() async throws {
+    @Test func `a cancelled run does not wait for a module that ignores cancellation`() async throws {
         let site = site()
         let engine = try engine()
         try engine.register(Stuck(site: site, place: .parse, timesMax: 9) { engine.cancel() })
@@ -149,7 +149,7 @@ struct EngineHangTests {
         #expect(summary.ledger.isBalanced && summary.ledger.leased == 0 && summary.ledger.queued > 0)
     }
 
-    @Test func `a parser's thread that a module keeps is replaced, and what waited for it goes on`()
+    @Test func `a parser thread blocked by a module is replaced, and other pages finish`()
         async throws
     {
         var large = FakeAnswer.page()
@@ -166,8 +166,7 @@ struct EngineHangTests {
         #expect(summary.errors == [.hang: 1] && summary.ledger.isBalanced)
     }
 
-    @Test func `a run says so that cannot go on, since a module computes on its lane's thread`() async throws
-    {
+    @Test func `a run fails as stuck when a module blocks its lane's thread`() async throws {
         let module = Busy(urls: ["http://a.test/stuck", "http://a.test/1"])
         defer { module.isFree.set(true) }
         let engine = try engine()
@@ -180,7 +179,7 @@ struct EngineHangTests {
         _ = await engine.progress()
     }
 
-    @Test func `who returns in time keeps its work, who does not has lost it`() {
+    @Test func `a module call loses its work only if it misses its deadline`() {
         func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced(byMs: ms) }
         var turns = ModuleTurns<String>()
         turns.began("a", worker: 0, lostAt: at(100))

@@ -169,7 +169,7 @@ struct EngineItemIdentityTests {
     }
 
     /// Nodes of different versions must agree on ids.
-    @Test func `the hash is stable`() async throws {
+    @Test func `the hash behind item IDs has fixed values`() async throws {
         let site = FakeSite(["http://a.test/": .page(title: "t")])
         let found = try await items(
             of: SiteModule(starts: [try WebURL("http://a.test/")]), on: site, store: nil)

@@ -87,7 +87,7 @@ struct EngineKeepingTests {
         try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n")
     }
 
-    @Test func `a file is known by any of its names, and after another one was written`() async throws {
+    @Test func `a resume continues an output file under another path, or after a switch`() async throws {
         let directory = try TemporaryDirectory()
         let (one, other) = (directory.path + "/one.jsonl", directory.path + "/other.jsonl")
         let store = MemoryStore()
@@ -133,7 +133,7 @@ struct EngineKeepingTests {
         return letters
     }
 
-    @Test func `an input whose node fails comes back from its letter`() async throws {
+    @Test func `the input of a failed step is dead-lettered and can be requeued`() async throws {
         let directory = try TemporaryDirectory()
         let source = Fragile.Source()
         #expect(try await run(Fragile(source: source), in: directory).lines == [])
@@ -147,7 +147,7 @@ struct EngineKeepingTests {
     }
 
     /// The pages were never fetched, so they do not count against the page budget.
-    @Test func `pages that end with their host's robots_txt come back from their letters`() async throws {
+    @Test func `pages dead-lettered by a failed robots_txt can be requeued`() async throws {
         let directory = try TemporaryDirectory()
         site.set("http://a.test/robots.txt", .failure(.protocol))
         let module = SiteModule(starts: try (0..<3).map { try WebURL("http://a.test/\($0)") })
@@ -160,7 +160,7 @@ struct EngineKeepingTests {
         #expect(second.summary.ledger.dead == 0 && second.lines.count == 2)
     }
 
-    @Test func `items have their identity where they may come twice`() async throws {
+    @Test func `items get unique IDs if their sink may receive them twice`() async throws {
         let items = ItemBatch(lines: Array("{\"a\":\"}\\n\"}\n\"text\"\n{}\n".utf8), count: 3)
         let lines = String(decoding: items.identified(by: "r-7").lines, as: UTF8.self)
         #expect(
@@ -177,7 +177,7 @@ struct EngineKeepingTests {
         #expect(identities.count == 40 && identities.allSatisfy { $0.contains(summary.run.description) })
     }
 
-    @Test func `a cancelled run ends although its sink takes nothing`() async throws {
+    @Test func `a cancelled run ends although its sink hangs`() async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Talkative())
         try engine.add(StuckSink())

@@ -117,7 +117,7 @@ struct EngineKeptWorkTests {
         return (summary, sink.lines)
     }
 
-    @Test func `work for a node that is gone becomes dead letters, once`() async throws {
+    @Test func `queued work for a removed step is dead-lettered once`() async throws {
         let site = FakeSite([
             "http://a.test/": .page((0..<30).map { "/\($0)" }), "http://a.test/input": .page(),
         ])
@@ -154,7 +154,7 @@ struct EngineKeptWorkTests {
     }
 
     @Test(arguments: [false, true])
-    func `requests that are sent one by one wait for room`(isKept: Bool) async throws {
+    func `a streaming step waits while the frontier is full`(isKept: Bool) async throws {
         let count = TestSize.pick(4_500, full: 8_000)
         let many = Many(count: count, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
@@ -171,8 +171,7 @@ struct EngineKeptWorkTests {
         #expect(many.most.value < 1_024 + 2 * 1_000 + 100, "\(many.most.value)")
     }
 
-    @Test func `one that waits for room leaves others to fetch, and a slow one is no hung one`() async throws
-    {
+    @Test func `a streaming step on a full frontier does not block the only fetch slot`() async throws {
         let many = Many(count: 3_000, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {
@@ -199,7 +198,7 @@ struct EngineKeptWorkTests {
         func close() async throws(SinkError) { throw .refused(place: name, reason: "nobody is there") }
     }
 
-    @Test func `a run with a time ends without an output that takes nothing`() async throws {
+    @Test func `a time limit ends a run whose sink hangs, and a resume delivers the items`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .page()])
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
@@ -220,7 +219,7 @@ struct EngineKeptWorkTests {
         #expect(late.kept.lines.count == 2)
     }
 
-    @Test func `a node that sends requests stops with its run`() async throws {
+    @Test func `an endless streaming step ends when its run is stopped`() async throws {
         let many = Many(count: .max, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {

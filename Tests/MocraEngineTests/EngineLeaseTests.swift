@@ -168,7 +168,7 @@ struct EngineLeaseTests {
         #expect(try await finish().count == 3)
     }
 
-    @Test func `a sender asks before each delivery`() async throws {
+    @Test func `a network sink sends nothing if its delivery guard refuses`() async throws {
         let sink = RecordingServerSink()
         sink.sender.guardDeliveries { false }
         try await sink.write(ItemBatch(lines: Array("1\n".utf8), count: 1))

@@ -82,13 +82,15 @@ struct EngineLifeTests {
         #expect(summary.pages == 3 && summary.outcome == .limited(.maxPages))
     }
 
-    @Test func `a budget that suffices is no limit`() async throws {
+    @Test func `a crawl with exactly max_pages pages ends as completed`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/1"])])
         let crawled = try await crawl(site, from: ["http://a.test/"]) { $0.frontier.maxPages = 2 }
         #expect(crawled.summary.outcome == .completed && crawled.items.count == 2)
     }
 
-    @Test(arguments: [1, 3]) func `stop drains`(lanes: Int) async throws {
+    @Test(arguments: [1, 3]) func `a stop finishes fetches in flight and leaves the rest queued`(lanes: Int)
+        async throws
+    {
         let (summary, site) = try await endless(
             lanes: lanes,
             meanwhile: { (engine, parsed) async throws in
@@ -103,7 +105,7 @@ struct EngineLifeTests {
         #expect(summary.items == summary.statusClasses[2] && summary.items > 20)
     }
 
-    @Test func `max_time stops`() async throws {
+    @Test func `max_time ends a crawl and leaves the rest queued`() async throws {
         let site = FakeSite(["http://a.test/": .page((0..<500).map { "/\($0)" })])
         let crawled = try await crawl(site, from: ["http://a.test/"], options: RunOptions(maxTimeMs: 150)) {
             $0.politeness.delayMs = 20
@@ -112,7 +114,9 @@ struct EngineLifeTests {
         #expect(crawled.summary.ledger.queued > 0 && crawled.summary.ledger.leased == 0)
     }
 
-    @Test(arguments: [1, 2]) func `cancel breaks off what hangs`(lanes: Int) async throws {
+    @Test(arguments: [1, 2]) func `cancelling aborts hung fetches and requeues their pages`(lanes: Int)
+        async throws
+    {
         var hanging = FakeAnswer.page()
         hanging.hangs = true
         let site = FakeSite([
@@ -144,7 +148,7 @@ struct EngineLifeTests {
         #expect(try await run.value.outcome == .cancelled)
     }
 
-    @Test func `a stop before the run is kept`() async throws {
+    @Test func `an engine that is stopped before it runs fetches nothing`() async throws {
         let engine = try Engine(configuration: quickConfiguration())
         try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
         engine.stop()
@@ -195,7 +199,7 @@ struct EngineLifeTests {
     }
 
     /// The write fails before, while or after the commit is queued.
-    @Test func `a commit behind a write that fails gets the reason`() async throws {
+    @Test func `a sink's commit after a failed write throws the write's error`() async throws {
         for _ in 0..<500 {
             let sink = try JSONLinesSink(path: "/dev/full")
             await #expect(throws: SinkError.diskFull(path: "/dev/full")) {
@@ -205,7 +209,7 @@ struct EngineLifeTests {
         }
     }
 
-    @Test func `a file gets every item, though the queue holds two`() async throws {
+    @Test func `a file sink with a queue capacity of two loses no item`() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("items.jsonl")
         let site = FakeSite(["http://a.test/": .page((0..<300).map { "/\($0)" })])

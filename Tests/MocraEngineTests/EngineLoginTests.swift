@@ -124,7 +124,7 @@ struct EngineLoginTests {
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `a session that ends is begun again, by one page for all`(token: Bool, isKept: Bool) async throws {
+    func `an expired session causes one login for all pages`(token: Bool, isKept: Bool) async throws {
         let forum = Members(pages: 60, pagesPerSession: 25, takesToken: token)
         let (engine, sink) = try engine(Reader(usesToken: token))
         let summary = try await engine.run(
@@ -137,7 +137,7 @@ struct EngineLoginTests {
         }
     }
 
-    @Test func `a wrong password ends the run, and what is queued waits for the right one`() async throws {
+    @Test func `a wrong password ends the run, and a resume with the right one completes`() async throws {
         let store = MemoryStore()
         let forum = Members(pages: 5, pagesPerSession: 100)
         let (first, _) = try engine(Reader(password: "wrong"))
@@ -157,7 +157,7 @@ struct EngineLoginTests {
         #expect(summary.outcome == .completed && summary.ledger.done == 6 && summary.ledger.dead == 0)
     }
 
-    @Test func `a run that goes on signs in anew`() async throws {
+    @Test func `a resumed run logs in again`() async throws {
         let store = MemoryStore()
         let forum = Members(pages: 30, pagesPerSession: 1_000)
         let (first, _) = try engine(Reader())
@@ -185,7 +185,7 @@ struct EngineLoginTests {
     }
 
     /// Every third page is forbidden even with a valid session.
-    @Test func `pages that are for nobody do not cost a login each`() async throws {
+    @Test func `pages that are always forbidden do not each cause a login`() async throws {
         let forum = Members(pages: 90, pagesPerSession: 1_000, forbidden: { $0 % 3 == 0 })
         let (engine, sink) = try engine(Reader())
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: nil)
@@ -201,7 +201,7 @@ struct EngineLoginTests {
         #expect(sink.lines.count + summary.ledger.dead == 301)
     }
 
-    @Test func `a login that opens nothing is not tried again and again`() async throws {
+    @Test func `a login that grants no access is repeated at most once`() async throws {
         let forum = Members(pages: 5, pagesPerSession: 0, takesToken: true)
         let (engine, _) = try engine(Reader(usesToken: true))
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: nil)

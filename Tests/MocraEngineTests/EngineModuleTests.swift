@@ -107,7 +107,7 @@ struct EngineModuleTests {
         return request
     }
 
-    @Test(arguments: [1, 2]) func `a node starts another with typed input`(lanes: Int) async throws {
+    @Test(arguments: [1, 2]) func `a step starts another with typed input`(lanes: Int) async throws {
         let site = FakeSite(["http://shop.test/list": .text("7 8")])
         for id in 7...10 { site.set("http://shop.test/item/\(id)", .page()) }
         let (summary, lines) = try await run(Catalogue(), site, lanes: lanes)
@@ -120,7 +120,7 @@ struct EngineModuleTests {
         #expect(summary.ledger.isBalanced && summary.ledger.done == 5)
     }
 
-    @Test func `a page whose module throws is dead, and the others go on`() async throws {
+    @Test func `a page whose module throws is dead-lettered, and others continue`() async throws {
         let site = FakeSite(["http://a.test/": .page(), "http://a.test/bad": .page()])
         let module = Probe(start: [try request("http://a.test/"), try request("http://a.test/bad")]) {
             response in
@@ -135,7 +135,7 @@ struct EngineModuleTests {
         #expect(notice.url == "http://a.test/bad" && notice.message.contains("no price on the page"))
     }
 
-    @Test func `hooks that throw bury their page too`() async throws {
+    @Test func `a page is dead-lettered if its status or failure hook throws`() async throws {
         let site = FakeSite(["http://a.test/gone": .status(410), "http://a.test/reset": .failure(.protocol)])
         let module = Probe(
             start: [try request("http://a.test/gone"), try request("http://a.test/reset")],
@@ -144,7 +144,7 @@ struct EngineModuleTests {
         #expect(summary.ledger.dead == 2 && summary.errors[.parse] == 2)
     }
 
-    @Test func `a module that does not throw twice gets its page again`() async throws {
+    @Test func `a page is fetched again after its module throws once`() async throws {
         let site = FakeSite(["http://a.test/": .page()])
         let tries = Locked(0)
         let module = Probe(start: [try request("http://a.test/", maxRetries: nil)]) { _ in
@@ -178,7 +178,7 @@ struct EngineModuleTests {
         #expect(lines.sorted() == ["\"Large on mocra-parse-0 with 1\"", "\"Small on fake-lane-0 with 0\""])
     }
 
-    @Test func `finish drops what follows, stop ends the run`() async throws {
+    @Test func `finish drops a page's follow-up requests, and stop ends the run`() async throws {
         let site = FakeSite(["http://a.test/": .page(), "http://a.test/stop": .page()])
         let finishing = Probe(start: ["http://a.test/"]) { _ in
             var output = NodeOutput.requests(["http://a.test/stop"])
@@ -199,7 +199,7 @@ struct EngineModuleTests {
     }
 
     @Test(arguments: [nil, ["*"], ["a.test", "b.test"], ["b.test"]] as [[String]?])
-    func `a spider's Codable items are written as they encode, of the hosts in its scope`(
+    func `a spider writes its Codable items for the hosts in its scope`(
         scope: [String]?
     ) async throws {
         struct Titles: Spider {

@@ -86,7 +86,7 @@ struct EngineNeighboursTests {
         )
     }
 
-    @Test func `each heeds robots.txt or not, whatever the other does`() async throws {
+    @Test func `each module has its own robots.txt policy`() async throws {
         let site = site()
         site.set("http://a.test/robots.txt", .text("User-agent: *\nDisallow: /left\nDisallow: /right/3"))
         let free = ModuleOptions(robots: .ignore)
@@ -99,7 +99,7 @@ struct EngineNeighboursTests {
     }
 
     @Test(arguments: [false, true])
-    func `one that fails all the time is put aside, and goes on later`(isKept: Bool) async throws {
+    func `a module at its error limit stops alone, and can be resumed`(isKept: Bool) async throws {
         let store = isKept ? MemoryStore() : nil
         let site = site()
         let options = ModuleOptions(maxErrors: 5)
@@ -114,7 +114,7 @@ struct EngineNeighboursTests {
         #expect(mended.left == 40 - failed && mended.summary.outcome == .completed)
     }
 
-    @Test func `a slow one does not hold up the other`() async throws {
+    @Test func `a rate-limited module does not hold up another module`() async throws {
         let site = site()
         // By itself, the slow one would take 80 s.
         let result = try await run(
@@ -129,7 +129,7 @@ struct EngineNeighboursTests {
         #expect(result.summary.ledger.queued == 40 - result.left && result.summary.ledger.isBalanced)
     }
 
-    @Test func `a slow one does not hold up the end`() async throws {
+    @Test func `a rate-limited module does not keep a run past its time limit`() async throws {
         let slow = Left(options: ModuleOptions(rateLimit: 0.5))
         let result = try await run(slow, Right(), site(), RunOptions(maxTimeMs: 1_000)) {
             $0.politeness.perHostConcurrency = 1
@@ -138,7 +138,7 @@ struct EngineNeighboursTests {
         #expect(result.summary.ledger.isBalanced)
     }
 
-    @Test func `a rate is kept where many pages wait for their turn`() async throws {
+    @Test func `a module's rate limit holds when many pages are queued`() async throws {
         let started = LoopInstant.now()
         let result = try await run(Left(options: ModuleOptions(rateLimit: 20)), nil, site())
         let ms = started.milliseconds(to: .now())
@@ -146,7 +146,7 @@ struct EngineNeighboursTests {
     }
 
     @Test(arguments: [false, true])
-    func `pages that wait for their turn are counted when they are fetched`(isKept: Bool) async throws {
+    func `rate-limited pages count against max_pages only when fetched`(isKept: Bool) async throws {
         let store = isKept ? MemoryStore() : nil
         var fetched = 0
         for limit in [6, 12] {
@@ -159,7 +159,7 @@ struct EngineNeighboursTests {
         }
     }
 
-    @Test func `a module that is put aside leaves the budget of its host to the others`() async throws {
+    @Test func `a stopped module's queued pages do not use up their host's budget`() async throws {
         let result = try await run(
             Left(options: ModuleOptions(maxErrors: 2), fails: true), Right(), site(), store: MemoryStore()
         ) { $0.frontier.maxPagesPerHost = 60 }
@@ -167,7 +167,7 @@ struct EngineNeighboursTests {
         #expect(result.summary.ledger.queued + result.summary.ledger.dead == 40)
     }
 
-    @Test func `a request that was asked for by its key is there once`() async throws {
+    @Test func `requests with the same idempotency key are fetched once`() async throws {
         let site = site()
         let left = Left { request in request.idempotencyKey = "page \(request.url.path.utf8.count)" }
         // The page numbers have one or two digits, which gives two distinct keys.
@@ -182,7 +182,7 @@ struct EngineNeighboursTests {
         #expect(keys.sorted() == ["order/left/0", "order/left/1", "order/left/2"])
     }
 
-    @Test func `each has its own proxies, and robots.txt is fetched through one of them`() async throws {
+    @Test func `each module has its own proxies, and robots.txt goes through one of them`() async throws {
         let site = site()
         let pool = ProxyPool([try FetchProxy("http://proxy.test:8080")])
         _ = try await run(Left(options: ModuleOptions(proxyPool: pool)), Right(), site)

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Engine: budgets and order")
 struct EngineOrderTests {
-    @Test func `a host's byte budget ends its pages with the reason`() async throws {
+    @Test func `pages beyond a host's byte budget are skipped`() async throws {
         let site = FakeSite(["http://a.test/": .page((1...9).map { "/\($0)" })])
         let text = String(repeating: "x", count: 1_000)
         for page in 1...9 { site.set("http://a.test/\(page)", .text(text)) }
@@ -24,7 +24,7 @@ struct EngineOrderTests {
     @Test(arguments: [
         (FrontierStrategy.breadth, ["/", "/a", "/b", "/moved", "/deep"]),
         (.best, ["/", "/a", "/b", "/deep", "/moved"]),
-    ]) func `the strategy decides whether depth goes before discovery`(
+    ]) func `the frontier strategy orders by depth or by discovery`(
         strategy: FrontierStrategy, order: [String]
     ) async throws {
         // A redirect does not add depth.
@@ -59,7 +59,7 @@ struct EngineOrderTests {
         }
     }
 
-    @Test(arguments: [false, true]) func `a request waits for its moment, and the run with it`(
+    @Test(arguments: [false, true]) func `a run waits until a scheduled request is due`(
         isKept: Bool
     ) async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })

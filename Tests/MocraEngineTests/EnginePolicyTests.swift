@@ -24,7 +24,7 @@ struct EnginePolicyTests {
         FakeSite(["http://a.test/": .page([path]), "http://a.test\(path)": answer])
     }
 
-    @Test func `a status that is an item becomes a dead letter where an override says so`() async throws {
+    @Test func `a policy override dead-letters a 404, but only on its own domain`() async throws {
         var gone = PolicyOverride()
         gone.kind = ErrorKind(status: 404)
         gone.deadLetter = .always
@@ -35,7 +35,7 @@ struct EnginePolicyTests {
         #expect(elsewhere.ledger.dead == 0 && elsewhere.ledger.done == 2)
     }
 
-    @Test func `retries are as many as the override says, and an alert is a notice`() async throws {
+    @Test func `a policy override sets the number of retries and can raise an alert`() async throws {
         var unsteady = PolicyOverride()
         unsteady.kind = ErrorKind(status: 500)
         unsteady.maxRetries = 4
@@ -53,14 +53,15 @@ struct EnginePolicyTests {
         #expect(other.count("http://a.test/500") == 1)
     }
 
-    @Test func `an override that says nothing is refused before the run`() {
+    @Test func `an empty policy override is refused before the run`() {
         #expect(throws: EngineError.self) {
             try Engine(configuration: quickConfiguration { $0.policy.overrides = [PolicyOverride()] })
         }
     }
 
     /// Twelve hosts share one address, and its limit must hold across lanes.
-    @Test(arguments: [1, 3]) func `an address is asked for so much at a time`(lanes: Int) async throws {
+    @Test(arguments: [1, 3]) func `hosts at one address share its concurrency limit`(lanes: Int) async throws
+    {
         let site = FakeSite()
         var urls: [String] = []
         for host in 0..<12 {

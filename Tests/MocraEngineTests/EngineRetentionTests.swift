@@ -25,7 +25,7 @@ struct EngineRetentionTests {
         return rows
     }
 
-    @Test func `the oldest rows go in small changes, also after a restart`() throws {
+    @Test func `old crawl log rows are deleted in small batches, across a restart`() throws {
         let store = MemoryStore()
         var batch = StoreBatch()
         for sequence in 1...1_200 as ClosedRange<UInt64> {
@@ -57,7 +57,7 @@ struct EngineRetentionTests {
         #expect(try !frontier.crawlLog.cut(before: moment, &nothing) && nothing.isEmpty)
     }
 
-    @Test func `rows of a clock that was ahead do not keep those behind them`() throws {
+    @Test func `a log row dated in the future does not block the deletion of old rows`() throws {
         let store = MemoryStore()
         var batch = StoreBatch()
         for (index, at) in [10, 9_000_000, 20, 30, 500].enumerated() {
@@ -80,7 +80,7 @@ struct EngineRetentionTests {
         #expect(nothing.isEmpty)
     }
 
-    @Test func `dead letters go when they are old enough, where that is asked for`() async throws {
+    @Test func `old dead letters are deleted only if a retention time is set`() async throws {
         let store = MemoryStore()
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .status(503)])
         @Sendable func run(keptMs: Int?) async throws -> Int {
@@ -104,7 +104,7 @@ struct EngineRetentionTests {
         #expect(try await eventually { try await run(keptMs: 1_000) == 0 })
     }
 
-    @Test func `why says that a URL's record was dropped, and nothing is fetched again`() async throws {
+    @Test func `mocra why reports an expired log record, and nothing is fetched again`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .page(["/"])])
         func run(keptMs: Int?) async throws -> URLHistory? {

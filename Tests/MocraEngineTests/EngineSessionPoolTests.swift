@@ -75,7 +75,7 @@ struct EngineSessionPoolTests {
     }
 
     @Test(arguments: [false, true])
-    func `a session that is turned away is dropped, its page goes to another one`(isKept: Bool) async throws {
+    func `a refused session is dropped, and another retries its page`(isKept: Bool) async throws {
         let site = Wary(patience: 7)
         let (engine, sink) = try engine(ModuleOptions(sessionPool: SessionPool(size: 4)))
         let summary = try await engine.run(
@@ -97,7 +97,7 @@ struct EngineSessionPoolTests {
         #expect(site.state.withLock { [$0.made, $0.refused] } == [4, 4])
     }
 
-    @Test func `a session ends after its pages, before anyone minds`() async throws {
+    @Test func `a pooled session is replaced when it reaches its page limit`() async throws {
         let site = Wary(patience: 12)
         let (engine, sink) = try engine(
             ModuleOptions(maxInflight: 1, sessionPool: SessionPool(size: 3, pagesMax: 10)))
@@ -107,7 +107,7 @@ struct EngineSessionPoolTests {
         #expect(sessions.count == 6 || sessions.count == 7, "\(sessions)")
     }
 
-    @Test func `sessions of a pool take turns, and end once nobody has them`() {
+    @Test func `pooled sessions take turns, and end after their last fetch`() {
         var machine = SessionPoolMachine(SessionPool(size: 2, pagesMax: 2))
         func take(_ wanted: Int? = nil) -> Int { machine.take(wants: wanted) }
         func end(_ number: Int, isPage: Bool = true, isRefused: Bool = false) -> Bool {
@@ -130,7 +130,7 @@ struct EngineSessionPoolTests {
         #expect(numbers == [41, 41, 42], "sessions with cookies were left for new ones")
     }
 
-    @Test func `a redirect is no page of its session, whose cookie it may have set`() async throws {
+    @Test func `a redirect that sets a cookie does not use up its session's page limit`() async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Gated())
         let sink = KeepingSink()
@@ -183,7 +183,7 @@ struct EngineSessionPoolTests {
         #expect(summary.errors == [.timeoutTotal: 1], "\(summary.text())")
     }
 
-    @Test func `a pool that cannot be is refused`() throws {
+    @Test func `invalid session pool and maxInflight options are refused`() throws {
         for options in [
             ModuleOptions(sessionPool: SessionPool(size: 0)),
             ModuleOptions(session: false, sessionPool: SessionPool()),
@@ -195,7 +195,7 @@ struct EngineSessionPoolTests {
         }
     }
 
-    @Test func `a module has so many fetches at a time, whatever the hosts`() async throws {
+    @Test func `maxInflight limits a module's concurrent fetches across hosts`() async throws {
         let hosts = (0..<20).map { "http://h\($0).test/" }
         let site = FakeSite(["http://shop.test/0": .page(hosts)])
         for host in hosts {
@@ -224,7 +224,7 @@ struct EngineSessionPoolTests {
     }
 
     @Test(arguments: [false, true])
-    func `a request names who fetches it`(isKept: Bool) async throws {
+    func `a request is fetched by the downloader that it names`(isKept: Bool) async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Mixed())
         let sink = KeepingSink()

@@ -66,14 +66,14 @@ struct EngineSitemapTests {
         #expect(crawled.summary.ledger.isBalanced && crawled.summary.ledger.done == 8)
     }
 
-    @Test func `without the option nothing of it happens`() async throws {
+    @Test func `sitemaps are not fetched unless they are enabled`() async throws {
         let site = try site()
         let crawled = try await crawl(site, from: ["http://a.test/"], sitemaps: false)
         #expect(crawled.urls == ["http://a.test/"])
         #expect(site.count("http://a.test/robots.txt") == 1)
     }
 
-    @Test func `what a sitemap lists is no step deeper, its links are; and robots may be ignored`()
+    @Test func `sitemap entries add no depth, and are found even if robots_txt is ignored`()
         async throws
     {
         let crawled = try await crawl(try site(), from: ["http://a.test/"]) {
@@ -85,7 +85,7 @@ struct EngineSitemapTests {
         #expect(crawled.summary.skips == [.depth: 1, .scope: 2])
     }
 
-    @Test func `a start may be a sitemap or an index, an HTML page is none`() async throws {
+    @Test func `a seed URL may be a sitemap or a sitemap index`() async throws {
         let site = try site()
         site.set("http://a.test/robots.txt", .status(404))
         let crawled = try await crawl(site, from: ["http://a.test/two.gz"])
@@ -100,7 +100,7 @@ struct EngineSitemapTests {
         #expect(try await crawl(page, from: ["http://a.test/"]).item("http://a.test/")?.links == 0)
     }
 
-    @Test func `higher priorities go first`() async throws {
+    @Test func `sitemap entries with a higher priority are fetched first`() async throws {
         let site = FakeSite(["http://a.test/robots.txt": .text("Sitemap: /s.xml")])
         let entries = [("low", "0.1"), ("none", ""), ("high", "1.0")].map { name, priority in
             "<url><loc>/\(name)</loc><priority>\(priority)</priority></url>"
@@ -113,7 +113,7 @@ struct EngineSitemapTests {
         #expect(site.urls.suffix(3) == ["high", "none", "low"].map { "http://a.test/\($0)" })
     }
 
-    @Test func `indexes end after some steps, and a broken sitemap is told by its item`() async throws {
+    @Test func `sitemap index nesting is limited, and a gzip bomb yields an error item`() async throws {
         let site = FakeSite(["http://a.test/robots.txt": .text("Sitemap: /0.xml\nSitemap: /bomb.xml")])
         for level in 0..<9 { site.set("http://a.test/\(level).xml", index("/\(level + 1).xml")) }
         var bomb = FakeAnswer()

@@ -29,7 +29,7 @@ struct EngineSummaryTests {
             run: RunIdentifier(high: 1, low: 2), outcome: .limited(.maxPages), progress: progress)
     }
 
-    @Test func `the summary for a person`() {
+    @Test func `the text summary shows the outcome, counts, errors and notices`() {
         #expect(
             summary.text() == """
                 limited by max_pages: 12,345 pages, 5.0 MiB in 1:05, 189.9 pages/s
@@ -43,7 +43,7 @@ struct EngineSummaryTests {
                 """)
     }
 
-    @Test func `the summary for a program is one JSON object on a line`() throws {
+    @Test func `the JSON summary is one object on one line`() throws {
         let text = summary.json()
         #expect(!text.contains("\n"))
         let object = try #require(try JSONSerialization.jsonObject(with: Data(text.utf8)) as? [String: Any])
@@ -54,7 +54,7 @@ struct EngineSummaryTests {
         #expect((object["slowest_hosts"] as? [[String: Any]])?.first?["host"] as? String == "a.test")
     }
 
-    @Test func `a progress line has whole parts only, and the rate of the time since the last`() {
+    @Test func `a progress line shows the recent rate, and drops fields that do not fit`() {
         var later = summary.progress
         var before = later
         before.elapsedMs = 63_000
@@ -73,7 +73,7 @@ struct EngineSummaryTests {
     }
 
     @Test(arguments: [(1_999, nil), (9_200, "10 s"), (65_000, "1:05")] as [(Int, String?)])
-    func `a progress line says for how long nothing is fetched`(nextMs: Int, wait: String?) {
+    func `an idle run's progress line shows the time until the next fetch`(nextMs: Int, wait: String?) {
         var progress = RunProgress()
         progress.nextMs = nextMs
         let line = ProgressLine.plain(progress, previous: nil)
@@ -82,7 +82,7 @@ struct EngineSummaryTests {
         #expect(!ProgressLine.plain(progress, previous: nil).contains("next"))
     }
 
-    @Test func `numbers as a person reads them`() {
+    @Test func `counts, sizes and durations are formatted with separators and units`() {
         #expect([0, 999, 1_000, -1_234_567].map(HumanText.count) == ["0", "999", "1,000", "-1,234,567"])
         #expect(
             [0, 1_023, 1_024, 1_536, 3 << 30, 5 << 40].map(HumanText.bytes)
@@ -93,7 +93,7 @@ struct EngineSummaryTests {
         #expect(HumanText.decimal(-0.04) == "0.0" && HumanText.decimal(.infinity) == "-")
     }
 
-    @Test func `lanes add up`() {
+    @Test func `a run's progress is the sum of its lanes' progress`() {
         var sum = RunProgress()
         for mean in 1...9 {
             var lane = summary.progress

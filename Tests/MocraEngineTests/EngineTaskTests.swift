@@ -201,7 +201,7 @@ struct EngineTaskTests {
         }
     }
 
-    @Test func `a bad task gets a reason`() throws {
+    @Test func `an invalid task is refused with a reason`() throws {
         let cases = [
             (TaskInput(seeds: ["http://a.test/", "ftp://a.test/"]), "seeds[1]"),
             (TaskInput(seeds: Array(repeating: "", count: 100_001)), "at most 100000"),

@@ -57,7 +57,7 @@ struct EngineThresholdTests {
         #expect(summary.text().hasPrefix("limited by module_max_errors"))
     }
 
-    @Test func `the threshold of the run comes where the module's is higher`() async throws {
+    @Test func `task_max_errors stops a run whose module has no error limit`() async throws {
         let summary = try await run(web { _ in .page(title: "changed") }) {
             $0.crawler.moduleMaxErrors = 0
             $0.crawler.taskMaxErrors = 30
@@ -66,7 +66,7 @@ struct EngineThresholdTests {
         #expect(summary.notices.first?.message.contains("crawler.task_max_errors") == true)
     }
 
-    @Test func `some pages that fail stop nothing, however many they are`() async throws {
+    @Test func `module errors between successful pages do not stop the run`() async throws {
         // Every fourth page succeeds, so there are never twenty failures in a row.
         let summary = try await run(web { .page(title: $0 % 4 == 0 ? "fine" : "changed") })
         #expect(summary.outcome == .completed && summary.errors[.parse] == 90)
@@ -78,7 +78,7 @@ struct EngineThresholdTests {
     }
 
     @Test(arguments: [FakeAnswer.status(404), .status(500), .failure(.connect), .failure(.dns)])
-    func `a site that has nothing for us stops nothing`(answer: FakeAnswer) async throws {
+    func `a site's own failures do not count against error limits`(answer: FakeAnswer) async throws {
         let summary = try await run(web { _ in answer }) {
             $0.crawler.taskMaxErrors = 5
             $0.crawler.moduleMaxErrors = 5

@@ -149,7 +149,7 @@ struct EngineWorkflowTests {
         return (summary, lines)
     }
 
-    @Test(arguments: [1, 3]) func `what two nodes found of a thing comes together once`(
+    @Test(arguments: [1, 3]) func `a join combines the results of two steps once per key`(
         lanes: Int
     ) async throws {
         let (summary, lines) = try await run(Shop(), Shop.site(0..<40), lanes: lanes)
@@ -157,7 +157,7 @@ struct EngineWorkflowTests {
         #expect(summary.ledger.done == 1 + 3 * 40 && summary.errors.isEmpty && summary.skips.isEmpty)
     }
 
-    @Test func `a join whose other part never comes starts at the end`() async throws {
+    @Test func `a join with a missing part starts at the end of the run`() async throws {
         let site = Shop.site(0..<3)
         site.set("http://reviews.test/1", .status(404))
         let (summary, lines) = try await run(Shop(), site, lanes: 2)
@@ -165,7 +165,7 @@ struct EngineWorkflowTests {
         #expect(summary.outcome == .completed)
     }
 
-    @Test func `nodes without input start once, one after the other, and loops have a bound`() async throws {
+    @Test func `steps without input start once and in order, and loops are bounded`() async throws {
         let site = FakeSite([
             "http://a.test/login": .page(), "http://a.test/search": .page(), "http://a.test/report": .page(),
         ])
@@ -213,7 +213,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [true, false])
-    func `a page is asked once more when a node can do nothing with its input`(
+    func `a page is refetched once if the next step rejects its input`(
         heals: Bool
     ) async throws {
         let site = FakeSite(["http://a.test/use": .page()])
@@ -229,7 +229,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [false, true])
-    func `inputs that come again with their page are not given up`(isKept: Bool) async throws {
+    func `many rejected inputs from one page cause one refetch and no errors`(isKept: Bool) async throws {
         let site = FakeSite(["http://a.test/use": .page()])
         let words = { (word: String) in Array(repeating: word, count: 50).joined(separator: " ") }
         site.set("http://a.test/", .text(words("stale")), .text(words("fresh")))
@@ -290,7 +290,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [false, true])
-    func `what closes a run starts once, behind all that sends to it`(isKept: Bool) async throws {
+    func `a final join starts once, after all steps that send to it`(isKept: Bool) async throws {
         let site = FakeSite([
             "http://a.test/1": .page(), "http://a.test/2": .page(), "http://a.test/sum3": .page(),
         ])

@@ -36,7 +36,7 @@ struct ForecastTests {
             (1_000, 900, 9_000, 3_600_000, .about(ms: 90_000)),
             (100, 0, nil, nil, nil),
         ] as [(Int, Int, Int?, Int?, Forecast?)])
-    func `what the numbers allow`(
+    func `the estimated time left follows the queue's trend and the run's limits`(
         before: Int, after: Int, pagesMax: Int?, maxTimeMs: Int?, expected: Forecast?
     ) {
         var machine = ForecastMachine(pagesMax: pagesMax, maxTimeMs: maxTimeMs)
@@ -44,7 +44,7 @@ struct ForecastTests {
         #expect(machine.observed(progress(atMs: 10_000, done: 100, waiting: after)) == expected)
     }
 
-    @Test func `a host with a long queue is waited for`() {
+    @Test func `the estimated time left is at least that of the slowest host's queue`() {
         var machine = ForecastMachine()
         _ = machine.observed(progress(atMs: 0, done: 0, waiting: 1_000))
         var later = progress(atMs: 10_000, done: 100, waiting: 900)
@@ -54,7 +54,7 @@ struct ForecastTests {
         #expect(machine.observed(later) == .over(ms: 400_000))
     }
 
-    @Test func `what waits for a host takes its delay each, also what was put off`() throws {
+    @Test func `a host's time left is one delay per queued URL, including retries`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 500 }
         for path in ["1", "2", "3"] { try frontier.discover("http://a.test/\(path)") }
         #expect(frontier.machine.hosts[0].waitMs == 1_500)
@@ -67,7 +67,7 @@ struct ForecastTests {
         #expect(frontier.machine.hosts[0].waitMs == 6_000)
     }
 
-    @Test func `a pause, a standstill and the first seconds allow nothing`() {
+    @Test func `no time left is estimated at start-up, during a pause or without progress`() {
         var machine = ForecastMachine()
         #expect(machine.observed(progress(atMs: 0, done: 0, waiting: 1_000)) == nil)
         #expect(machine.observed(progress(atMs: 4_999, done: 50, waiting: 950)) == nil)
@@ -84,7 +84,7 @@ struct ForecastTests {
 
     /// A web of 30,000 pages, of which each links to some at random; the speed changes a little.
     @Test(arguments: [1, 2, 3] as [UInt64])
-    func `what it says of a crawl turns out to be true`(seed: UInt64) {
+    func `estimates of the time left match a simulated crawl's end`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let pages = 30_000
         var (found, done, seconds) = (1, 0, 0)
@@ -113,7 +113,7 @@ struct ForecastTests {
         }
     }
 
-    @Test func `no finer than it is known`() {
+    @Test func `the estimated time left is rounded for display`() {
         let abouts = [0, 14_000, 15_000, 119_000, 120_000, 170_000, 7_200_000, 9_100_000, 200_000_000]
         #expect(
             abouts.map { Forecast.about(ms: $0).description } == [

@@ -97,13 +97,13 @@ struct GuideSessionsTests {
             crawled.lines.sorted() == [#"{"title":"/1"}"#, #"{"title":"/2"}"#, #"{"title":"/threads"}"#])
     }
 
-    @Test func `a wrong password is told, and not tried for ever`() async throws {
+    @Test func `a wrong password is reported as a failed login`() async throws {
         let crawled = try await crawl(password: "wrong")
         #expect(crawled.lines.isEmpty)
         #expect(crawled.summary.notices.contains { $0.message.contains("LoginFailed") })
     }
 
-    @Test func `the guide has this code`() throws {
+    @Test func `the sessions guide matches the code compiled in this file`() throws {
         func lines(_ text: String) -> [String] { text.split(separator: "\n").map(String.init) }
         let guide = try readText(TestData.packageRoot + "/docs/guides/sessions.md")
         let source = lines(try readText(#filePath))

@@ -23,7 +23,7 @@ struct MessageSignatureTests {
     private static let directory = TestData.directory("web-bot-auth")
 
     @Test(.enabled(if: directory != nil, "the web-bot-auth data is missing"), arguments: [1, 2])
-    func `the Ed25519 signatures are reproduced`(version: Int) throws {
+    func `request signing reproduces the Ed25519 test vectors`(version: Int) throws {
         let path = "\(Self.directory ?? "")/web_bot_auth_architecture_v\(version).json"
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase

@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test(arguments: ["a.html", "../../b/c.html#x(y)", "/d", "#top", "", "./e", "https://a.test/f"])
-    func `usual links are plain`(text: String) throws {
+    func `common link forms take the fast path for fingerprints`(text: String) throws {
         #expect(compareWithParser(Array(text.utf8), base: try WebURL("https://a.test/x/y/z.html")))
     }
 
@@ -83,7 +83,7 @@ import Testing
         }
     }
 
-    @Test func `a link that the credentials of its base make too long is no link`() throws {
+    @Test func `a link is dropped if its base's credentials make it too long`() throws {
         let base = try WebURL("http://\(String(repeating: "u", count: 65_400))@a.test/")
         #expect(links([UInt8](repeating: 0x61, count: 300), base: base).isEmpty)
     }

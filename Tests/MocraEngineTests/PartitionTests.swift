@@ -141,7 +141,7 @@ import Testing
         #expect(ledger.queued == 1 && ledger.duplicates == 1)
     }
 
-    @Test func `a partition may take back what another one counted`() async throws {
+    @Test func `a request that one partition filtered and another accepts counts once`() async throws {
         let (first, second) = try await partitions()
         let refused = try link("http://\(host(inLane: 0))/", refusal: .depth) { $0.idempotencyKey = "one" }
         _ = try first.frontier.admit([refused], parentLog: 1, &first.batch)

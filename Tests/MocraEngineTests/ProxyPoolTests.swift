@@ -28,7 +28,7 @@ struct ProxyPoolTests {
         return options
     }
 
-    @Test func `fetches are spread, and one that fails rests`() throws {
+    @Test func `proxies share the fetches, and a failing one is paused`() throws {
         var machine = ProxyPoolMachine(options { $0.failuresMax = 2 })
         machine.list([try Self.proxies("a", "b")])
         func turn(_ ms: Int, _ report: ProxyPoolMachine.Report) throws -> String {
@@ -76,7 +76,7 @@ struct ProxyPoolTests {
         #expect(machine.pauses == [proxies[0]: 1])
     }
 
-    @Test func `where all rest one at a time is tried`() throws {
+    @Test func `when all proxies are paused, one at a time is probed`() throws {
         var machine = ProxyPoolMachine(options { $0.failuresMax = 1 })
         machine.list([try Self.proxies("a", "b")])
         for _ in 0..<2 {
@@ -98,7 +98,7 @@ struct ProxyPoolTests {
         #expect(take(&machine, "x.test", at(9_000)) == nil && machine.wellShare(at: at(9)) == 0)
     }
 
-    @Test func `sessions that differ by the user's name alone are different proxies`() throws {
+    @Test func `proxies that differ only by user name are distinct`() throws {
         var machine = ProxyPoolMachine(options { $0.keepsHosts = true })
         machine.list([try (0..<4).map { try FetchProxy("http://user-\($0):x@gate.test:7777") }])
         let names = try (0..<100).map {
@@ -107,7 +107,7 @@ struct ProxyPoolTests {
         #expect(Set(names).count == 4)
     }
 
-    @Test func `tiers stand in for one another, and come back`() throws {
+    @Test func `the second proxy tier is used only while the first is paused`() throws {
         var machine = ProxyPoolMachine(options { $0.failuresMax = 1 })
         machine.list([try Self.proxies("cheap"), try Self.proxies("dear")])
         func turn(_ ms: Int, _ report: ProxyPoolMachine.Report) throws -> String {
@@ -119,7 +119,7 @@ struct ProxyPoolTests {
         #expect(try turn(2, .answered) == "dear.test" && turn(400_000, .answered) == "cheap.test")
     }
 
-    @Test func `a host keeps its proxy, and only those of one that rests move`() throws {
+    @Test func `a host keeps its proxy unless that proxy is paused`() throws {
         var machine = ProxyPoolMachine(options { ($0.keepsHosts, $0.failuresMax) = (true, 1) })
         machine.list([try Self.proxies("a", "b", "c", "d")])
         func all() throws -> [String] {
@@ -136,7 +136,7 @@ struct ProxyPoolTests {
         for (old, new) in zip(before, try all()) { #expect((old == new) == (old != next.proxy.host)) }
     }
 
-    @Test func `each has its rate`() throws {
+    @Test func `each proxy has its own rate limit`() throws {
         var machine = ProxyPoolMachine(options { $0.rateLimit = 10 })
         machine.list([try Self.proxies("a", "b")])
         let moments = try (0..<6).map { _ in try #require(take(&machine, "x.test", at(0))).at }
@@ -144,7 +144,7 @@ struct ProxyPoolTests {
     }
 
     /// One of three works; a site that answers 403 to another one is asked again through the next.
-    @Test func `a crawl goes through those that work, and never without one`() async throws {
+    @Test func `a crawl moves to working proxies, and never connects directly`() async throws {
         let seen = Mutex<[String]>([])
         let downloader = FunctionDownloader(lanes: 2) { request throws(FetchError) in
             guard case .through(let proxy) = request.proxy else {

@@ -32,7 +32,7 @@ struct ResponseCacheTests {
         ("Expires:0", 0), ("Expires:0|Cache-Control:max-age=60", 60),
         ("Date:Sun, 06 Nov 1994 08:49:37 GMT|Last-Modified:Sun, 06 Nov 1994 08:32:57 GMT", 100),
         ("Last-Modified:Sun, 06 Nov 1904 08:32:57 GMT", 86_400), ("ETag:x", 0), ("Cache-Control:", 0),
-    ]) func `an answer is fresh for as long as HTTP says`(headers: String, seconds: Int) {
+    ]) func `a cached response is fresh for as long as its headers allow`(headers: String, seconds: Int) {
         let fields = Self.fields(headers)
         let requestedAt = WallClockInstant(
             milliseconds: Self.now.milliseconds - (headers.hasSuffix("Age:0") ? 1_000 : 0))
@@ -40,7 +40,7 @@ struct ResponseCacheTests {
         #expect(until.milliseconds - Self.now.milliseconds == Int64(seconds) * 1_000)
     }
 
-    @Test func `what may not be kept is not`() {
+    @Test func `requests and responses that HTTP makes uncacheable are not cached`() {
         #expect(CacheRules.isStorable(status: 200, []))
         #expect(!CacheRules.isStorable(status: 200, Self.fields("Cache-Control:no-store")))
         #expect(!CacheRules.isStorable(status: 200, Self.fields("Vary:*")))
@@ -59,14 +59,14 @@ struct ResponseCacheTests {
         }
     }
 
-    @Test func `a confirmation changes what it names, and nothing about the body`() {
+    @Test func `a 304 updates cached headers, except those that describe the body`() {
         let kept = Self.fields("ETag:1|Content-Type:text/html|Content-Length:5|Age:7|X-A:1")
         let updated = CacheRules.updated(
             kept, by: Self.fields("etag:2|Content-Length:0|Content-Type:text/plain|Age:0"))
         #expect(updated == Self.fields("Content-Type:text/html|Content-Length:5|X-A:1|etag:2|Age:0"))
     }
 
-    @Test func `rows come back as they were, and no others`() throws {
+    @Test func `a cached response round-trips, and a truncated row is an error`() throws {
         let answer = CachedResponse(
             freshUntil: Self.now, storedAt: Self.now, status: 200, varied: Self.fields("accept:x"),
             headers: Self.fields("A:b|A:c"), body: Array("body".utf8))
@@ -120,7 +120,7 @@ struct ResponseCacheTests {
         FetchRequest(try WebURL("http://a.test/" + path), method: method, headers: Self.fields(headers))
     }
 
-    @Test func `asks for nothing that is fresh, and else whether it has changed`() async throws {
+    @Test func `the cache serves fresh responses and revalidates stale ones`() async throws {
         let origin = Origin { request in
             let isKnown = request.headers.contains { $0.name == "If-None-Match" && $0.value == "\"1\"" }
             switch request.url.path {
@@ -145,7 +145,7 @@ struct ResponseCacheTests {
         #expect(origin.visits.withLock { $0.count } == 5)
     }
 
-    @Test func `each sees his own pages, and changes are noticed`() async throws {
+    @Test func `the cache separates responses by cookie and Vary, and a POST invalidates`() async throws {
         let origin = Origin { request in
             let who = request.headers.map(\.value).joined()
             return OwnedAnswer(
@@ -166,7 +166,7 @@ struct ResponseCacheTests {
             ])
     }
 
-    @Test func `no session gets the cookies of another, nor its pages`() async throws {
+    @Test func `the cache shares neither pages nor cookies between sessions`() async throws {
         let origin = Origin { request in
             let key = CacheRules.value("x-api-key", request.headers) ?? "none"
             return OwnedAnswer(
@@ -191,7 +191,7 @@ struct ResponseCacheTests {
         #expect(await cache.answer(to: ann) == nil, "a cache that is closed has nothing")
     }
 
-    @Test func `a fixed time goes before what servers say, but for robots.txt`() async throws {
+    @Test func `a fixed cache lifetime overrides no-store, except for robots.txt`() async throws {
         let origin = Origin { _ in OwnedAnswer(status: 200, headers: Self.fields("Cache-Control:no-store")) }
         var options = ResponseCache.Options()
         options.use = .fixed(.seconds(600))
@@ -205,7 +205,7 @@ struct ResponseCacheTests {
                 ])
     }
 
-    @Test func `a module or a request may say how far the cache serves it`() async throws {
+    @Test func `a request can bypass the cache or set its own maximum age`() async throws {
         let origin = Origin { _ in OwnedAnswer(status: 200, headers: Self.fields("Cache-Control:max-age=600"))
         }
         let downloader = CachingDownloader(origin.downloader, ResponseCache(MemoryStore(), .init()))
@@ -220,11 +220,11 @@ struct ResponseCacheTests {
     }
 
     @Test(arguments: [401, 403, 408, 425, 429, 500, 503])
-    func `another try does not hear the failure of the one before`(status: Int) {
+    func `authentication errors and retryable statuses are not cached`(status: Int) {
         #expect(!CacheRules.isStorable(status: status, Self.fields("Cache-Control:max-age=600")))
     }
 
-    @Test func `what nobody asked for in a long time is dropped`() async throws {
+    @Test func `cached responses are deleted after the retention time`() async throws {
         let store = MemoryStore()
         let origin = Origin { _ in OwnedAnswer(status: 200, headers: Self.fields("Cache-Control:max-age=600"))
         }

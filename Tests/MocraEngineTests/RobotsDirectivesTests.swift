@@ -143,7 +143,7 @@ struct RobotsDirectivesTests {
 
     // MARK: In a crawl
 
-    @Test func `the site module obeys, or not`() async throws {
+    @Test func `a crawl obeys noindex and nofollow unless robots rules are ignored`() async throws {
         let site = FakeSite()
         let tagged = [
             HeaderField("Content-Type", "text/html"), HeaderField("X-Robots-Tag", "mocra: nofollow"),

@@ -39,14 +39,14 @@ struct RobotsMemoryTests {
             (86_400_000, 3_600_000, 3_600_000), (86_400_000, 0, 600_000), (86_400_000, .max, 86_400_000),
             (1_000, nil, 1_000), (1_000, 0, 1_000), (1_000, 3_600_000, 1_000),
         ] as [(Int, Int?, Int)])
-    mutating func `at most a day, less where the answer says so, within reason`(
+    mutating func `robots.txt is cached for a day, or less if its headers or the TTL say so`(
         _ ttlMs: Int, _ freshMs: Int?, _ expected: Int
     ) {
         #expect(settle(rules, freshMs: freshMs, ttlMs: ttlMs) == ("rules", expected))
         #expect(settle(.allowAll, freshMs: freshMs, ttlMs: ttlMs) == ("allow", expected))
     }
 
-    @Test mutating func `without anything known a failure disallows, and waits double`() {
+    @Test mutating func `a robots.txt that has always failed disallows all, with doubling backoff`() {
         var waits: [Int] = []
         for _ in 0..<40 {
             let (outcome, ms) = settle(.disallowAll)
@@ -58,7 +58,7 @@ struct RobotsMemoryTests {
         #expect(settle(.failed(Self.reset)).outcome == "failed")
     }
 
-    @Test mutating func `what was known holds for thirty days of failure, then everything is free`() {
+    @Test mutating func `cached robots.txt rules outlast 30 days of failures, then all is allowed`() {
         #expect(settle(rules).outcome == "rules")
         now = now.advanced(byMs: 300 * Self.day)
         #expect(settle(.disallowAll).outcome == "rules", "the failure began now, not at the last success")
@@ -71,13 +71,13 @@ struct RobotsMemoryTests {
         #expect(settle(.disallowAll) == ("rules", 600_000), "a success begins the count anew")
     }
 
-    @Test mutating func `without anything known it is thirty days too`() {
+    @Test mutating func `a robots.txt that was never reachable allows all after 30 days`() {
         #expect(settle(.failed(Self.reset)).outcome == "failed")
         now = now.advanced(byMs: 30 * Self.day)
         #expect(settle(.failed(Self.reset)).outcome == "allow")
     }
 
-    @Test mutating func `that there was no file is knowledge, too`() {
+    @Test mutating func `a site without robots.txt stays allowed when a later fetch of it fails`() {
         #expect(settle(.allowAll).outcome == "allow")
         #expect(settle(.disallowAll) == ("allow", 600_000))
     }

@@ -42,13 +42,13 @@ import Testing
         try store.write(batch, durably: false)
     }
 
-    @Test func `a healthy run stays as it is`() throws {
+    @Test func `a rebuild leaves a healthy run unchanged`() throws {
         let rebuild = try RunRebuild(store)
         #expect(rebuild.oldLedger == ledger && rebuild.ledger == ledger && ledger.queued == 30)
         #expect(rebuild.repairedSeenRows == 0 && rebuild.lostURLs == 0)
     }
 
-    @Test func `an unreadable ledger comes back, with unused sequence numbers`() throws {
+    @Test func `a rebuild restores an unreadable ledger, with unused sequence numbers`() throws {
         try change { $0.put(.meta, StoredCounts.key, [9]) }
         let rebuild = try RunRebuild(store)
         #expect(rebuild.oldLedger == nil && rebuild.ledger == ledger)

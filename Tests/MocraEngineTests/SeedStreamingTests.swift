@@ -20,7 +20,7 @@ private func streamed(_ urls: [String]) throws -> StreamedSeeds {
 
 @Suite("The crawl's copy of a seed list")
 struct SeedFileTests {
-    @Test func `the index knows exactly its hosts, origins and URLs`() throws {
+    @Test func `a seed index contains exactly its list's hosts, origins and URLs`() throws {
         let others = (0..<2_000).map { "https://h\($0).test/" }
         let seeds = try streamed(
             others + ["http://a.test:81/p#top", "https://a.test/?", "http://[::1]:82/", "http://[::2]/x"]
@@ -40,7 +40,7 @@ struct SeedFileTests {
         for url in ["http://a.test:81/", "https://a.test/p"] { #expect(!index.contains(try WebURL(url))) }
     }
 
-    @Test func `any damage to the copy is an error`() throws {
+    @Test func `any damage to a stored seed list is an error`() throws {
         let directory = try TemporaryDirectory()
         let file = try seedFile(["http://a.test:81/", "https://b.test/x"], in: directory.path)
         let path = directory.path + "/" + file.record.fileName

@@ -45,7 +45,8 @@ import Testing
     }
 
     @Test(arguments: [true, false], [0, 8_000, 1 << 30])
-    func `behaves like a map, through evictions and restarts`(storesLogs: Bool, bytesMax: Int) throws {
+    func `the seen table matches a map through evictions and restarts`(storesLogs: Bool, bytesMax: Int) throws
+    {
         var table = SeenTable(store, .sharded, storesLogs: storesLogs)
         var (batch, random) = (StoreBatch(), RandomSource(seed: UInt64(bytesMax + 1)))
         var model: [URLFingerprint: SeenRow] = [:]

@@ -163,7 +163,7 @@ struct SharedCacheTests {
     }
 
     /// The code of docs/guides/shared-cache.md.
-    @Test func `the guide's examples work`() async throws {
+    @Test func `the shared cache guide's examples work`() async throws {
         let cache = cache()
         var exports: [FencingToken] = []
         func export(fencedBy token: FencingToken) async throws { exports.append(token) }

@@ -7,7 +7,7 @@ import Testing
 struct SinkLagMachineTests {
     private let start = LoopInstant(nanoseconds: 1)
 
-    @Test func `holds back the crawl from its first late item until it has caught up`() {
+    @Test func `a lagging sink applies backpressure until it has caught up`() {
         var lag = SinkLagMachine()
         for _ in 0..<1_000 { lag.queued() }
         lag.written(queuedAt: start, at: start.advanced(byMs: 100))
@@ -23,7 +23,7 @@ struct SinkLagMachineTests {
         #expect(!lag.isFull)
     }
 
-    @Test func `a few large pages that wait for it stop the lane`() {
+    @Test func `a few large pages that wait for a sink pause the lane`() {
         var (gate, set) = (SinkGate(), WorkingSetMachine(poolSize: 1_024))
         for _ in 0..<7 { gate.beginWait(bytes: 10 << 20) }
         #expect(!gate.isOpen)
@@ -31,7 +31,7 @@ struct SinkLagMachineTests {
         #expect(gate.isOpen)
     }
 
-    @Test func `admits no further hosts while pages wait for it`() {
+    @Test func `no new hosts are admitted while pages wait for a sink`() {
         var set = WorkingSetMachine(poolSize: 1_024)
         for host in 0..<2_000 {
             set.register(host)

@@ -11,7 +11,7 @@ import Testing
         try engine.add(WARCSink(path: "pages.warc.gz", facts: [("operator", "Example Library")]))
     }
 
-    @Test func `stands in this file`() throws {
+    @Test func `the sinks guide matches the code compiled in this file`() throws {
         let guide = try readText(TestData.packageRoot + "/docs/guides/sinks.md")
         let here = try readText(#filePath)
         let code = guide.components(separatedBy: "```swift\n")[1].components(separatedBy: "```")[0]

@@ -32,7 +32,9 @@ struct SinksWARCTests {
         try readText(path).split(separator: "\n").map(String.init)
     }
 
-    @Test(arguments: ["a.warc", "a.warc.gz"]) func `a body that was there is not stored again`(name: String)
+    @Test(arguments: ["a.warc", "a.warc.gz"]) func `a repeated body is archived as a revisit record`(
+        name: String
+    )
         throws
     {
         let directory = try TemporaryDirectory()
@@ -64,7 +66,8 @@ struct SinksWARCTests {
     }
 
     /// Simulates crashes that leave a partial last write and an incomplete index.
-    @Test(arguments: ["a.warc", "a.warc.gz"], [nil, 20_000]) func `a torn end is cut off, and nothing else`(
+    @Test(arguments: ["a.warc", "a.warc.gz"], [nil, 20_000])
+    func `a resumed archive loses only its torn last record`(
         name: String, rotateBytes: Int?
     ) throws {
         var random = SeededRandom(seed: 3)
@@ -128,7 +131,7 @@ struct SinksWARCTests {
         #expect(encoder.confirm(second).refersTo == nil)
     }
 
-    @Test func `the same bytes under another coding are no revisit`() {
+    @Test func `the same bytes with another content coding are not archived as a revisit`() {
         let encoder = ArchiveEncoder(isCompressed: false)
         _ = encoder.confirm(encoder.encode(page(1)))
         var encoded = page(1)
@@ -136,7 +139,7 @@ struct SinksWARCTests {
         #expect(encoder.encode(encoded).refersTo == nil)
     }
 
-    @Test func `pages keep their order, and close writes those that nobody waits for`() async throws {
+    @Test func `an archive keeps pages in order, and closing it writes the pending ones`() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("a.warc.gz")
         let sink = try WARCSink(path: path)

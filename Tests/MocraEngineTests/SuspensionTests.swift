@@ -95,7 +95,7 @@ struct SuspensionTests {
     }
 
     @Test(arguments: [false, true])
-    func `a run stays until all is decided, if it is to`(isKept: Bool) async throws {
+    func `with waitsForDecisions, a run waits for all approvals`(isKept: Bool) async throws {
         let (engine, sink) = try engine(Orders())
         var options = RunOptions()
         options.waitsForDecisions = true
@@ -120,7 +120,8 @@ struct SuspensionTests {
     }
 
     @Test(arguments: [Decision.approve, .reject, .escalate], [false, true])
-    func `time decides where nobody does`(decision: Decision, isKept: Bool) async throws {
+    func `an approval that times out gets its default decision`(decision: Decision, isKept: Bool) async throws
+    {
         let store: MemoryStore? = isKept ? MemoryStore() : nil
         let (engine, sink) = try engine(Orders(timeout: .zero, timeoutDecision: decision))
         let summary = try await engine.run(
@@ -135,7 +136,7 @@ struct SuspensionTests {
         #expect(summary.ledger.isBalanced)
     }
 
-    @Test func `what is asked for a node that is gone waits on`() async throws {
+    @Test func `inputs suspended for a removed step stay suspended`() async throws {
         let store = MemoryStore()
         let (first, _) = try engine(Orders(timeout: .zero, timeoutDecision: .escalate))
         _ = try await first.run(
@@ -148,7 +149,7 @@ struct SuspensionTests {
         #expect(summary.outcome == .suspended && summary.progress.suspended == 2)
     }
 
-    @Test func `a run does not end beside a decision, and takes none after its end`() async {
+    @Test func `a run cannot end during an approval, and accepts none after its end`() async {
         let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
         coordinator.addOutstanding(1)
         // A decision arrives just as the last page finishes.
@@ -169,7 +170,7 @@ struct SuspensionTests {
 
     /// Cancels the engine at random moments to simulate crashes, and makes decisions at random.
     @Test(arguments: TestSize.first(2, of: 1...4 as ClosedRange<UInt64>))
-    func `each input goes on once, through crashes`(seed: UInt64) async throws {
+    func `each approved input continues once, despite crashes`(seed: UInt64) async throws {
         let store = MemoryStore()
         let site = Orders.site(0..<40)
         var random = RandomSource(seed: seed)

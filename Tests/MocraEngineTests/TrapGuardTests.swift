@@ -127,7 +127,7 @@ struct TrapGuardTests {
         },
     ]
 
-    @Test(arguments: sites) func `pages that differ are all fetched, and few of them read`(_ site: Kind)
+    @Test(arguments: sites) func `the trap guard allows distinct pages and samples only a few`(_ site: Kind)
         throws
     {
         var host = GuardedHost()
@@ -137,7 +137,7 @@ struct TrapGuardTests {
         if !site.testDescription.contains("sold out") { #expect(host.read <= 8_000 / 16 + 8) }
     }
 
-    @Test func `a list that goes on after its last entry ends there`() throws {
+    @Test func `endless empty pages after a list's last entry are cut off`() throws {
         var host = GuardedHost()
         for page in 0..<3_000 {
             try host.visit("/list?page=\(page)", filler + (page < 1_000 ? name(page) : "Nothing more here"))
@@ -145,7 +145,7 @@ struct TrapGuardTests {
         #expect((1_050...1_150).contains(host.fetched), "\(host.fetched) pages")
     }
 
-    @Test func `a trap with a clock on its pages ends later, and spares what an index lists`() throws {
+    @Test func `a trap whose pages show a timer ends later, and spares links from an index`() throws {
         var host = GuardedHost()
         for page in 0..<2_000 { try host.visit("/list?page=\(page)", filler + "took \(9_000 + page) ms") }
         #expect((1_500...1_700).contains(host.fetched))
@@ -167,7 +167,7 @@ struct TrapGuardTests {
         #expect((1_000...1_700).contains(host.fetched))
     }
 
-    @Test func `traps side by side leave what is beside them open`() throws {
+    @Test func `several traps on a host do not block its other pages`() throws {
         var host = GuardedHost()
         for number in 0..<1_000 {
             try host.visit("/login?next=\(number)", "<h1>Log in</h1>" + filler)
@@ -179,7 +179,7 @@ struct TrapGuardTests {
         #expect(try host.visit("/login", filler))
     }
 
-    @Test func `what was closed is closed in the next process`() throws {
+    @Test func `a URL pattern blocked as a trap stays blocked after a restart`() throws {
         var host = GuardedHost()
         for number in 0..<500 { try host.visit("/list?page=\(number)", filler) }
         let row = StoredHost(closedShapes: Array(host.guardMachine.closed))
@@ -225,7 +225,7 @@ struct TrapGuardTests {
             stored == StoredHost(crawlDelayMs: 2_000, blockedUntil: WallClockInstant(milliseconds: 77)))
     }
 
-    @Test func `memory is bounded, whatever the URLs`() throws {
+    @Test func `the trap guard's memory is bounded for any URLs`() throws {
         var host = GuardedHost()
         for number in 0..<20_000 {
             try host.visit(
@@ -236,7 +236,7 @@ struct TrapGuardTests {
 
     // MARK: The frontier
 
-    @Test func `what waits of a closed shape is skipped, but not what a person named`() throws {
+    @Test func `queued URLs of a detected trap are skipped, but seed URLs are not`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         for number in 0..<300 {
             let url = try WebURL("http://a.test/list?page=\(number + 1)")
@@ -287,7 +287,7 @@ struct TrapGuardPartsTests {
         ("/x?f[1]=2", "/x?f[20]=y"),
         ("/t/abcdefghijklmnopqrstuvwxyz", "/t/zyxwvutsrqponmlkjihgfedcba"),
         ("/s/0f3a99cc71/home.html", "/s/77e1b2c4d5f6/help.html?all"),
-    ]) func `numbers, tokens, values and the order of parameters are all one`(one: String, other: String)
+    ]) func `a URL's shape ignores numbers, tokens, values and parameter order`(one: String, other: String)
         throws
     {
         #expect(try shape(one) == shape(other))
@@ -296,11 +296,11 @@ struct TrapGuardPartsTests {
     @Test(arguments: [
         ("/item/1", "/items/1"), ("/item/1", "/item/1/"), ("/x?a=1", "/x?b=1"), ("/x?a=1", "/x?a=1&a=1"),
         ("/x?a=1", "/x"), ("/item/one", "/item/two"),
-    ]) func `what names a page is not`(one: String, other: String) throws {
+    ]) func `URLs that name different pages have different shapes`(one: String, other: String) throws {
         #expect(try shape(one).keys[0] != shape(other).keys[0])
     }
 
-    @Test func `shapes widen from the path to its folder and its area`() throws {
+    @Test func `each wider level of a URL's shape covers more paths`() throws {
         let (one, other) = (try shape("/a/b/c/d?x=1"), try shape("/a/b/e/f?y=1"))
         #expect((0..<URLShape.levels).map { one.keys[$0] == other.keys[$0] } == [false, false, false, true])
         let beside = try shape("/a/b/c/e")
@@ -315,7 +315,7 @@ struct TrapGuardPartsTests {
         ("/files/a/a/a/a/a/a/a/a.html", false), (String(repeating: "/ab/cd/ef/gh/ij", count: 2), false),
         ((0...50).map { "/p\($0)" }.joined(), true), ((0..<50).map { "/p\($0)" }.joined(), false),
         ("//////", false), ("/", false),
-    ]) func `a path can be proof by itself`(path: String, isEndless: Bool) throws {
+    ]) func `an endless path is recognized from its URL alone`(path: String, isEndless: Bool) throws {
         #expect(URLShape.isEndless(try WebURL("http://a.test" + path)) == isEndless)
     }
 
@@ -327,25 +327,26 @@ struct TrapGuardPartsTests {
         ("<p>On 3 May 2024", "<p>On 17 May 2031"), ("<b class=a>x</b>", "<b id=\"z\">x</b>"),
         ("<a href=/1>next</a>", "<a href=/2>Next</a>"), ("<p>token ab12cd34ef", "<p>token 99zz00"),
         ("<img src=/a/logo.png>", "<IMG alt='' src='/b/logo.png?77'>"),
-    ]) func `numbers, tokens, tags and links are left out`(one: String, other: String) throws {
+    ]) func `page text comparison ignores numbers, tokens, tags and links`(one: String, other: String) throws
+    {
         #expect(try text(one).pieces == text(other).pieces)
     }
 
     @Test(arguments: [
         ("<p>one thing", "<p>other thing"), ("<p>1 < 2 yes", "<p>1 < 2 no"),
         ("<img src=/a/1.png>", "<img src=/a/2.png>"), ("<script>a('x')</script>", "<script>a('y')</script>"),
-    ]) func `all else is told apart`(one: String, other: String) throws {
+    ]) func `pages with different content have different text hashes`(one: String, other: String) throws {
         #expect(try text(one).pieces != text(other).pieces)
     }
 
-    @Test func `the words of the URL are left out, escapes decoded`() throws {
+    @Test func `page text comparison can ignore words from the decoded URL`() throws {
         let one = try text("<h1>The word: Übung macht</h1><p>word", at: "/word/%C3%9Cbung-macht")
         let other = try text("<h1>The word: silence</h1>", at: "/word/silence")
         #expect(one.pieces.map(\.bare) == other.pieces.map(\.bare) && one.words == other.words)
         #expect(one.pieces.map(\.whole) != other.pieces.map(\.whole))
     }
 
-    @Test func `one new sentence shows on a page of any size`() throws {
+    @Test func `one changed sentence changes the text hashes of a large page`() throws {
         let sentences = (0..<5_000).map { "<p>\(name($0)) \(name($0 / 3))</p>" }
         let known = try text(sentences.joined())
         #expect(known.pieces.count <= 2 * PageText.piecesMax)
@@ -358,7 +359,7 @@ struct TrapGuardPartsTests {
         }
     }
 
-    @Test func `any bytes are read to their end`() throws {
+    @Test func `page text hashing tolerates random bytes`() throws {
         var random = SystemRandomNumberGenerator()
         for _ in 0..<2_000 {
             let bytes = (0..<Int.random(in: 0..<60, using: &random)).map { _ in

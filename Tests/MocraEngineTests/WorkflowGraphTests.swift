@@ -57,7 +57,7 @@ struct WorkflowGraphTests {
         }
     }
 
-    @Test func `arrows lead from each of the last nodes to each of the next`() {
+    @Test func `a workflow arrow connects each step on its left to each on its right`() {
         let diamond = Workflow { Entry() --> [Part<A>(), Part<B>()] --> Part<C>() }
         #expect(arrows(diamond) == "entry → a, b; a → c; b → c" && diamond.nodes.count == 4)
         let lines = Workflow {
@@ -70,7 +70,7 @@ struct WorkflowGraphTests {
         #expect(error(diamond) == nil && error(lines) == nil)
     }
 
-    @Test func `without arrows one leads to the next`() throws {
+    @Test func `a workflow without arrows connects its steps in order`() throws {
         let linear = Workflow {
             Entry()
             Part<A>()
@@ -83,7 +83,7 @@ struct WorkflowGraphTests {
         #expect(graph.passage(from: 1, to: 1) == .back)
     }
 
-    @Test func `an output goes along arrows, or back`() throws {
+    @Test func `a step may send only to a direct successor or back to an earlier step`() throws {
         let graph = try CompiledModule(
             Drawn(workflow: Workflow { Entry() --> [Part<A>(), Part<B>()] --> Part<C>() })
         ).graph
@@ -91,7 +91,7 @@ struct WorkflowGraphTests {
         #expect(graph.passage(from: 1, to: 2) == .none && graph.passage(from: 3, to: 0) == .back)
     }
 
-    @Test func `circles, lost nodes and joins without parts are refused, with the arrows`() throws {
+    @Test func `workflows with cycles, unreachable steps or impossible joins are refused`() throws {
         let circle = Workflow {
             Entry() --> Part<A>() --> Part<B>() --> Part<C>()
             Part<C>() --> Part<A>()
@@ -108,7 +108,7 @@ struct WorkflowGraphTests {
         #expect(error(Workflow { Entry() --> Entry() }) == .cycle(module: "drawn", nodes: ["entry"]))
     }
 
-    @Test func `random drawings are refused if, and only if, they have a circle or a lost node`() throws {
+    @Test func `a random workflow is refused exactly if it has a cycle or unreachable step`() throws {
         var random = RandomSource(seed: 7)
         for _ in 0..<2_000 {
             let count = 1 + Int(random.next() % 7)

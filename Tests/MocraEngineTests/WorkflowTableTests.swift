@@ -22,7 +22,7 @@ struct WorkflowTableTests {
         return try MessagePackDecoder().decode(Joined<Int>.self, from: task.input)
     }
 
-    @Test func `a join opens once, when its rule says so`() throws {
+    @Test func `a join fires once, when its rule is met`() throws {
         var rows = WorkflowMemory()
         #expect(try rows.add(part(1, .all)) == .waits)
         #expect(try rows.add(part(2, .all)) == .waits)
@@ -37,7 +37,7 @@ struct WorkflowTableTests {
         #expect(rows.openJoins.isEmpty)
     }
 
-    @Test func `what waits at the end starts with what it has`() throws {
+    @Test func `a join that still waits at the run's end fires with the parts it has`() throws {
         var rows = WorkflowMemory()
         #expect(try rows.add(part(1, .all)) == .waits)
         #expect(try rows.add(part(5, .end, key: "all")) == .waits)
@@ -53,7 +53,7 @@ struct WorkflowTableTests {
         #expect(try rows.add(part(2, .end, key: "all")) == .waits)
     }
 
-    @Test func `more parts than an input may have start it`() throws {
+    @Test func `a join fires early when it reaches the maximum number of parts`() throws {
         var rows = WorkflowMemory()
         for number in 1..<OpenJoin.partsMax { #expect(try rows.add(part(number, .end)) == .waits) }
         let full = try #require(try input(rows.add(part(0, .end))))
@@ -61,7 +61,7 @@ struct WorkflowTableTests {
         #expect(try rows.add(part(1, .end)) == .waits)
     }
 
-    @Test func `a node without input starts once`() throws {
+    @Test func `a step without input starts once`() throws {
         var rows = WorkflowMemory()
         #expect(try rows.start(1) && rows.start(2))
         #expect(try !rows.start(1) && !rows.start(2))
@@ -70,7 +70,7 @@ struct WorkflowTableTests {
     /// Sends parts in random order to random joins. Simulated crashes drop unwritten parts, which are then
     /// sent again, just as the engine refetches a page whose commit was lost.
     @Test(arguments: TestSize.first(5, of: 1...20 as ClosedRange<UInt64>))
-    func `every part is in one input or late, through crashes`(seed: UInt64) throws {
+    func `each join part is used once or counted as late, despite crashes`(seed: UInt64) throws {
         var random = RandomSource(seed: seed)
         let store = MemoryStore()
         var workflow = StoredWorkflow(store)
@@ -125,7 +125,7 @@ struct WorkflowTableTests {
     }
 
     /// Decides suspended inputs at random. Simulated crashes drop unwritten changes.
-    @Test(arguments: 1...10) func `every input that waits is decided once, through crashes`(
+    @Test(arguments: 1...10) func `each suspended input is decided once, despite crashes`(
         seed: UInt64
     ) throws {
         var random = RandomSource(seed: seed)

@@ -65,7 +65,7 @@ struct WorkflowValidationTests {
         }
     }
 
-    @Test func `what is wrong is refused by name`() {
+    @Test func `an invalid module is refused with an error that names the problem`() {
         #expect(error(Named<Good>()) == nil)
         #expect(error(Named<BadName>()) == .name(found: "Bad Name"))
         #expect(error(Named<LongName>()) == .name(found: String(repeating: "a", count: 64)))
@@ -77,7 +77,7 @@ struct WorkflowValidationTests {
         #expect(error(Named<EntryInput>()) == .entryInput(module: "good", node: "second", found: "Int"))
     }
 
-    @Test func `every refusal says what to do`() {
+    @Test func `every module validation error says what to do`() {
         let errors: [ModuleError] = [
             .name(found: "x"), .duplicateName("x"), .version(module: "x", found: 0), .noNodes(module: "x"),
             .nodeKey(module: "x", found: "y"), .duplicateNodeKey(module: "x", key: "y"),
@@ -96,7 +96,7 @@ struct WorkflowValidationTests {
         #expect(throws: EngineError.module(.noNodes(module: "good"))) { try engine.register(Named<Empty>()) }
     }
 
-    @Test func `nodes are found by their key`() throws {
+    @Test func `workflow steps are found by their key`() throws {
         enum Two: StepList {
             static func nodes() -> [ErasedNode] { [ErasedNode(Step<NoInput>()), ErasedNode(Step<Int>())] }
         }

@@ -10,7 +10,7 @@ import Testing
         ("eusc-de-east-1", "amazonaws.eu"), ("us-iso-east-1", "c2s.ic.gov"),
         ("us-isob-east-1", "sc2s.sgov.gov"),
     ])
-    func `each partition has its own domain`(region: String, domain: String) {
+    func `an AWS endpoint uses the domain of its region's partition`(region: String, domain: String) {
         #expect(
             AWSEnvironment.standardEndpoint(of: "s3", in: region, usesFIPS: false)
                 == "https://s3.\(region).\(domain)")

@@ -26,7 +26,7 @@ struct ShardBatchReportTests {
         ]
     }
 
-    @Test func `each poll gets the reports that were sent`() throws {
+    @Test func `batched shard reports survive encoding and decoding`() throws {
         let decoded = try #require(try ShardBatchReport.decode(try ShardBatchReport.encode(Self.reports)))
         func json(_ reports: [ShardBatchReport]) throws -> Data {
             try NodeFiles.encoder.encode((0..<3).map { position in reports.map { $0.report(at: position) } })
@@ -35,11 +35,11 @@ struct ShardBatchReportTests {
         #expect(decoded.map { $0.report(at: 0).part?.observation.isIdle } == [nil, true])
     }
 
-    @Test func `the JSON of an earlier version is recognised`() throws {
+    @Test func `an earlier version's JSON is not mistaken for a batch of shard reports`() throws {
         #expect(try ShardBatchReport.decode(Array(try JSONEncoder().encode([ShardReport(shard: 0)]))) == nil)
     }
 
-    @Test func `damaged bytes yield an error or other reports`() throws {
+    @Test func `damaged shard reports do not crash the decoder`() throws {
         let bytes = try ShardBatchReport.encode(Self.reports)
         for count in bytes.indices {
             #expect(((try? ShardBatchReport.decode(Array(bytes[..<count]))) ?? []).count < 2)
