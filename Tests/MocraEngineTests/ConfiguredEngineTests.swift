@@ -6,7 +6,7 @@ import Testing
 
 @Suite("How the engine uses its configuration")
 struct ConfiguredEngineTests {
-    @Test func `all faults are reported at once`() throws {
+    @Test func `all configuration errors are reported at once`() throws {
         var configuration = EngineConfiguration()
         configuration.politeness.delayMs = -5
         configuration.frontier.maxDepth = -1
@@ -35,8 +35,9 @@ struct ConfiguredEngineTests {
         #expect(RunContext.productToken(of: "(none)") == "mocra")
     }
 
-    /// RFC 9309 §2.2.1: the product token is a part of the User-Agent field; case means nothing.
-    @Test func theTokenOfTheUserAgentField() {
+    /// RFC 9309 §2.2.1: the product token is part of the User-Agent header, and is case-insensitive.
+    @Test("robots.txt groups match the User-Agent's product token, ignoring case")
+    func theTokenOfTheUserAgentField() {
         let field = "ExampleBot/0.1 (https://www.example.com/bot.html)"
         let token = RunContext.productToken(of: field)
         #expect(token == "ExampleBot")

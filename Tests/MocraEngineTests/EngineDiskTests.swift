@@ -1,4 +1,4 @@
-// A kept run whose disk fills: it begins nothing more, finishes what runs, and goes on when there is room.
+// Tests that a persistent run pauses when its disk fills, and continues once space is freed.
 
 import MocraFastPath
 import TestSupport
@@ -34,13 +34,13 @@ struct EngineDiskTests {
     }
 
     @Test(arguments: [1, 3])
-    func `it pauses, says so, and goes on by itself to the whole truth`(lanes: Int) async throws {
+    func `a run pauses on a full disk, and completes once space is freed`(lanes: Int) async throws {
         let directory = try TemporaryDirectory()
         let site = web()
         let sink = KeepingSink()
         let engine = try engine(directory, sink)
         let free = Locked<UInt64>(1 << 30)
-        // Whoever looks after the first pages finds a disk that is nearly full.
+        // After the first ten requests, the disk appears nearly full.
         let running = Task {
             try await engine.run(RunOptions(), downloader: FakeDownloader(site, lanes: lanes), store: nil) {
                 #expect($0 == directory.path)
@@ -49,7 +49,7 @@ struct EngineDiskTests {
             }
         }
         #expect(try await eventually { engine.pause != nil })
-        // What runs is finished: then nobody visits any more, however long it takes.
+        // Fetches in flight finish, and no new ones start.
         #expect(try await eventually { await engine.progress().ledger.leased == 0 })
         let (visits, paused) = (site.visits.count, await engine.progress())
         #expect(visits < Self.pages && paused.ledger.queued > 0 && paused.ledger.done == visits)
@@ -57,7 +57,7 @@ struct EngineDiskTests {
         #expect(ProgressLine.plain(paused, previous: nil).contains("paused: disk has 4.9 KiB free"))
         #expect(paused.notices.first?.kind == "disk_full")
         let looks = Locked(0)
-        // Above the reserve, but not by so much that it would last.
+        // This much free space is not enough to end the pause.
         free.set(1 << 20)
         #expect(
             try await eventually {
@@ -74,7 +74,7 @@ struct EngineDiskTests {
         #expect(summary.notices.first?.message.contains("paused once") == true)
     }
 
-    @Test func `a stop during a pause ends the run, and the rest is kept`() async throws {
+    @Test func `a stop during a full-disk pause ends the run and keeps its queue`() async throws {
         let directory = try TemporaryDirectory()
         let (site, sink) = (web(), KeepingSink())
         let engine = try engine(directory, sink)
@@ -89,7 +89,7 @@ struct EngineDiskTests {
         #expect(summary.outcome == .stopped && summary.ledger.queued > 0 && summary.ledger.isBalanced)
     }
 
-    @Test func `a start on a disk that is nearly full is refused before anything is asked`() async throws {
+    @Test func `a run on a nearly full disk is refused before any request`() async throws {
         let directory = try TemporaryDirectory()
         let (site, sink) = (web(), KeepingSink())
         let engine = try engine(directory, sink)

@@ -1,4 +1,4 @@
-// Runs that are kept: broken off at any moment they go on where they were, and nothing is lost or doubled.
+// Tests that persistent runs resume after an abort without losing or duplicating pages.
 
 import Foundation
 import MocraFastPath
@@ -11,7 +11,7 @@ import Testing
 struct EngineDurableTests {
     private static let pages = 60
 
-    /// Pages that link on, some that heal after a failure, one that is not there.
+    /// Linked pages, of which some recover after a failure and one is missing.
     private func web(delayMs: Int = 0) -> (site: FakeSite, urls: Set<String>) {
         let site = FakeSite()
         var urls: Set<String> = []
@@ -61,7 +61,7 @@ struct EngineDurableTests {
         }
     }
 
-    @Test(arguments: [1, 3]) func `aborted again and again, every page is in the file once`(lanes: Int)
+    @Test(arguments: [1, 3]) func `a repeatedly aborted crawl writes every page once`(lanes: Int)
         async throws
     {
         let directory = try TemporaryDirectory()
@@ -75,7 +75,7 @@ struct EngineDurableTests {
             try #require(runs < 200)
             let engine = try engine(["http://h0.test/0"], [JSONLinesSink(path: path)])
             let wanted = site.visits.count + 5 + runs
-            // Broken off after some more visits than before, so that the breaks fall anywhere.
+            // Each run is aborted after a few more requests, so the aborts fall throughout the crawl.
             let breaker = Task {
                 _ = try await eventually { site.visits.count >= wanted }
                 engine.cancel()
@@ -102,7 +102,7 @@ struct EngineDurableTests {
         #expect(lines.count == urls.count, "an item came twice")
     }
 
-    @Test func `a stop leaves the rest queued, and the next start goes on there`() async throws {
+    @Test func `a crawl that stopped at its page limit fetches the rest on resume`() async throws {
         let (site, urls) = web()
         let store = MemoryStore()
         let sink = KeepingSink()
@@ -110,7 +110,7 @@ struct EngineDurableTests {
         let limited = try await first.run(
             RunOptions(), downloader: FakeDownloader(site, lanes: 2), store: Reopened(store))
         #expect(limited.outcome == .limited(.maxPages))
-        // Some of the twenty wait for another try.
+        // Some of the twenty pages are waiting for a retry.
         #expect((1...20).contains(limited.ledger.done))
         #expect(limited.ledger.queued > 0 && limited.ledger.isBalanced)
         let rest = KeepingSink()
@@ -128,9 +128,9 @@ struct EngineDurableTests {
         #expect(site.visits.count == visits)
     }
 
-    /// More links than the smallest budget has room for, of few hosts or of many.
+    /// More links than fit in the smallest memory budget, on few hosts or on many.
     @Test(arguments: TestSize.pick([2], full: [1, 2]), [2, 600])
-    func `what does not fit into memory waits on the disk`(lanes: Int, hosts: Int) async throws {
+    func `a frontier beyond the memory budget loses no URL`(lanes: Int, hosts: Int) async throws {
         let site = FakeSite()
         var urls: Set<String> = []
         for host in 0..<hosts {
@@ -162,7 +162,7 @@ struct EngineDurableTests {
         #expect(site.visits.count == urls.count && begun.lines.count + rest.lines.count == urls.count)
     }
 
-    @Test func `after a start each known host waits its whole delay`() async throws {
+    @Test func `after a resume each known host waits its whole delay`() async throws {
         let (site, _) = web()
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) { $0.frontier.maxPages = 3 }
@@ -197,7 +197,7 @@ struct EngineDurableTests {
         #expect(hosts.count == 3 && hosts.values.allSatisfy { $0.count == 10 }, "\(hosts)")
     }
 
-    @Test func `what a host in trouble got is known to the next start`() async throws {
+    @Test func `a host's backoff penalty survives a restart`() async throws {
         let site = FakeSite(["http://h0.test/0": .page(["/1"]), "http://h0.test/1": .status(503)])
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) { $0.crawler.requestMaxRetries = 0 }
@@ -213,7 +213,7 @@ struct EngineDurableTests {
         #expect(next.machine.hosts[0].politeness.distanceMs == known.penaltyMs)
     }
 
-    @Test func `what one store wrote a store of other modules refuses`() async throws {
+    @Test func `a resume with different modules is refused`() async throws {
         struct Other: Spider {
             static let name = "other"
             var start: [Request] { ["http://h0.test/0"] }
@@ -232,7 +232,7 @@ struct EngineDurableTests {
     }
 }
 
-/// What was given up, and how it comes back.
+/// Tests dead-lettering and requeuing.
 @Suite("Engine: dead letters and poison", .timeLimit(.minutes(10)))
 struct EngineDeadLetterTests {
     private func run(
@@ -266,7 +266,7 @@ struct EngineDeadLetterTests {
         await stored.close()
     }
 
-    @Test func `a page that heals comes back from its letter, and counts once`() async throws {
+    @Test func `a requeued dead letter whose page has recovered counts once`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1", "/2"]), "http://a.test/2": .page()])
         site.set("http://a.test/1", .status(503), .status(503), .page(title: "healed"))
@@ -304,7 +304,7 @@ struct EngineDeadLetterTests {
         #expect(try StoredRun.verify(directory.path).isWhole)
     }
 
-    @Test func `a page that takes the process down three times is given up`() async throws {
+    @Test func `a page that crashes the process three times is dead-lettered`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1", "/2"])])
         _ = try await run(site, directory.path, maxPages: 1)
@@ -322,7 +322,7 @@ struct EngineDeadLetterTests {
         store.close()
         let key = try #require(keys.first)
         for death in 1...3 {
-            // What a process leaves that ended while a module had the page.
+            // Recreates the lease file of a process that crashed while a module handled the page.
             do {
                 let board = LeaseBoard(try LeaseFile(path: directory.path + "/leases"), owner: .init())
                 board.set(try #require(board.newSlot()), LeaseMark.request(key).bytes)
@@ -334,7 +334,7 @@ struct EngineDeadLetterTests {
             let summary = try await run(site, directory.path, maxPages: 1).summary
             #expect(summary.ledger.dead == (death < 3 ? 0 : 1), "after \(death) deaths")
             #expect(summary.ledger.isBalanced)
-            // A start after a clean end counts nothing.
+            // A resume after a clean exit does not count as a crash.
             #expect(try await run(site, directory.path, maxPages: 1).summary.ledger == summary.ledger)
         }
         #expect(site.count("http://a.test/1") == 0)

@@ -1,5 +1,4 @@
-// What a kept run must not lose when something beside the crawl goes wrong: other names of a file, inputs
-// that fail, sinks that take nothing.
+// Tests that a persistent run loses nothing when output paths change, steps fail or sinks hang.
 
 import Foundation
 import MocraFastPath
@@ -9,7 +8,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// Fails until it is mended.
+/// Fails until the test calls `mend()`.
 private struct Fragile: Module {
     final class Source: Sendable {
         private let mended = Atomic(false)
@@ -41,7 +40,7 @@ private struct Fragile: Module {
     var workflow: Workflow { Workflow { Page(source: source) } }
 }
 
-/// Takes nothing, and never says so.
+/// A sink that hangs without reporting an error.
 private struct StuckSink: Sink {
     func write(_ items: ItemBatch) async throws(SinkError) {
         // tidy: allow sleep because this waits for its cancellation.
@@ -52,7 +51,7 @@ private struct StuckSink: Sink {
     func close() async throws(SinkError) {}
 }
 
-/// Each page has a megabyte to say.
+/// Emits a megabyte for each page.
 private struct Talkative: Spider {
     static let name = "talkative"
     var start: [Request] { ["http://a.test/"] }
@@ -88,7 +87,7 @@ struct EngineKeepingTests {
         try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n")
     }
 
-    @Test func `a file is known by any of its names, and after another one was written`() async throws {
+    @Test func `a resume continues an output file under another path, or after a switch`() async throws {
         let directory = try TemporaryDirectory()
         let (one, other) = (directory.path + "/one.jsonl", directory.path + "/other.jsonl")
         let store = MemoryStore()
@@ -121,7 +120,7 @@ struct EngineKeepingTests {
         return (try await engine.run(downloader: FakeDownloader(site)), sink.lines)
     }
 
-    /// Queues all letters again, and says what they were about.
+    /// Requeues all dead letters, and returns them.
     private func requeue(_ directory: TemporaryDirectory) async throws -> [DeadLetter] {
         let kept = try StoredRun(changing: directory.path)
         let letters = try kept.letters.list(.init()).compactMap { entry in
@@ -134,7 +133,7 @@ struct EngineKeepingTests {
         return letters
     }
 
-    @Test func `an input whose node fails comes back from its letter`() async throws {
+    @Test func `the input of a failed step is dead-lettered and can be requeued`() async throws {
         let directory = try TemporaryDirectory()
         let source = Fragile.Source()
         #expect(try await run(Fragile(source: source), in: directory).lines == [])
@@ -147,8 +146,8 @@ struct EngineKeepingTests {
         #expect(summary.outcome == .completed && lines == ["\"http://a.test/\""])
     }
 
-    /// Nothing was fetched of them, so they take nothing of the budget.
-    @Test func `pages that end with their host's robots_txt come back from their letters`() async throws {
+    /// The pages were never fetched, so they do not count against the page budget.
+    @Test func `pages dead-lettered by a failed robots_txt can be requeued`() async throws {
         let directory = try TemporaryDirectory()
         site.set("http://a.test/robots.txt", .failure(.protocol))
         let module = SiteModule(starts: try (0..<3).map { try WebURL("http://a.test/\($0)") })
@@ -161,7 +160,7 @@ struct EngineKeepingTests {
         #expect(second.summary.ledger.dead == 0 && second.lines.count == 2)
     }
 
-    @Test func `items have their identity where they may come twice`() async throws {
+    @Test func `items get unique IDs if their sink may receive them twice`() async throws {
         let items = ItemBatch(lines: Array("{\"a\":\"}\\n\"}\n\"text\"\n{}\n".utf8), count: 3)
         let lines = String(decoding: items.identified(by: "r-7").lines, as: UTF8.self)
         #expect(
@@ -178,13 +177,13 @@ struct EngineKeepingTests {
         #expect(identities.count == 40 && identities.allSatisfy { $0.contains(summary.run.description) })
     }
 
-    @Test func `a cancelled run ends although its sink takes nothing`() async throws {
+    @Test func `a cancelled run ends although its sink hangs`() async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(Talkative())
         try engine.add(StuckSink())
         let site = site
         let breaker = Task {
-            // By then more waits than there is room for.
+            // By then the pending items exceed the buffer's capacity.
             _ = try await eventually { site.visits.count >= 25 }
             engine.cancel()
         }

@@ -1,5 +1,4 @@
-// What a kept run does with work that its modules have no use for any more, with sinks of different speed,
-// and with more requests than fit into memory.
+// Tests persistent runs with removed steps, slow sinks, and more requests than fit in memory.
 
 import MocraFastPath
 import Synchronization
@@ -59,7 +58,7 @@ private struct Many: Module {
     let count: Int
     let sent: Locked<Int>
     let seen: Locked<Int>
-    /// The most that were on their way.
+    /// The peak number of requests that were sent but not yet parsed.
     let most: Locked<Int>
 
     var workflow: Workflow { Workflow { Source(module: self) } }
@@ -85,7 +84,7 @@ private struct Many: Module {
     }
 }
 
-/// Takes nothing until another sink has everything.
+/// Blocks until another sink has received every item.
 private final class LateSink: Sink {
     let name: String
     let first: KeepingSink
@@ -118,7 +117,7 @@ struct EngineKeptWorkTests {
         return (summary, sink.lines)
     }
 
-    @Test func `work for a node that is gone becomes dead letters, once`() async throws {
+    @Test func `queued work for a removed step is dead-lettered once`() async throws {
         let site = FakeSite([
             "http://a.test/": .page((0..<30).map { "/\($0)" }), "http://a.test/input": .page(),
         ])
@@ -128,7 +127,7 @@ struct EngineKeptWorkTests {
         #expect(first.summary.outcome == .stopped && first.summary.ledger.queued == 30)
         let second = try await run(Growing(hasDetail: false, stopsFirst: false), site, store)
         #expect(second.summary.outcome == .completed && second.summary.ledger.dead == 30)
-        // The input as well.
+        // The 31st error is for the step input.
         #expect(second.summary.errors == [.config: 31] && second.lines.isEmpty)
         let third = try await run(Growing(hasDetail: true, stopsFirst: false), site, store)
         #expect(third.summary.ledger.dead == 30 && third.summary.errors == [.config: 31])
@@ -155,7 +154,7 @@ struct EngineKeptWorkTests {
     }
 
     @Test(arguments: [false, true])
-    func `requests that are sent one by one wait for room`(isKept: Bool) async throws {
+    func `a streaming step waits while the frontier is full`(isKept: Bool) async throws {
         let count = TestSize.pick(4_500, full: 8_000)
         let many = Many(count: count, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
@@ -168,12 +167,11 @@ struct EngineKeptWorkTests {
         let summary = try await engine.run(
             RunOptions(), downloader: site, store: isKept ? MemoryStore() : nil)
         #expect(summary.ledger.done == count && summary.outcome == .completed && many.seen.value == count)
-        // A mebibyte of queued URLs, a batch on its way and one that is being gathered.
+        // A mebibyte of queued URLs, one batch in flight and one being filled.
         #expect(many.most.value < 1_024 + 2 * 1_000 + 100, "\(many.most.value)")
     }
 
-    @Test func `one that waits for room leaves others to fetch, and a slow one is no hung one`() async throws
-    {
+    @Test func `a streaming step on a full frontier does not block the only fetch slot`() async throws {
         let many = Many(count: 3_000, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {
@@ -187,7 +185,7 @@ struct EngineKeptWorkTests {
         #expect(summary.ledger.done == 3_000)
     }
 
-    /// Its server is away for ever.
+    /// A sink whose server never responds.
     private final class AwaySink: Sink {
         let name = "away"
 
@@ -200,7 +198,7 @@ struct EngineKeptWorkTests {
         func close() async throws(SinkError) { throw .refused(place: name, reason: "nobody is there") }
     }
 
-    @Test func `a run with a time ends without an output that takes nothing`() async throws {
+    @Test func `a time limit ends a run whose sink hangs, and a resume delivers the items`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .page()])
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
@@ -212,7 +210,7 @@ struct EngineKeptWorkTests {
             RunOptions(maxTimeMs: 1_000), downloader: FakeDownloader(site), store: Reopened(store))
         #expect(summary.outcome == .limited(.maxTime) && quick.lines.count == 2)
         #expect(summary.notices.first?.message.contains("on resume") == true)
-        // What it did not get waits for it.
+        // A resume delivers the items that the sink missed.
         let again = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try again.register(SiteModule(starts: [try WebURL("http://a.test/")]))
         let late = LateSink(name: "away", behind: quick, count: 2)
@@ -221,7 +219,7 @@ struct EngineKeptWorkTests {
         #expect(late.kept.lines.count == 2)
     }
 
-    @Test func `a node that sends requests stops with its run`() async throws {
+    @Test func `an endless streaming step ends when its run is stopped`() async throws {
         let many = Many(count: .max, sent: Locked(0), seen: Locked(0), most: Locked(0))
         let engine = try Engine(
             configuration: quickConfiguration {

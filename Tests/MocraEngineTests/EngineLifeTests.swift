@@ -22,7 +22,7 @@ private struct Endless: Spider {
     }
 }
 
-/// A web in which every URL that the spider finds is a page, to more depth than a test waits for.
+/// Serves a tree of pages that is too deep for a test to finish.
 private final class EndlessDownloader: Downloader {
     let site = FakeSite()
     let inner: FakeDownloader
@@ -68,7 +68,7 @@ struct EngineLifeTests {
         #expect(site.visits.count == 57)
         #expect(summary.pages == 57 && summary.outcome == .limited(.maxPages))
         #expect(summary.ledger.done == 57 && summary.ledger.isBalanced)
-        // A run that is kept leaves the rest for a larger budget.
+        // A persistent run keeps the rest queued for a resume with a larger budget.
         #expect(testStore == nil ? summary.ledger.queued == 0 : summary.ledger.filtered == 0)
         #expect(summary.skips[.budget, default: 0] == summary.ledger.filtered)
     }
@@ -82,13 +82,15 @@ struct EngineLifeTests {
         #expect(summary.pages == 3 && summary.outcome == .limited(.maxPages))
     }
 
-    @Test func `a budget that suffices is no limit`() async throws {
+    @Test func `a crawl with exactly max_pages pages ends as completed`() async throws {
         let site = FakeSite(["http://a.test/": .page(["/1"])])
         let crawled = try await crawl(site, from: ["http://a.test/"]) { $0.frontier.maxPages = 2 }
         #expect(crawled.summary.outcome == .completed && crawled.items.count == 2)
     }
 
-    @Test(arguments: [1, 3]) func `stop drains`(lanes: Int) async throws {
+    @Test(arguments: [1, 3]) func `a stop finishes fetches in flight and leaves the rest queued`(lanes: Int)
+        async throws
+    {
         let (summary, site) = try await endless(
             lanes: lanes,
             meanwhile: { (engine, parsed) async throws in
@@ -103,7 +105,7 @@ struct EngineLifeTests {
         #expect(summary.items == summary.statusClasses[2] && summary.items > 20)
     }
 
-    @Test func `max_time stops`() async throws {
+    @Test func `max_time ends a crawl and leaves the rest queued`() async throws {
         let site = FakeSite(["http://a.test/": .page((0..<500).map { "/\($0)" })])
         let crawled = try await crawl(site, from: ["http://a.test/"], options: RunOptions(maxTimeMs: 150)) {
             $0.politeness.delayMs = 20
@@ -112,7 +114,9 @@ struct EngineLifeTests {
         #expect(crawled.summary.ledger.queued > 0 && crawled.summary.ledger.leased == 0)
     }
 
-    @Test(arguments: [1, 2]) func `cancel breaks off what hangs`(lanes: Int) async throws {
+    @Test(arguments: [1, 2]) func `cancelling aborts hung fetches and requeues their pages`(lanes: Int)
+        async throws
+    {
         var hanging = FakeAnswer.page()
         hanging.hangs = true
         let site = FakeSite([
@@ -127,7 +131,7 @@ struct EngineLifeTests {
         engine.cancel()
         let summary = try await run.value
         #expect(summary.outcome == .cancelled)
-        // The three that hung, and the page of the host whose robots.txt never came, are as if never begun.
+        // The hung pages are queued again, as is the page whose robots.txt hung.
         #expect(summary.ledger.queued == 3 && summary.ledger.leased == 0 && summary.ledger.done == 1)
         #expect(summary.ledger.isBalanced)
     }
@@ -144,7 +148,7 @@ struct EngineLifeTests {
         #expect(try await run.value.outcome == .cancelled)
     }
 
-    @Test func `a stop before the run is kept`() async throws {
+    @Test func `an engine that is stopped before it runs fetches nothing`() async throws {
         let engine = try Engine(configuration: quickConfiguration())
         try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
         engine.stop()
@@ -180,7 +184,7 @@ struct EngineLifeTests {
             try await engine.crawl(downloader: FakeDownloader(site, lanes: lanes))
         }
         let progress = await engine.progress()
-        // In a run that is kept pages are done, and their items wait for a sink that works.
+        // In a persistent run the pages count as done, and their items wait in the outbox.
         #expect((progress.ledger.done == 0) == (testStore == nil) && progress.ledger.isBalanced)
     }
 
@@ -195,7 +199,7 @@ struct EngineLifeTests {
     }
 
     /// The write fails before, while or after the commit is queued.
-    @Test func `a commit behind a write that fails gets the reason`() async throws {
+    @Test func `a sink's commit after a failed write throws the write's error`() async throws {
         for _ in 0..<500 {
             let sink = try JSONLinesSink(path: "/dev/full")
             await #expect(throws: SinkError.diskFull(path: "/dev/full")) {
@@ -205,7 +209,7 @@ struct EngineLifeTests {
         }
     }
 
-    @Test func `a file gets every item, though the queue holds two`() async throws {
+    @Test func `a file sink with a queue capacity of two loses no item`() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("items.jsonl")
         let site = FakeSite(["http://a.test/": .page((0..<300).map { "/\($0)" })])

@@ -1,5 +1,4 @@
-// Modules that sign in: once for all pages, again when the session ends, and not for ever with a wrong
-// password.
+// Tests logins: sharing one between pages, renewing expired sessions, and wrong passwords.
 
 import MocraFastPath
 import Synchronization
@@ -8,11 +7,11 @@ import Testing
 
 @testable import MocraEngine
 
-/// A server that shows its pages to sessions alone, each of which is good for some of them.
+/// A server that requires a session, and expires each session after a number of pages.
 private final class Members: Sendable {
     struct State {
         var logins = 0
-        /// By session, the pages that it is still good for.
+        /// The number of pages left for each session.
         var sessions: [String: Int] = [:]
         var refused = 0
         var running = 0
@@ -125,7 +124,7 @@ struct EngineLoginTests {
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `a session that ends is begun again, by one page for all`(token: Bool, isKept: Bool) async throws {
+    func `an expired session causes one login for all pages`(token: Bool, isKept: Bool) async throws {
         let forum = Members(pages: 60, pagesPerSession: 25, takesToken: token)
         let (engine, sink) = try engine(Reader(usesToken: token))
         let summary = try await engine.run(
@@ -133,12 +132,12 @@ struct EngineLoginTests {
         #expect(summary.outcome == .completed && summary.items == 61 && summary.pages == 61)
         #expect(sink.lines.count == 61 && summary.ledger.isBalanced)
         forum.state.withLock { state in
-            // 61 pages at 25 a session.
+            // 61 pages at 25 per session need three logins.
             #expect(state.logins == 3 && state.loginsAtOnce == 1)
         }
     }
 
-    @Test func `a wrong password ends the run, and what is queued waits for the right one`() async throws {
+    @Test func `a wrong password ends the run, and a resume with the right one completes`() async throws {
         let store = MemoryStore()
         let forum = Members(pages: 5, pagesPerSession: 100)
         let (first, _) = try engine(Reader(password: "wrong"))
@@ -158,7 +157,7 @@ struct EngineLoginTests {
         #expect(summary.outcome == .completed && summary.ledger.done == 6 && summary.ledger.dead == 0)
     }
 
-    @Test func `a run that goes on signs in anew`() async throws {
+    @Test func `a resumed run logs in again`() async throws {
         let store = MemoryStore()
         let forum = Members(pages: 30, pagesPerSession: 1_000)
         let (first, _) = try engine(Reader())
@@ -185,8 +184,8 @@ struct EngineLoginTests {
         }
     }
 
-    /// Every third page is forbidden to all: an answer like any other, which costs no login each.
-    @Test func `pages that are for nobody do not cost a login each`() async throws {
+    /// Every third page is forbidden even with a valid session.
+    @Test func `pages that are always forbidden do not each cause a login`() async throws {
         let forum = Members(pages: 90, pagesPerSession: 1_000, forbidden: { $0 % 3 == 0 })
         let (engine, sink) = try engine(Reader())
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: nil)
@@ -202,7 +201,7 @@ struct EngineLoginTests {
         #expect(sink.lines.count + summary.ledger.dead == 301)
     }
 
-    @Test func `a login that opens nothing is not tried again and again`() async throws {
+    @Test func `a login that grants no access is repeated at most once`() async throws {
         let forum = Members(pages: 5, pagesPerSession: 0, takesToken: true)
         let (engine, _) = try engine(Reader(usesToken: true))
         let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: nil)

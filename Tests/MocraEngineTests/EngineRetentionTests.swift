@@ -1,4 +1,4 @@
-// The crawl log loses its oldest rows, and whoever asks for one of them is told.
+// Tests the retention of crawl log rows and dead letters.
 
 import MocraFastPath
 import TestSupport
@@ -25,7 +25,7 @@ struct EngineRetentionTests {
         return rows
     }
 
-    @Test func `the oldest rows go in small changes, also after a restart`() throws {
+    @Test func `old crawl log rows are deleted in small batches, across a restart`() throws {
         let store = MemoryStore()
         var batch = StoreBatch()
         for sequence in 1...1_200 as ClosedRange<UInt64> {
@@ -39,7 +39,7 @@ struct EngineRetentionTests {
         try store.write(batch, durably: true)
         var left: [Int] = []
         var frontier = try frontier(store)
-        // The last one is of the moment itself, and stays.
+        // The row dated exactly at the cutoff is kept.
         let moment = WallClockInstant(milliseconds: 11_000)
         var hasMore = true
         while hasMore {
@@ -57,7 +57,7 @@ struct EngineRetentionTests {
         #expect(try !frontier.crawlLog.cut(before: moment, &nothing) && nothing.isEmpty)
     }
 
-    @Test func `rows of a clock that was ahead do not keep those behind them`() throws {
+    @Test func `a log row dated in the future does not block the deletion of old rows`() throws {
         let store = MemoryStore()
         var batch = StoreBatch()
         for (index, at) in [10, 9_000_000, 20, 30, 500].enumerated() {
@@ -80,7 +80,7 @@ struct EngineRetentionTests {
         #expect(nothing.isEmpty)
     }
 
-    @Test func `dead letters go when they are old enough, where that is asked for`() async throws {
+    @Test func `old dead letters are deleted only if a retention time is set`() async throws {
         let store = MemoryStore()
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .status(503)])
         @Sendable func run(keptMs: Int?) async throws -> Int {
@@ -100,11 +100,11 @@ struct EngineRetentionTests {
         let begun = WallClockInstant.now().milliseconds
         #expect(try await eventually { WallClockInstant.now().milliseconds > begun + 1_100 })
         #expect(try await run(keptMs: nil) == 1)
-        // The crawl is over at once; what is dropped before that is up to chance, so it is asked again.
+        // The run may end before the cleanup does, so the test repeats it.
         #expect(try await eventually { try await run(keptMs: 1_000) == 0 })
     }
 
-    @Test func `why says that a URL's record was dropped, and nothing is fetched again`() async throws {
+    @Test func `mocra why reports an expired log record, and nothing is fetched again`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/1": .page(["/"])])
         func run(keptMs: Int?) async throws -> URLHistory? {

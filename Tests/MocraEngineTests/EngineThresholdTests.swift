@@ -1,4 +1,4 @@
-// Runs whose module fails again and again: they stop with a reason, and a site's own failures stop nothing.
+// Tests that repeated module errors stop a run, and that a site's failures do not.
 
 import Foundation
 import MocraFastPath
@@ -48,7 +48,7 @@ struct EngineThresholdTests {
     func `a module that fails on every page stops the run`(lanes: Int) async throws {
         let summary = try await run(web { _ in .page(title: "changed") }, lanes: lanes)
         #expect(summary.outcome == .limited(.moduleMaxErrors))
-        // What ran when the threshold was reached was finished.
+        // Fetches that were in flight at the threshold still finish.
         let failed = summary.errors[.parse, default: 0]
         #expect((20..<20 + 4 * lanes).contains(failed), "\(failed)")
         #expect(summary.ledger.queued == Self.pages - failed && summary.ledger.isBalanced)
@@ -57,7 +57,7 @@ struct EngineThresholdTests {
         #expect(summary.text().hasPrefix("limited by module_max_errors"))
     }
 
-    @Test func `the threshold of the run comes where the module's is higher`() async throws {
+    @Test func `task_max_errors stops a run whose module has no error limit`() async throws {
         let summary = try await run(web { _ in .page(title: "changed") }) {
             $0.crawler.moduleMaxErrors = 0
             $0.crawler.taskMaxErrors = 30
@@ -66,8 +66,8 @@ struct EngineThresholdTests {
         #expect(summary.notices.first?.message.contains("crawler.task_max_errors") == true)
     }
 
-    @Test func `some pages that fail stop nothing, however many they are`() async throws {
-        // Of four fetches at a time never twenty fail in a row.
+    @Test func `module errors between successful pages do not stop the run`() async throws {
+        // Every fourth page succeeds, so there are never twenty failures in a row.
         let summary = try await run(web { .page(title: $0 % 4 == 0 ? "fine" : "changed") })
         #expect(summary.outcome == .completed && summary.errors[.parse] == 90)
         let switchedOff = try await run(web { _ in .page(title: "changed") }) {
@@ -78,7 +78,7 @@ struct EngineThresholdTests {
     }
 
     @Test(arguments: [FakeAnswer.status(404), .status(500), .failure(.connect), .failure(.dns)])
-    func `a site that has nothing for us stops nothing`(answer: FakeAnswer) async throws {
+    func `a site's own failures do not count against error limits`(answer: FakeAnswer) async throws {
         let summary = try await run(web { _ in answer }) {
             $0.crawler.taskMaxErrors = 5
             $0.crawler.moduleMaxErrors = 5

@@ -1,5 +1,4 @@
-// Workflows in a running engine: what joins, what starts by itself, what comes back, and that each happens
-// once however often the run is broken off.
+// Tests joins, steps without input and loops in a running engine, including aborted runs.
 
 import MocraFastPath
 import Synchronization
@@ -8,7 +7,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A shop: a list of numbers, for each number a page and its reviews, for both together a line.
+/// A shop module that lists product IDs, fetches each product and its reviews, and joins the two.
 private struct Shop: Module {
     static let name = "shop"
     var workflow: Workflow { Workflow { List() --> [Detail(), Reviews()] --> Merge() } }
@@ -24,7 +23,7 @@ private struct Shop: Module {
 
         func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
             var output = NodeOutput()
-            // To both nodes behind, which take such an input.
+            // Goes to both successors, because both accept this input type.
             for id in response.text().split(separator: " ") { output.next(Item(id: Int(id) ?? 0)) }
             return output
         }
@@ -85,7 +84,7 @@ private struct Shop: Module {
     }
 }
 
-/// Steps that take nothing from each other, and one that asks again and again.
+/// Steps without input, one of which loops.
 private struct Steps: Module {
     static let name = "steps"
     var workflow: Workflow {
@@ -127,7 +126,7 @@ private struct Steps: Module {
             ["http://a.test/report"]
         }
         func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-            // Neither may be come back to.
+            // Neither step may be started again.
             var output = NodeOutput.next(Login.self, NoInput())
             output.next(Report.self, NoInput())
             output.emit("report")
@@ -150,7 +149,7 @@ struct EngineWorkflowTests {
         return (summary, lines)
     }
 
-    @Test(arguments: [1, 3]) func `what two nodes found of a thing comes together once`(
+    @Test(arguments: [1, 3]) func `a join combines the results of two steps once per key`(
         lanes: Int
     ) async throws {
         let (summary, lines) = try await run(Shop(), Shop.site(0..<40), lanes: lanes)
@@ -158,7 +157,7 @@ struct EngineWorkflowTests {
         #expect(summary.ledger.done == 1 + 3 * 40 && summary.errors.isEmpty && summary.skips.isEmpty)
     }
 
-    @Test func `a join whose other part never comes starts at the end`() async throws {
+    @Test func `a join with a missing part starts at the end of the run`() async throws {
         let site = Shop.site(0..<3)
         site.set("http://reviews.test/1", .status(404))
         let (summary, lines) = try await run(Shop(), site, lanes: 2)
@@ -166,7 +165,7 @@ struct EngineWorkflowTests {
         #expect(summary.outcome == .completed)
     }
 
-    @Test func `nodes without input start once, one after the other, and loops have a bound`() async throws {
+    @Test func `steps without input start once and in order, and loops are bounded`() async throws {
         let site = FakeSite([
             "http://a.test/login": .page(), "http://a.test/search": .page(), "http://a.test/report": .page(),
         ])
@@ -214,7 +213,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [true, false])
-    func `a page is asked once more when a node can do nothing with its input`(
+    func `a page is refetched once if the next step rejects its input`(
         heals: Bool
     ) async throws {
         let site = FakeSite(["http://a.test/use": .page()])
@@ -230,7 +229,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [false, true])
-    func `inputs that come again with their page are not given up`(isKept: Bool) async throws {
+    func `many rejected inputs from one page cause one refetch and no errors`(isKept: Bool) async throws {
         let site = FakeSite(["http://a.test/use": .page()])
         let words = { (word: String) in Array(repeating: word, count: 50).joined(separator: " ") }
         site.set("http://a.test/", .text(words("stale")), .text(words("fresh")))
@@ -242,7 +241,7 @@ struct EngineWorkflowTests {
         #expect(site.count("http://a.test/use") == 1)
     }
 
-    /// What starts at the end of a run, with something between that sends to the last one.
+    /// A workflow whose last step starts at the end of the run, after the steps that send to it.
     private struct Closing: Module {
         static let name = "closing"
         var workflow: Workflow {
@@ -291,7 +290,7 @@ struct EngineWorkflowTests {
     }
 
     @Test(arguments: [false, true])
-    func `what closes a run starts once, behind all that sends to it`(isKept: Bool) async throws {
+    func `a final join starts once, after all steps that send to it`(isKept: Bool) async throws {
         let site = FakeSite([
             "http://a.test/1": .page(), "http://a.test/2": .page(), "http://a.test/sum3": .page(),
         ])
@@ -304,7 +303,7 @@ struct EngineWorkflowTests {
         #expect(sink.lines.count == 1 && sink.lines[0].contains("/sum3") && summary.skips.isEmpty)
     }
 
-    /// The engine is cancelled at random moments, as if the process had ended, and goes on with the store.
+    /// Cancels the engine at random moments to simulate crashes, and resumes from the store.
     @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
     func `an aborted run joins everything once`(seed: UInt64) async throws {
         let store = MemoryStore()
@@ -329,7 +328,7 @@ struct EngineWorkflowTests {
             sink.set(sink.value + keeping.lines)
             if summary.outcome == .completed { break }
         }
-        // A sink that cannot go back may get an item twice, with the same identity.
+        // A sink that cannot roll back may get an item twice, with the same ID.
         let lines = Set(sink.value).map { $0.replacing(/,"_mocra_id":"[^"]*"/, with: "") }
         #expect(
             lines.sorted()

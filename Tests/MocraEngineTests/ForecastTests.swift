@@ -1,4 +1,4 @@
-// What the progress line says about a run's end, against runs whose end is known.
+// Tests the progress line's estimate of the time left.
 
 import MocraFastPath
 import TestSupport
@@ -19,24 +19,24 @@ struct ForecastTests {
     /// After ten seconds at ten pages a second.
     @Test(
         arguments: [
-            // Nothing new is found: what waits is all there is.
+            // No new URLs are found, so only the queue remains.
             (1_000, 900, nil, nil, Forecast.about(ms: 90_000)),
-            // Half of what is done is found again: between 95 s and 190 s.
+            // One new URL is found per two pages, which gives between 95 s and 190 s.
             (1_000, 950, nil, nil, .about(ms: 142_500)),
-            // It hardly shrinks: all that is known is that what waits has to be fetched.
+            // The queue hardly shrinks, so only a lower bound is known.
             (1_000, 990, nil, nil, .over(ms: 99_000)),
             (1_000, 1_000, nil, nil, .over(ms: 100_000)),
             (1_000, 5_000, nil, nil, .over(ms: 500_000)),
-            // Less than a minute of it is no news.
+            // A lower bound of under a minute is not shown.
             (10, 500, nil, nil, nil),
-            // A limit ends a frontier that grows, and one that would last longer.
+            // A page or time limit caps the estimate.
             (10, 500, 600, nil, .about(ms: 50_000)),
             (1_000, 900, 150, nil, .about(ms: 5_000)),
             (10, 500, nil, 40_000, .about(ms: 30_000)),
             (1_000, 900, 9_000, 3_600_000, .about(ms: 90_000)),
             (100, 0, nil, nil, nil),
         ] as [(Int, Int, Int?, Int?, Forecast?)])
-    func `what the numbers allow`(
+    func `the estimated time left follows the queue's trend and the run's limits`(
         before: Int, after: Int, pagesMax: Int?, maxTimeMs: Int?, expected: Forecast?
     ) {
         var machine = ForecastMachine(pagesMax: pagesMax, maxTimeMs: maxTimeMs)
@@ -44,7 +44,7 @@ struct ForecastTests {
         #expect(machine.observed(progress(atMs: 10_000, done: 100, waiting: after)) == expected)
     }
 
-    @Test func `a host with a long queue is waited for`() {
+    @Test func `the estimated time left is at least that of the slowest host's queue`() {
         var machine = ForecastMachine()
         _ = machine.observed(progress(atMs: 0, done: 0, waiting: 1_000))
         var later = progress(atMs: 10_000, done: 100, waiting: 900)
@@ -54,7 +54,7 @@ struct ForecastTests {
         #expect(machine.observed(later) == .over(ms: 400_000))
     }
 
-    @Test func `what waits for a host takes its delay each, also what was put off`() throws {
+    @Test func `a host's time left is one delay per queued URL, including retries`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 500 }
         for path in ["1", "2", "3"] { try frontier.discover("http://a.test/\(path)") }
         #expect(frontier.machine.hosts[0].waitMs == 1_500)
@@ -67,7 +67,7 @@ struct ForecastTests {
         #expect(frontier.machine.hosts[0].waitMs == 6_000)
     }
 
-    @Test func `a pause, a standstill and the first seconds allow nothing`() {
+    @Test func `no time left is estimated at start-up, during a pause or without progress`() {
         var machine = ForecastMachine()
         #expect(machine.observed(progress(atMs: 0, done: 0, waiting: 1_000)) == nil)
         #expect(machine.observed(progress(atMs: 4_999, done: 50, waiting: 950)) == nil)
@@ -84,7 +84,7 @@ struct ForecastTests {
 
     /// A web of 30,000 pages, of which each links to some at random; the speed changes a little.
     @Test(arguments: [1, 2, 3] as [UInt64])
-    func `what it says of a crawl turns out to be true`(seed: UInt64) {
+    func `estimates of the time left match a simulated crawl's end`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let pages = 30_000
         var (found, done, seconds) = (1, 0, 0)
@@ -113,7 +113,7 @@ struct ForecastTests {
         }
     }
 
-    @Test func `no finer than it is known`() {
+    @Test func `the estimated time left is rounded for display`() {
         let abouts = [0, 14_000, 15_000, 119_000, 120_000, 170_000, 7_200_000, 9_100_000, 200_000_000]
         #expect(
             abouts.map { Forecast.about(ms: $0).description } == [

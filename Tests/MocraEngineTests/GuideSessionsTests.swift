@@ -1,4 +1,4 @@
-// The code of docs/guides/sessions.md, as it stands there: compiled, and run against a site with a login.
+// Compiles the code of docs/guides/sessions.md, and runs it against a site with a login.
 
 import Foundation
 import MocraEngine
@@ -46,7 +46,7 @@ struct Token: Login {
 
 @Suite("Guide: sessions", .timeLimit(.minutes(5)))
 struct GuideSessionsTests {
-    /// A forum that shows its threads to whoever has logged in, until he logs out.
+    /// A forum that shows its threads only to logged-in users.
     private func forum() throws -> ScriptedOrigin {
         let isOpen = Locked(false)
         return try ScriptedOrigin { request in
@@ -97,13 +97,13 @@ struct GuideSessionsTests {
             crawled.lines.sorted() == [#"{"title":"/1"}"#, #"{"title":"/2"}"#, #"{"title":"/threads"}"#])
     }
 
-    @Test func `a wrong password is told, and not tried for ever`() async throws {
+    @Test func `a wrong password is reported as a failed login`() async throws {
         let crawled = try await crawl(password: "wrong")
         #expect(crawled.lines.isEmpty)
         #expect(crawled.summary.notices.contains { $0.message.contains("LoginFailed") })
     }
 
-    @Test func `the guide has this code`() throws {
+    @Test func `the sessions guide matches the code compiled in this file`() throws {
         func lines(_ text: String) -> [String] { text.split(separator: "\n").map(String.init) }
         let guide = try readText(TestData.packageRoot + "/docs/guides/sessions.md")
         let source = lines(try readText(#filePath))

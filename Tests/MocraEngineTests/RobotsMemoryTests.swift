@@ -1,5 +1,5 @@
-// How long a robots.txt holds, and what holds while it cannot be had (RFC 9309 §2.3.1.4, §2.4), under virtual
-// time.
+// Tests how long robots.txt is cached, and which rules apply while it is unreachable (RFC 9309 §2.3.1.4,
+// §2.4).
 
 import MocraFastPath
 import Testing
@@ -14,7 +14,7 @@ struct RobotsMemoryTests {
 
     private static let reset = FetchFailure(kind: .reset, message: "reset", isRetryable: true)
 
-    /// What holds, in a word, and for how long.
+    /// Returns the name of the ruling and its lifetime.
     private mutating func settle(
         _ outcome: RobotsOutcome, freshMs: Int? = nil, ttlMs: Int = RobotsMemoryTests.day
     ) -> (outcome: String, ms: Int) {
@@ -32,21 +32,21 @@ struct RobotsMemoryTests {
     private let rules = RobotsOutcome.rules(
         RobotsRules.parse("User-agent: *\nDisallow: /no".utf8.span, productToken: "mocra"))
 
-    /// Configured, told by the answer, kept.
+    /// Each row has the configured TTL, the response's lifetime and the expected lifetime.
     @Test(
         arguments: [
             (86_400_000, nil, 86_400_000), (604_800_000, nil, 86_400_000), (3_600_000, nil, 3_600_000),
             (86_400_000, 3_600_000, 3_600_000), (86_400_000, 0, 600_000), (86_400_000, .max, 86_400_000),
             (1_000, nil, 1_000), (1_000, 0, 1_000), (1_000, 3_600_000, 1_000),
         ] as [(Int, Int?, Int)])
-    mutating func `at most a day, less where the answer says so, within reason`(
+    mutating func `robots.txt is cached for a day, or less if its headers or the TTL say so`(
         _ ttlMs: Int, _ freshMs: Int?, _ expected: Int
     ) {
         #expect(settle(rules, freshMs: freshMs, ttlMs: ttlMs) == ("rules", expected))
         #expect(settle(.allowAll, freshMs: freshMs, ttlMs: ttlMs) == ("allow", expected))
     }
 
-    @Test mutating func `without anything known a failure disallows, and waits double`() {
+    @Test mutating func `a robots.txt that has always failed disallows all, with doubling backoff`() {
         var waits: [Int] = []
         for _ in 0..<40 {
             let (outcome, ms) = settle(.disallowAll)
@@ -58,7 +58,7 @@ struct RobotsMemoryTests {
         #expect(settle(.failed(Self.reset)).outcome == "failed")
     }
 
-    @Test mutating func `what was known holds for thirty days of failure, then everything is free`() {
+    @Test mutating func `cached robots.txt rules outlast 30 days of failures, then all is allowed`() {
         #expect(settle(rules).outcome == "rules")
         now = now.advanced(byMs: 300 * Self.day)
         #expect(settle(.disallowAll).outcome == "rules", "the failure began now, not at the last success")
@@ -71,13 +71,13 @@ struct RobotsMemoryTests {
         #expect(settle(.disallowAll) == ("rules", 600_000), "a success begins the count anew")
     }
 
-    @Test mutating func `without anything known it is thirty days too`() {
+    @Test mutating func `a robots.txt that was never reachable allows all after 30 days`() {
         #expect(settle(.failed(Self.reset)).outcome == "failed")
         now = now.advanced(byMs: 30 * Self.day)
         #expect(settle(.failed(Self.reset)).outcome == "allow")
     }
 
-    @Test mutating func `that there was no file is knowledge, too`() {
+    @Test mutating func `a site without robots.txt stays allowed when a later fetch of it fails`() {
         #expect(settle(.allowAll).outcome == "allow")
         #expect(settle(.disallowAll) == ("allow", 600_000))
     }
@@ -88,6 +88,7 @@ struct RobotsMemoryTests {
 
     /// Cache-Control, Expires, Date, Age, freshness in seconds.
     @Test(
+        "the lifetime of robots.txt follows Cache-Control, Expires, Date and Age",
         arguments: [
             (nil, nil, nil, nil, nil), ("", nil, nil, nil, nil), ("public", nil, nil, nil, nil),
             ("max-age=60", nil, nil, nil, 60), ("public, MAX-AGE = 60", nil, nil, nil, 60),

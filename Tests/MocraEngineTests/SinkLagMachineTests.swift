@@ -7,7 +7,7 @@ import Testing
 struct SinkLagMachineTests {
     private let start = LoopInstant(nanoseconds: 1)
 
-    @Test func `holds back the crawl from its first late item until it has caught up`() {
+    @Test func `a lagging sink applies backpressure until it has caught up`() {
         var lag = SinkLagMachine()
         for _ in 0..<1_000 { lag.queued() }
         lag.written(queuedAt: start, at: start.advanced(byMs: 100))
@@ -32,7 +32,7 @@ struct SinkLagMachineTests {
         #expect(process.hold(.init(busyWorkers: 6), at: start) == nil)
     }
 
-    @Test func `admits no further hosts while pages wait for it`() {
+    @Test func `no new hosts are admitted while pages wait for a sink`() {
         var set = WorkingSetMachine(poolSize: 1_024)
         for host in 0..<2_000 {
             set.register(host)
