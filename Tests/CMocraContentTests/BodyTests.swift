@@ -70,7 +70,8 @@ private struct RandomArticle {
 }
 
 struct BodyTests {
-    @Test func namesInTheBodyLoseNoNumber() {
+    @Test("an article whose parts have random names keeps all its text, in order")
+    func namesInTheBodyLoseNoNumber() {
         for seed in UInt64(0)..<500 {
             let page = RandomArticle(seed: seed)
             let markdown = SelectedPage(page.html).markdown
@@ -79,25 +80,37 @@ struct BodyTests {
         }
     }
 
-    @Test(arguments: [
-        ("<div class=warning><h3>Warning</h3><p>Never share a ticket.</p></div>", "Never share a ticket."),
-        ("<div class=related-share><p>Dogs must stay on the deck.</p></div>", "Dogs must stay"),
-        ("<p>Buy a <button aria-haspopup=dialog>return</button> ticket.</p>", "a return ticket."),
-        ("<blockquote><p>Never late.</p><footer>The pilot</footer></blockquote>", "The pilot"),
-        ("<h3><button aria-expanded=false>Pets?</button></h3><div hidden><p>Yes.</p></div>", "Pets?\n\nYes."),
-        ("<div><button><b>409</b><p>The boat is full</p></button></div>", "409"),
-        ("<div class=labels><label for=a>Bus</label><label for=b>Car</label></div><pre>go</pre>", "Bus Car"),
-        ("<ul class=nav><li><a role=tab href=#a>Bus</a><li><a role=tab href=#b>Car</a></ul>", "[Car]"),
-        ("<aside class=tip>Sit aft</aside>", "Sit aft"),
-        ("<ol><li>Maps<li><div class=card><a href=/t>Tides</a></div><li>Charts</ol>", "3. Charts"),
-        ("<table><tr><th>Bar<th>Bunks<tr><td><svg aria-label=No></svg><td>2</table>", "| No | 2 |"),
-    ])
+    @Test(
+        "warnings, inline buttons and tables inside an article stay in the main content",
+        arguments: [
+            (
+                "<div class=warning><h3>Warning</h3><p>Never share a ticket.</p></div>",
+                "Never share a ticket."
+            ),
+            ("<div class=related-share><p>Dogs must stay on the deck.</p></div>", "Dogs must stay"),
+            ("<p>Buy a <button aria-haspopup=dialog>return</button> ticket.</p>", "a return ticket."),
+            ("<blockquote><p>Never late.</p><footer>The pilot</footer></blockquote>", "The pilot"),
+            (
+                "<h3><button aria-expanded=false>Pets?</button></h3><div hidden><p>Yes.</p></div>",
+                "Pets?\n\nYes."
+            ),
+            ("<div><button><b>409</b><p>The boat is full</p></button></div>", "409"),
+            (
+                "<div class=labels><label for=a>Bus</label><label for=b>Car</label></div><pre>go</pre>",
+                "Bus Car"
+            ),
+            ("<ul class=nav><li><a role=tab href=#a>Bus</a><li><a role=tab href=#b>Car</a></ul>", "[Car]"),
+            ("<aside class=tip>Sit aft</aside>", "Sit aft"),
+            ("<ol><li>Maps<li><div class=card><a href=/t>Tides</a></div><li>Charts</ol>", "3. Charts"),
+            ("<table><tr><th>Bar<th>Bunks<tr><td><svg aria-label=No></svg><td>2</table>", "| No | 2 |"),
+        ])
     func partsOfTheBodyStay(part: String, expected: String) {
         let page = SelectedPage(article(part))
         #expect(page.has(expected) && !page.has("Imprint"), "\(page.markdown)")
     }
 
-    @Test func aNoticeStaysInEachSection() {
+    @Test("a notice that two sections repeat is kept in both")
+    func aNoticeStaysInEachSection() {
         let notice = "<p>This crossing is new and may be withdrawn without notice.</p>"
         let sections =
             "<h2>North</h2>\(notice)<details open><summary><h2>South</h2></summary>\(notice)</details>"
@@ -127,7 +140,8 @@ struct BodyTests {
         #expect(page.has("$49") && page.has("Ash") && !page.has("cart"), "\(page.markdown)")
     }
 
-    @Test func aPageTooLargeForTheModelKeepsItsLandmark() {
+    @Test("a page too large for the selection model falls back to its main element")
+    func aPageTooLargeForTheModelKeepsItsLandmark() {
         let rows = String(repeating: "<tr><td>1<td>2", count: 101_000)
         let page = SelectedPage(
             "<p>Outside<main><nav>Menu</nav><p class=ad>Inside<table>\(rows)</table></main>")
@@ -176,12 +190,14 @@ struct BodyTests {
         #expect(page.metadata["author"] == name)
     }
 
-    @Test(arguments: [
-        "<p>Door Handles And Locks</p>",
-        "<p>On the crossing we read aloud from <em>The Reef</em> by Ann Lee</p>",
-        "<p><em>The Reef</em> by Ann Lee into a <code>Buffer</code></p>",
-        "<dl><dt id=io.StreamWriter>StreamWriter<dd>Writes.</dl>",
-    ])
+    @Test(
+        "a name that the text only mentions is not taken as the author",
+        arguments: [
+            "<p>Door Handles And Locks</p>",
+            "<p>On the crossing we read aloud from <em>The Reef</em> by Ann Lee</p>",
+            "<p><em>The Reef</em> by Ann Lee into a <code>Buffer</code></p>",
+            "<dl><dt id=io.StreamWriter>StreamWriter<dd>Writes.</dl>",
+        ])
     func aMentionIsNoAuthor(part: String) {
         #expect(SelectedPage("<main><h1>The ferry</h1>\(part)\(prose)").metadata["author"] == nil)
     }

@@ -48,23 +48,26 @@ private struct Converted {
 }
 
 struct DocumentTests {
-    @Test(arguments: [
-        ("take 10-", "15 ml", "take 10-15 ml"),
-        ("take 10–", "15 ml", "take 10–15 ml"),
-        ("the har-", "bour", "the harbour"),
-        ("an anti-", "Roman", "an anti-Roman"),
-        ("well-known, well-", "known", "well-known, well-known"),
-        ("1. Cast off", "2. Row", "1. Cast off<br>2. Row"),
-        (
-            "The ferry leaves the north quay at dawn and", "calls",
-            "The ferry leaves the north quay at dawn and calls"
-        ),
-    ])
+    @Test(
+        "wrapped PDF lines are joined, and only hyphens that split a word are removed",
+        arguments: [
+            ("take 10-", "15 ml", "take 10-15 ml"),
+            ("take 10–", "15 ml", "take 10–15 ml"),
+            ("the har-", "bour", "the harbour"),
+            ("an anti-", "Roman", "an anti-Roman"),
+            ("well-known, well-", "known", "well-known, well-known"),
+            ("1. Cast off", "2. Row", "1. Cast off<br>2. Row"),
+            (
+                "The ferry leaves the north quay at dawn and", "calls",
+                "The ferry leaves the north quay at dawn and calls"
+            ),
+        ])
     func linesOfAPDF(first: String, second: String, expected: String) {
         #expect(Converted(page(block(x: 50, y: 50, first, second))).html == "<p>" + expected)
     }
 
-    @Test func aTableIsReadRowByRow() {
+    @Test("a PDF table is read row by row")
+    func aTableIsReadRowByRow() {
         let table = page(
             block(x: 50, y: 50, "Boat", "Gull", "Tern"), block(x: 200, y: 50, "Seats", "10"),
             block(x: 350, y: 50, "Fare", "4", "6"))
@@ -80,7 +83,8 @@ struct DocumentTests {
         #expect(Converted(table).html.hasSuffix("<tr><td>Arctic<br>Tern<td>20<td>6</table>"))
     }
 
-    @Test func columnsDoNotMix() {
+    @Test("the text of two PDF columns is not interleaved")
+    func columnsDoNotMix() {
         let line = "the boats that stayed too long lie on the mud"
         let paper = page(
             block(x: 310, y: 50, line, line, line, line), block(x: 50, y: 50, "Gull", "Tern"),
@@ -89,7 +93,8 @@ struct DocumentTests {
         #expect(Converted(paper).html == "<table><tr><td>Gull<td>10<tr><td>Tern<td>20</table><p>" + paragraph)
     }
 
-    @Test func theTitleAndEmptyPagesAreReported() {
+    @Test("PDF conversion reports the title and the empty pages")
+    func theTitleAndEmptyPagesAreReported() {
         let pages = page(block(x: 50, y: 50, "Cover")) + page() + page()
         let document = Converted("<title>Fares</title>\n" + pages)
         #expect(document.html == "<title>Fares</title><p>Cover")
@@ -97,17 +102,19 @@ struct DocumentTests {
         #expect(Converted("<title>fares.docx</title>\n" + pages).html == "<p>Cover")
     }
 
-    @Test(arguments: [
-        ("- [a](/b): c [d](<e f> \"g\")", ["/b", "e f"]),
-        ("[a](b_(c)) [![d](/image)](/e)", ["b_(c)", "/e"]),
-        ("[a]: /b 'c'\n[^1]: note", ["/b"]),
-        (
-            "<https://e.org/a> or (https://e.org/b), https://e.org/c.",
-            ["https://e.org/a", "https://e.org/b", "https://e.org/c"]
-        ),
-        ("[https://e.org/a](/b)", ["/b"]),
-        ("`[a](/b)` \\[c](/d) <!-- [e](/f) -->\n```\n[g](/h)\n```\n[i\nj](/k)", ["/k"]),
-    ])
+    @Test(
+        "a Markdown document yields its links, except those in code and comments",
+        arguments: [
+            ("- [a](/b): c [d](<e f> \"g\")", ["/b", "e f"]),
+            ("[a](b_(c)) [![d](/image)](/e)", ["b_(c)", "/e"]),
+            ("[a]: /b 'c'\n[^1]: note", ["/b"]),
+            (
+                "<https://e.org/a> or (https://e.org/b), https://e.org/c.",
+                ["https://e.org/a", "https://e.org/b", "https://e.org/c"]
+            ),
+            ("[https://e.org/a](/b)", ["/b"]),
+            ("`[a](/b)` \\[c](/d) <!-- [e](/f) -->\n```\n[g](/h)\n```\n[i\nj](/k)", ["/k"]),
+        ])
     func linksOfMarkdown(markdown: String, targets: [String]) {
         #expect(Converted(markdown, isPDF: false).html == targets.map { "<a href=\"\($0)\"></a>" }.joined())
     }

@@ -33,15 +33,17 @@ private func page(
 private let portrait = "<a href=/ann><img src=/ann.jpg>Ann</a>"
 
 struct InsertTests {
-    @Test(arguments: [
-        "<div class=card>\(portrait)<button>Press</button><h2>You need</h2>\(list())</div>",
-        "<div class=no-ads>\(portrait)<button>Press</button>\(list("<input type=checkbox> "))</div>",
-        "<form>\(list("<label><input type=checkbox> ", "</label>"))<button>Press</button></form>",
-        "<form>\(list("<input type=checkbox><label for=a>", "</label>"))<button>Press</button></form>",
-        "<form><h2>You need</h2>\(list())<input type=email><button>Press</button></form>",
-        "<h2>You need</h2>\(list("<span><input type=checkbox></span><div><label>", "</label></div>"))",
-        "<form><h2>You need</h2><p>\(lines.joined(separator: "<p>"))</p><input type=email></form>",
-    ])
+    @Test(
+        "a button is removed from the content, and its list is kept",
+        arguments: [
+            "<div class=card>\(portrait)<button>Press</button><h2>You need</h2>\(list())</div>",
+            "<div class=no-ads>\(portrait)<button>Press</button>\(list("<input type=checkbox> "))</div>",
+            "<form>\(list("<label><input type=checkbox> ", "</label>"))<button>Press</button></form>",
+            "<form>\(list("<input type=checkbox><label for=a>", "</label>"))<button>Press</button></form>",
+            "<form><h2>You need</h2>\(list())<input type=email><button>Press</button></form>",
+            "<h2>You need</h2>\(list("<span><input type=checkbox></span><div><label>", "</label></div>"))",
+            "<form><h2>You need</h2><p>\(lines.joined(separator: "<p>"))</p><input type=email></form>",
+        ])
     func aButtonGoesAndItsListStays(box: String) {
         for page in [page(middle: box), page(end: box)] {
             #expect(lines.allSatisfy(page.has), "\(page.markdown)")
@@ -49,7 +51,9 @@ struct InsertTests {
         }
     }
 
-    @Test(arguments: ["teaser", "share", "meta", "header"])
+    @Test(
+        "a lead paragraph beside the headline is kept, whatever its container's class",
+        arguments: ["teaser", "share", "meta", "header"])
     func theHeadlinesBoxKeepsItsLead(name: String) {
         let top = "<div class=\(name)><h1>Bread</h1><p>Rye is back.</p>\(portrait)<button>Go</button></div>"
         #expect(page(top: top).markdown.hasPrefix("# Bread\n\nRye is back."))
@@ -63,7 +67,8 @@ struct InsertTests {
         #expect(!page.has("Network"))
     }
 
-    @Test func picturedIngredientsAreNoTeasers() {
+    @Test("ingredients with pictures are not dropped as teasers")
+    func picturedIngredientsAreNoTeasers() {
         let tiles = lines.map { "<div class=t><a href=/i><img src=/i.jpg>\($0.prefix(7))</a></div>" }
         #expect(page(middle: "<h2>You need</h2><div>\(tiles.joined())</div>").has("9 g sea"))
     }
@@ -81,12 +86,14 @@ struct InsertTests {
         #expect(!page(top: "<h1>Bread</h1>\(control)").has("Dropped"))
     }
 
-    @Test func aVerdictWithADateAndAButtonIsNoComment() {
+    @Test("a verdict with a date and a button is not dropped as a comment")
+    func aVerdictWithADateAndAButtonIsNoComment() {
         let box = "<div class=review><h2 class=review>Verdict</h2>3 March 2026\(list())<button>Press</button>"
         #expect(page(top: "<h1>Bread</h1>\(box)</div>").has("400 g flour"))
     }
 
-    @Test func theOptionsOfAFormAreNoChecklist() {
+    @Test("a form's options are not kept as a checklist")
+    func theOptionsOfAFormAreNoChecklist() {
         let option = "<label><input type=checkbox>Send me offers</label>"
         let form = "<form><label>Name</label><input>\(option)\(option)<button>Go</button></form>"
         #expect(!page(top: "<h1>Bread</h1>\(form)").has("offers"))
@@ -102,16 +109,18 @@ struct DeclaredTextTests {
 
     private func sidebar(_ content: String) -> String { "<aside>\(portrait)\(content)</aside>" }
 
-    @Test(arguments: [
-        (#"{"articleBody": TEXT}"#, true),
-        (#"{"@graph": [{"recipeInstructions": [{"itemListElement": [{"text": TEXT}]}]}]}"#, true),
-        (#"[{"@type": "HowTo", "step": [{"text": TEXT}]}];"#, true),
-        (#"{"mainEntity": [{"acceptedAnswer": {"text": TEXT}}]}"#, true),
-        (#"{"description": TEXT, "@type": ["Product"]}"#, true),
-        (#"{"@type": "WebSite", "description": TEXT}"#, false),
-        (#"{"@type": "Recipe", "comment": [{"text": TEXT}]}"#, false),
-        (#"{"articleBody": TEXT, {}"#, false),
-    ])
+    @Test(
+        "sidebar text is kept only if JSON-LD declares it as content",
+        arguments: [
+            (#"{"articleBody": TEXT}"#, true),
+            (#"{"@graph": [{"recipeInstructions": [{"itemListElement": [{"text": TEXT}]}]}]}"#, true),
+            (#"[{"@type": "HowTo", "step": [{"text": TEXT}]}];"#, true),
+            (#"{"mainEntity": [{"acceptedAnswer": {"text": TEXT}}]}"#, true),
+            (#"{"description": TEXT, "@type": ["Product"]}"#, true),
+            (#"{"@type": "WebSite", "description": TEXT}"#, false),
+            (#"{"@type": "Recipe", "comment": [{"text": TEXT}]}"#, false),
+            (#"{"articleBody": TEXT, {}"#, false),
+        ])
     func linkedDataKeepsOnlyWhatItNamesAsContent(json: String, isKept: Bool) {
         let page = page(
             after: sidebar("<p>\(Self.text)"), linkedData: json.replacing("TEXT", with: Self.string))
@@ -119,20 +128,23 @@ struct DeclaredTextTests {
         #expect(!page.has("Ann"))
     }
 
-    @Test(arguments: [
-        ("<div itemprop=articleBody>", true), ("<div itemprop='suggestedAnswer acceptedAnswer'>", true),
-        ("<div itemtype=https://schema.org/Product><div itemprop=description>", true),
-        ("<div itemtype=https://schema.org/Person><div itemprop=description>", false),
-        ("<div itemprop=recipeInstructions hidden>", false),
-        ("<div itemprop=articleBody class=d-none>", false),
-        ("<div itemprop=articleBody class='hidden md:block'>", true),
-        ("<p itemtype=/Product>Pan</p><div itemtype=/Product><div itemprop=description>", false),
-    ])
+    @Test(
+        "sidebar text is kept only if microdata declares it as content",
+        arguments: [
+            ("<div itemprop=articleBody>", true), ("<div itemprop='suggestedAnswer acceptedAnswer'>", true),
+            ("<div itemtype=https://schema.org/Product><div itemprop=description>", true),
+            ("<div itemtype=https://schema.org/Person><div itemprop=description>", false),
+            ("<div itemprop=recipeInstructions hidden>", false),
+            ("<div itemprop=articleBody class=d-none>", false),
+            ("<div itemprop=articleBody class='hidden md:block'>", true),
+            ("<p itemtype=/Product>Pan</p><div itemtype=/Product><div itemprop=description>", false),
+        ])
     func microdataKeepsOnlyWhatItNamesAsContent(start: String, isKept: Bool) {
         #expect(page(after: sidebar("\(start)<p>\(Self.text)")).has("Brush the crust") == isKept)
     }
 
-    @Test func shortLinesAreKeptOnce() {
+    @Test("declared ingredients that the page repeats appear once")
+    func shortLinesAreKeptOnce() {
         #expect(!page(after: sidebar(list())).has("flour"))
         for end in ["", list()] {
             let page = page(end: end, after: sidebar(list() + list()), linkedData: Self.ingredients)
@@ -150,7 +162,9 @@ struct DeclaredTextTests {
         #expect(page.markdown.ranges(of: "9 g salt").count == 2)
     }
 
-    @Test(arguments: ["<br>", "<button>Press</button><li>"])
+    @Test(
+        "declared ingredients are kept when line breaks or buttons separate them",
+        arguments: ["<br>", "<button>Press</button><li>"])
     func linesMatchBetweenBreaksAndButtons(separator: String) {
         let json = #"{"recipeIngredient": ["400 g flour", "9 g sea salt", "2 dl crème fraîche"]}"#
         let page = page(
@@ -159,31 +173,36 @@ struct DeclaredTextTests {
         #expect(!page.has("Press"))
     }
 
-    @Test func aMenuEntryIsNoIngredient() {
+    @Test("a menu link is dropped even if its text matches a declared ingredient")
+    func aMenuEntryIsNoIngredient() {
         let menu = "<ul><li><a href=/s>Salt</a><li><a href=/c>Cakes</a></ul>"
         #expect(!page(after: sidebar(menu), linkedData: #"{"recipeIngredient": ["salt"]}"#).has("Salt"))
     }
 
-    @Test func aDeclaredBodyStillLosesItsInserts() {
+    @Test("a sidebar inside a declared articleBody is still dropped")
+    func aDeclaredBodyStillLosesItsInserts() {
         let body = "<div itemprop=articleBody>\(prose(30...32))\(sidebar("<p>Sale"))\(prose(33...35))</div>"
         #expect(!page(middle: body).has("Sale"))
     }
 }
 
 struct LeftOutTests {
-    @Test func theCountIsThatOfTheLostLettersAndDigits() {
+    @Test("the count of omitted text is the number of dropped letters and digits")
+    func theCountIsThatOfTheLostLettersAndDigits() {
         let rest = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
         #expect(page(after: "<div>\(rest)</div>").leftOut == 30 * 12)
     }
 
-    @Test func textThatIsDroppedInsideTheRegionCounts() {
+    @Test("an aside dropped from inside the main content counts as omitted text")
+    func textThatIsDroppedInsideTheRegionCounts() {
         let notes = (10...39).map { "<div>Mill \($0) is shut</div>" }.joined()
         let page = page(top: "<h1>Bread</h1><aside>\(portrait)\(notes)</aside>")
         #expect(!page.has("Mill"))
         #expect(page.leftOut == 30 * 12)
     }
 
-    @Test func commentsDoNotCount() {
+    @Test("dropped reader comments do not count as omitted text")
+    func commentsDoNotCount() {
         let comments = (1...9).map {
             """
             <li class=comment><div class=author>\(portrait)</div><div>\($0) May 2024</div>

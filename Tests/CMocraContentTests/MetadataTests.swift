@@ -28,7 +28,8 @@ private func field(_ name: String, _ html: String) -> String? {
             ])
     }
 
-    @Test func followsReferencesInAGraph() {
+    @Test("metadata extraction follows references in a JSON-LD graph")
+    func followsReferencesInAGraph() {
         let json = """
             {"@graph": [{"@type": "WebPage", "datePublished": "2019-01-01"},
               {"@type": "WebSite", "name": "Sea"},
@@ -45,12 +46,14 @@ private func field(_ name: String, _ html: String) -> String? {
             ])
     }
 
-    @Test(arguments: [
-        "", "<p>Text without any facts.</p>", linked("{\"@type\": \"Article\", \"headline\": "),
-        linked("{\"@type\": \"Article\", \"author\": {\"@id\": \"#a\"}, \"headline\": 7, \"image\": []}"),
-        "<html lang='{{lang}}'><meta name=author content=https://a.example/me>",
-        "<meta property=og:image content='data:image/png;base64,AAAA'><svg><title>Icon</title></svg>",
-    ])
+    @Test(
+        "a page with missing or invalid metadata yields no fields",
+        arguments: [
+            "", "<p>Text without any facts.</p>", linked("{\"@type\": \"Article\", \"headline\": "),
+            linked("{\"@type\": \"Article\", \"author\": {\"@id\": \"#a\"}, \"headline\": 7, \"image\": []}"),
+            "<html lang='{{lang}}'><meta name=author content=https://a.example/me>",
+            "<meta property=og:image content='data:image/png;base64,AAAA'><svg><title>Icon</title></svg>",
+        ])
     func inventsNothing(_ html: String) {
         #expect(SelectedPage(html).metadata == [:])
     }
@@ -118,7 +121,8 @@ private func field(_ name: String, _ html: String) -> String? {
         #expect(page.metadata["published"] == "2019-07-08")
     }
 
-    @Test func fieldsAreValidAndBounded() throws {
+    @Test("extracted metadata fields are valid and limited in length")
+    func fieldsAreValidAndBounded() throws {
         let long = String(repeating: "潮", count: 5000)
         let html = "<meta name=description content=\(long)><link rel=canonical href=/\(long)><title>a"
         let fields = SelectedPage(bytes: Array(html.utf8) + [0xff, 0x01, 0x62]).metadata

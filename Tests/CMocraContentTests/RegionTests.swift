@@ -10,7 +10,7 @@ private let sentences = [
 
 private let prose = sentences.map { "<p>\($0).</p>" }.joined()
 
-/// A manual page in one of many spellings. Each of its headings, paragraphs, listings and rows has a number.
+/// A manual page with random markup. Each of its headings, paragraphs, listings and rows has a number.
 private struct RandomManual {
     private static let names = """
         share social related sidebar aside ad promo banner footer nav menu comment widget cookie newsletter \
@@ -109,7 +109,7 @@ private struct RandomManual {
 }
 
 struct RegionTests {
-    @Test(arguments: [false, true])
+    @Test("a manual page with random markup keeps all of its body text", arguments: [false, true])
     func noSpellingOfABodyLosesText(hasControls: Bool) {
         for seed in UInt64(0)..<TestSize.pick(200, full: 1_000) {
             let manual = RandomManual(seed: seed, hasControls: hasControls)
@@ -120,23 +120,31 @@ struct RegionTests {
         }
     }
 
-    @Test(arguments: [
-        ("<sup><a href=#n1>1</a></sup>", "<footer><ol><li id=n1><p>Not in May.</ol><p>Imprint</footer>"),
-        ("<sup><a href=page#n1>1</a></sup>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
-        ("<sup><a href=#n%C3%A9>1</a></sup>", "<footer><ol><li id=né>Not in May.</ol><p>Imprint</footer>"),
-        ("<a href=#n1>¹</a>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
-        ("<a href=#n1>[1]</a>", "<aside><p><a name=n1></a>Not in May.<p><a href=/>Imprint</a></aside>"),
-        (
-            "<a role=doc-noteref href=#n1>1</a>",
-            "<footer><div><h5><a id=n1>(1)</a></h5><p>Not in May.</div><p>Imprint</footer>"
-        ),
-        ("<a href=#n1>[1]</a>", "<div id=n1 hidden>Not in May.</div><footer>Imprint</footer>"),
-        ("<a href=#n1>[1]</a>", "<ol hidden=css><li id=n1>Not in May.<li id=n2>Imprint</ol>"),
-        ("<a href=#n1>[1]</a>", "<dialog id=n1><p>Not in May.</dialog><footer>Imprint</footer>"),
-        ("<a href=#n1>[1]</a>", "<footer><p>Notes: <span id=n1>Not in May.</span><p><a href=/>Imprint</a>"),
-        ("<a href=#n1>[1]</a>", "<footer><p id=n1>On weekdays.<p>Not in May.<p><a href=/>Imprint</a>"),
-        ("<a href=#n1>[1]</a>", "<footer><ol><li><p id=n1>On weekdays.<p>Not in May.</ol><p>Imprint"),
-    ])
+    @Test(
+        "a footnote outside the main element is kept if the text refers to it",
+        arguments: [
+            ("<sup><a href=#n1>1</a></sup>", "<footer><ol><li id=n1><p>Not in May.</ol><p>Imprint</footer>"),
+            ("<sup><a href=page#n1>1</a></sup>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
+            (
+                "<sup><a href=#n%C3%A9>1</a></sup>",
+                "<footer><ol><li id=né>Not in May.</ol><p>Imprint</footer>"
+            ),
+            ("<a href=#n1>¹</a>", "<footer><ol><li id=n1>Not in May.</ol><p>Imprint</footer>"),
+            ("<a href=#n1>[1]</a>", "<aside><p><a name=n1></a>Not in May.<p><a href=/>Imprint</a></aside>"),
+            (
+                "<a role=doc-noteref href=#n1>1</a>",
+                "<footer><div><h5><a id=n1>(1)</a></h5><p>Not in May.</div><p>Imprint</footer>"
+            ),
+            ("<a href=#n1>[1]</a>", "<div id=n1 hidden>Not in May.</div><footer>Imprint</footer>"),
+            ("<a href=#n1>[1]</a>", "<ol hidden=css><li id=n1>Not in May.<li id=n2>Imprint</ol>"),
+            ("<a href=#n1>[1]</a>", "<dialog id=n1><p>Not in May.</dialog><footer>Imprint</footer>"),
+            (
+                "<a href=#n1>[1]</a>",
+                "<footer><p>Notes: <span id=n1>Not in May.</span><p><a href=/>Imprint</a>"
+            ),
+            ("<a href=#n1>[1]</a>", "<footer><p id=n1>On weekdays.<p>Not in May.<p><a href=/>Imprint</a>"),
+            ("<a href=#n1>[1]</a>", "<footer><ol><li><p id=n1>On weekdays.<p>Not in May.</ol><p>Imprint"),
+        ])
     func aReferenceKeepsItsNote(reference: String, notes: String) {
         func page(_ mark: String) -> SelectedPage {
             SelectedPage("<main><h1>The ferry</h1><p>It sails daily.\(mark)\(prose)</main>\(notes)")
@@ -174,6 +182,7 @@ struct RegionTests {
     }
 
     @Test(
+        "an article's own footer is kept, and the site's footer is dropped",
         arguments: [
             "<footer><p>Kept fares include the tax.</footer>",
             "<footer><small>* Kept only in May</small></footer>",
@@ -194,20 +203,23 @@ struct RegionTests {
         }
     }
 
-    @Test(arguments: [
-        "<form><label>Comment</label><textarea>Dropped</textarea><button>Send</button></form>",
-        "<div><textarea readonly>https://example.org/Dropped</textarea></div>",
-        "<footer>Dropped, copyright 2020. All rights reserved.</footer>",
-        "<aside><table><tr><th>Topic<th>Posts"
-            + String(repeating: "<tr><td><a href=/t>Dropped anchor in the bay</a><td>3", count: 3)
-            + "</table></aside>",
-    ])
+    @Test(
+        "form fields, copyright lines and topic lists after an article are dropped",
+        arguments: [
+            "<form><label>Comment</label><textarea>Dropped</textarea><button>Send</button></form>",
+            "<div><textarea readonly>https://example.org/Dropped</textarea></div>",
+            "<footer>Dropped, copyright 2020. All rights reserved.</footer>",
+            "<aside><table><tr><th>Topic<th>Posts"
+                + String(repeating: "<tr><td><a href=/t>Dropped anchor in the bay</a><td>3", count: 3)
+                + "</table></aside>",
+        ])
     func fieldsAndListsOfOtherPagesDoNot(end: String) {
         let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(prose.uppercased())\(end)</main>")
         #expect(!page.has("Dropped"), "\(page.markdown)")
     }
 
-    @Test func twoAnswersMayShareAStep() {
+    @Test("a paragraph that two FAQ answers share is kept in both")
+    func twoAnswersMayShareAStep() {
         let step = "<p>Show your ticket at the gate on the north quay."
         let answers = "<details><summary>On foot</summary>\(step)</details>"
         let page = SelectedPage(
@@ -215,7 +227,8 @@ struct RegionTests {
         #expect(page.markdown.split(separator: "\n").count { $0.hasPrefix("Show your") } == 2)
     }
 
-    @Test func aChangelogIsNoForum() {
+    @Test("changelog entries marked up like forum posts keep their dates and text")
+    func aChangelogIsNoForum() {
         let entries = (1...3).map {
             """
             <div class=post><time>2024-0\($0)-01</time><h3><a href=#v\($0)>v1.\($0)</a></h3>
@@ -226,7 +239,9 @@ struct RegionTests {
         #expect(page.has("2024-02-01") && page.has("Fix leak 2"), "\(page.markdown)")
     }
 
-    @Test(arguments: ["<pre>Kept</pre>", "<table><tr><th>Deck<th>Seats<tr><td>Kept<td>10</table>"])
+    @Test(
+        "a section with code or a table next to the article is kept",
+        arguments: ["<pre>Kept</pre>", "<table><tr><th>Deck<th>Seats<tr><td>Kept<td>10</table>"])
     func aSectionWithDataStaysBesideTheArticle(data: String) {
         let article = "<article><h1>The ferry</h1>\(prose)\(prose.uppercased())</article>"
         let page = SelectedPage("<main>\(article)<section><h2>Fares</h2>\(data)</section></main>")
@@ -235,7 +250,8 @@ struct RegionTests {
         #expect(outside.has("Kept") || outside.isDoubtful)
     }
 
-    @Test func stepsWithPicturesAreNoTeasers() {
+    @Test("instructions with pictures and links are not dropped as teasers")
+    func stepsWithPicturesAreNoTeasers() {
         let steps = (1...3).map {
             "<div class=step><img src=/\($0).png><div>Open <a href=/\($0)>Settings</a> tab \($0)</div></div>"
         }
@@ -250,7 +266,8 @@ struct RegionTests {
         #expect(page.has("Books seats") && page.has("List all seats"), "\(page.markdown)")
     }
 
-    @Test func leavingOutCodeOrMuchTextIsDoubtful() {
+    @Test("a selection that omits code or much text is flagged as doubtful")
+    func leavingOutCodeOrMuchTextIsDoubtful() {
         func page(_ rest: String) -> SelectedPage {
             SelectedPage("<main><h1>The ferry</h1>\(prose)</main>\(rest)")
         }
@@ -264,7 +281,8 @@ struct RegionTests {
         #expect(page("<footer><textarea>sail()</textarea></footer>").isDoubtful)
     }
 
-    @Test func aLongPageDoesNotExcuseTextThatOnlyTheModelLeftOut() {
+    @Test("text that only the model omits makes a selection doubtful, even on a long page")
+    func aLongPageDoesNotExcuseTextThatOnlyTheModelLeftOut() {
         let body = (1...40).map { "<p>\(sentences[$0 % 3]) on day \($0)." }.joined()
         let rest = (1...30).map { "<div>Pier \($0) is shut</div>" }.joined()
         let page = SelectedPage("<main><h1>The ferry</h1>\(body)</main><div>\(rest)</div>")

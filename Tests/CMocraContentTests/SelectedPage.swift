@@ -3,7 +3,7 @@ import CMocraHTML
 import Glibc
 import TestSupport
 
-/// The main content, as Markdown, and the metadata of a page whose bytes end where memory does.
+/// The main content, as Markdown, and the metadata of a page. The input ends at a guard page.
 struct SelectedPage {
     private(set) var markdown = ""
     /// By the name of the field. Missing fields are left out.

@@ -74,7 +74,8 @@ private func expect(
         #expect(page("css").has(tides[4]) && !page("css").has(tides[2]))
     }
 
-    @Test func aClassThatDeniesAFooterMarksNone() {
+    @Test("an element with the class no-footer is not dropped as a footer")
+    func aClassThatDeniesAFooterMarksNone() {
         let table = "<table><tr><th>Day<th>High<tr><td>Monday<td>4.1</table>"
         let html = "<h1>Tides</h1><div class='list no-footer'>\(table)</div><div class=footer>Frame</div>"
         expect(html, keeps: ["Monday"])
@@ -154,33 +155,38 @@ private func expect(
         expect(site("Diary", content), keeps: tides + ["part 0", "part 4"], drops: ["Next page"])
     }
 
-    @Test(arguments: [
-        ["港口每天两次退潮，来不及离开的小船只好停在泥滩上，一直等到傍晚。", "村里的人不用看潮汐表，他们看一眼水道的颜色，就知道还有多少时间。"],
-        ["港の水は一日に二度引き、帰りそびれた小舟は夕方まで泥の上で待つことになる。", "村の人は潮見表を使わない。水路の色を見れば、残りの時間が分かるからだ。"],
-        [
-            "Гавань пустеет дважды в день, и опоздавшие лодки лежат на иле до самого вечера.",
-            "Жителям деревни не нужна таблица: они смотрят на цвет протоки и всё понимают.",
-        ],
-    ])
+    @Test(
+        "content in non-Latin scripts is selected without hints from the markup",
+        arguments: [
+            ["港口每天两次退潮，来不及离开的小船只好停在泥滩上，一直等到傍晚。", "村里的人不用看潮汐表，他们看一眼水道的颜色，就知道还有多少时间。"],
+            ["港の水は一日に二度引き、帰りそびれた小舟は夕方まで泥の上で待つことになる。", "村の人は潮見表を使わない。水路の色を見れば、残りの時間が分かるからだ。"],
+            [
+                "Гавань пустеет дважды в день, и опоздавшие лодки лежат на иле до самого вечера.",
+                "Жителям деревни не нужна таблица: они смотрят на цвет протоки и всё понимают.",
+            ],
+        ])
     func otherScriptsNeedNoMarkupHints(_ texts: [String]) {
         let menu = (1...40).map { "<div><a href=/\($0)>Frame link \($0)</a></div>" }.joined()
         let body = (1...6).map { "<p>\(texts[$0 % 2]) \($0)</p>" }.joined()
         expect("<div>\(menu)</div><div>\(body)</div><div>\(menu)</div>", keeps: texts)
     }
 
-    @Test func aCopyForOtherScreensAppearsOnce() {
+    @Test("content duplicated for another screen size appears once")
+    func aCopyForOtherScreensAppearsOnce() {
         let copy = "<div class=mobile>\(paragraphs(0..<1))</div>"
         let page = SelectedPage(site("Tides", "<article><h1>Tides</h1>\(paragraphs(0..<5))\(copy)</article>"))
         #expect(page.markdown == (["# Tides"] + tides).joined(separator: "\n\n"))
     }
 
-    @Test(arguments: [
-        ("<h1>Hello</h1><p>A short page.</p>", "# Hello\n\nA short page."),
-        ("<header><h1>Hello</h1></header><p>Text</p><footer>Legal</footer>", "# Hello\n\nText"),
-        ("<ul><li><a href=/a>One</a><li><a href=/b>Two</a></ul>", "- [One](/a)\n- [Two](/b)"),
-        ("<nav><a href=/>Home</a></nav>Closed today", "Closed today"),
-        ("<p>Please enable the alarm.</p><p hidden>Saved</p>", "Please enable the alarm."),
-    ])
+    @Test(
+        "a very short page keeps its text as the main content",
+        arguments: [
+            ("<h1>Hello</h1><p>A short page.</p>", "# Hello\n\nA short page."),
+            ("<header><h1>Hello</h1></header><p>Text</p><footer>Legal</footer>", "# Hello\n\nText"),
+            ("<ul><li><a href=/a>One</a><li><a href=/b>Two</a></ul>", "- [One](/a)\n- [Two](/b)"),
+            ("<nav><a href=/>Home</a></nav>Closed today", "Closed today"),
+            ("<p>Please enable the alarm.</p><p hidden>Saved</p>", "Please enable the alarm."),
+        ])
     func aSmallPageIsItsOwnContent(_ html: String, _ markdown: String) {
         #expect(SelectedPage(html).markdown == markdown)
     }

@@ -4,48 +4,52 @@ import Testing
 private let writtenFormats = [MOCRA_CONTENT_TEXT, MOCRA_CONTENT_MARKDOWN, MOCRA_CONTENT_HTML]
 
 struct WriterTests {
-    @Test(arguments: [
-        ("<title>t</title><h1>A</h1><p>b <b>c</b>&nbsp;\n d<br>e", "A\n\nb c d\ne"),
-        ("<ol><li>a<ul><li><p>b</ul><li>c</ol>d", "a\nb\nc\n\nd"),
-        ("<table><tr><td>a<td><td><p>b<p>c<tr><td>d<td>e", "a\t\tb c\nd\te"),
-        ("a<pre> b\n\n  c\n</pre>d", "a\n\n b\n\n  c\n\nd"),
-        (
-            "a<script>b</script><style>c</style><template>d</template><i hidden>e</i>"
-                + "<i style='display: none'>f", "a"
-        ),
-        ("<a href=/a>b</a><a href=/c>d</a><img src=/e alt=f>", "b d"),
-        ("a\u{1}b\u{feff} <ruby>漢<rt>kan</ruby>", "ab 漢"),
-        ("a<div root hidden>b<p>c</div>d", "b\n\nc"),
-        ("a<div drop>b</div>c<i drop>d</i>", "a\n\nc"),
-        ("", ""),
-    ])
+    @Test(
+        "HTML converts to plain text with its paragraphs, lists and tables",
+        arguments: [
+            ("<title>t</title><h1>A</h1><p>b <b>c</b>&nbsp;\n d<br>e", "A\n\nb c d\ne"),
+            ("<ol><li>a<ul><li><p>b</ul><li>c</ol>d", "a\nb\nc\n\nd"),
+            ("<table><tr><td>a<td><td><p>b<p>c<tr><td>d<td>e", "a\t\tb c\nd\te"),
+            ("a<pre> b\n\n  c\n</pre>d", "a\n\n b\n\n  c\n\nd"),
+            (
+                "a<script>b</script><style>c</style><template>d</template><i hidden>e</i>"
+                    + "<i style='display: none'>f", "a"
+            ),
+            ("<a href=/a>b</a><a href=/c>d</a><img src=/e alt=f>", "b d"),
+            ("a\u{1}b\u{feff} <ruby>漢<rt>kan</ruby>", "ab 漢"),
+            ("a<div root hidden>b<p>c</div>d", "b\n\nc"),
+            ("a<div drop>b</div>c<i drop>d</i>", "a\n\nc"),
+            ("", ""),
+        ])
     func plainText(html: String, expected: String) {
         #expect(WrittenPage(MOCRA_CONTENT_TEXT, html).text == expected)
     }
 
-    @Test(arguments: [
-        (
-            "<div class=a><p style=b onclick=c>d &lt;e> <span>f</span><script>g</script></div>",
-            "<p>d &lt;e&gt; f</p>"
-        ),
-        (
-            "<a href=/a title='&quot;' target=b>c</a> <a href=javascript:d>e</a>",
-            "<a href=\"https://e.org/a\" title=\"&quot;\">c</a> e"
-        ),
-        (
-            "<img data-src=/a alt='<' onerror=b><svg><a>c</a></svg><iframe src=/d></iframe>",
-            "<img src=\"https://e.org/a\" alt=\"&lt;\">"
-        ),
-        (
-            "<pre class=language-c><b>a</b>\n &lt;</pre>",
-            "<pre><code class=\"language-c\">a\n &lt;</code></pre>"
-        ),
-        (
-            "<ol start=3 type=a><li>b</ol><section>c</section><p>",
-            "<ol start=\"3\" type=\"a\">\n<li>b</li>\n</ol>\n<div>c</div>"
-        ),
-        ("<math alttext='a<b'></math>", "<span class=\"math\">\\(a&lt;b\\)</span>"),
-    ])
+    @Test(
+        "clean HTML drops scripts, styles and event handlers, and resolves links",
+        arguments: [
+            (
+                "<div class=a><p style=b onclick=c>d &lt;e> <span>f</span><script>g</script></div>",
+                "<p>d &lt;e&gt; f</p>"
+            ),
+            (
+                "<a href=/a title='&quot;' target=b>c</a> <a href=javascript:d>e</a>",
+                "<a href=\"https://e.org/a\" title=\"&quot;\">c</a> e"
+            ),
+            (
+                "<img data-src=/a alt='<' onerror=b><svg><a>c</a></svg><iframe src=/d></iframe>",
+                "<img src=\"https://e.org/a\" alt=\"&lt;\">"
+            ),
+            (
+                "<pre class=language-c><b>a</b>\n &lt;</pre>",
+                "<pre><code class=\"language-c\">a\n &lt;</code></pre>"
+            ),
+            (
+                "<ol start=3 type=a><li>b</ol><section>c</section><p>",
+                "<ol start=\"3\" type=\"a\">\n<li>b</li>\n</ol>\n<div>c</div>"
+            ),
+            ("<math alttext='a<b'></math>", "<span class=\"math\">\\(a&lt;b\\)</span>"),
+        ])
     func cleanHTML(html: String, expected: String) {
         #expect(WrittenPage(MOCRA_CONTENT_HTML, html).text == expected)
     }
@@ -56,7 +60,9 @@ struct WriterTests {
         #expect(page.bytes == Array("a\u{fffd}b\u{fffd}\u{fffd}".utf8))
     }
 
-    @Test(arguments: [MOCRA_CONTENT_MARKDOWN, MOCRA_CONTENT_HTML])
+    @Test(
+        "links that a long base URL inflates are truncated at the output limit",
+        arguments: [MOCRA_CONTENT_MARKDOWN, MOCRA_CONTENT_HTML])
     func aLongBaseURLReachesTheLimit(format: mocra_content_format) {
         let html = Array(String(repeating: "<p><a href=/>a</a>", count: 1000).utf8)
         let page = WrittenPage(
@@ -71,7 +77,8 @@ struct WriterTests {
         #expect(page.text == String(repeating: "> ", count: 16) + "a")
     }
 
-    @Test func spansDoNotMultiplyTheOutput() {
+    @Test("large table spans do not multiply the output's size")
+    func spansDoNotMultiplyTheOutput() {
         let html = "<table>" + String(repeating: "<tr><td colspan=200 rowspan=1000>a<td>b", count: 1000)
         let page = WrittenPage(MOCRA_CONTENT_MARKDOWN, html)
         #expect(page.text == "| | |\n| --- | --- |" + String(repeating: "\n| a | b |", count: 1000))

@@ -3,7 +3,7 @@ import CMocraHTML
 import Glibc
 import TestSupport
 
-/// The output of `mocra_content_write` for a page whose bytes end where memory does.
+/// The output of `mocra_content_write`. The input ends at a guard page.
 struct WrittenPage {
     let bytes: [UInt8]
     let isCut: Bool
