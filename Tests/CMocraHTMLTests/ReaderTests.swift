@@ -1,10 +1,10 @@
-// How start tags change the text behind them, and what is SVG or MathML.
+// How start tags change the parsing of the text after them, and which tags are SVG or MathML.
 import CMocraHTML
 import TestSupport
 import Testing
 
 @Suite struct ReaderTests {
-    /// Each token in a few letters: text as it stands, tags with a star where they are foreign.
+    /// A summary of the tokens. Foreign tags are marked with a star.
     private func read(_ html: String, isXML: Bool = false) -> String {
         let guarded = GuardedBytes(capacity: html.utf8.count + 1)
         return unsafe guarded.with(html.utf8, .beforeGuard) { data, count in
@@ -31,66 +31,75 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        ("<title>a<b>&amp;</title>x", "<title> a<b>& </title> x"),
-        ("<textarea><a></textarea >x", "<textarea> <a> </textarea> x"),
-        ("<style><a>&amp;</style><a>", "<style> <a>&amp; </style> <a>"),
-        ("<script>'<a></scrip>'</script><a>", "<script> '<a></scrip>' </script> <a>"),
-        ("<script><!--<script></script></script>-->", "<script> <!--<script></script> </script> -->"),
-        ("<iframe><a></iframe>", "<iframe> <a> </iframe>"), ("<xmp><a></XMP>", "<xmp> <a> </xmp>"),
-        ("<noscript><a></noscript>", "<noscript> <a> </noscript>"),
-        ("<plaintext><a></plaintext>", "<plaintext> <a></plaintext>"),
-        ("<title/>a</title>b", "<title> a </title> b"),
-        ("<![CDATA[x]]>y", "! y"),
-    ])
+    @Test(
+        "markup inside title, script and other raw-text elements is read as text",
+        arguments: [
+            ("<title>a<b>&amp;</title>x", "<title> a<b>& </title> x"),
+            ("<textarea><a></textarea >x", "<textarea> <a> </textarea> x"),
+            ("<style><a>&amp;</style><a>", "<style> <a>&amp; </style> <a>"),
+            ("<script>'<a></scrip>'</script><a>", "<script> '<a></scrip>' </script> <a>"),
+            ("<script><!--<script></script></script>-->", "<script> <!--<script></script> </script> -->"),
+            ("<iframe><a></iframe>", "<iframe> <a> </iframe>"), ("<xmp><a></XMP>", "<xmp> <a> </xmp>"),
+            ("<noscript><a></noscript>", "<noscript> <a> </noscript>"),
+            ("<plaintext><a></plaintext>", "<plaintext> <a></plaintext>"),
+            ("<title/>a</title>b", "<title> a </title> b"),
+            ("<![CDATA[x]]>y", "! y"),
+        ])
     func textBehindTags(_ html: String, _ expected: String) {
         #expect(read(html) == expected)
     }
 
-    @Test(arguments: [
-        ("<svg><title><a></title></svg><a>", "<svg*> <title*> <a> </title> </svg> <a>"),
-        ("<svg><a/><![CDATA[<b>]]></svg>", "<svg*> <a*> <b> </svg>"),
-        ("<svg/><title>x</title>", "<svg*> <title> x </title>"),
-        ("<svg><svg></svg><a></svg><a>", "<svg*> <svg*> </svg> <a*> </svg> <a>"),
-        ("<svg><style><a></style></svg>", "<svg*> <style*> <a*> </style> </svg>"),
-        ("<svg><foreignObject><p><title>x", "<svg*> <foreignobject*> <p> <title> x"),
-        ("<svg><foreignObject></svg><title>", "<svg*> <foreignobject*> </svg> <title>"),
-        ("<svg><title><![CDATA[<a>]]></title>", "<svg*> <title*> <a> </title>"),
-        // What only HTML has, and the end of what was opened around it, end what was left open.
-        ("<a><svg><path></a><script><b></script>", "<a> <svg*> <path*> </a> <script> <b> </script>"),
-        ("<td><svg><g><path></g></td><style><b>", "<td> <svg*> <g*> <path*> </g> </td> <style> <b>"),
-        ("<svg><path><p><title>x", "<svg*> <path*> <p> <title> x"),
-        ("<div><svg><path></div><title>x", "<div> <svg*> <path*> </div> <title> x"),
-        ("<svg><font><font size=1><a>", "<svg*> <font*> <font> <a>"),
-        ("<math><mi><title>x</title></mi><title>", "<math*> <mi*> <title> x </title> </mi> <title*>"),
-        ("<math><annotation-xml encoding=MathML-Content><title>", "<math*> <annotation-xml*> <title*>"),
-        ("<math><annotation-xml><title>", "<math*> <annotation-xml*> <title*>"),
-        ("<math><annotation-xml encoding='text/html'><title>x", "<math*> <annotation-xml*> <title> x"),
-        ("<math><title>", "<math*> <title*>"),
-    ])
+    @Test(
+        "tags inside SVG and MathML are marked as foreign content",
+        arguments: [
+            ("<svg><title><a></title></svg><a>", "<svg*> <title*> <a> </title> </svg> <a>"),
+            ("<svg><a/><![CDATA[<b>]]></svg>", "<svg*> <a*> <b> </svg>"),
+            ("<svg/><title>x</title>", "<svg*> <title> x </title>"),
+            ("<svg><svg></svg><a></svg><a>", "<svg*> <svg*> </svg> <a*> </svg> <a>"),
+            ("<svg><style><a></style></svg>", "<svg*> <style*> <a*> </style> </svg>"),
+            ("<svg><foreignObject><p><title>x", "<svg*> <foreignobject*> <p> <title> x"),
+            ("<svg><foreignObject></svg><title>", "<svg*> <foreignobject*> </svg> <title>"),
+            ("<svg><title><![CDATA[<a>]]></title>", "<svg*> <title*> <a> </title>"),
+            // An HTML-only tag or an ancestor's end tag closes any open foreign elements.
+            ("<a><svg><path></a><script><b></script>", "<a> <svg*> <path*> </a> <script> <b> </script>"),
+            ("<td><svg><g><path></g></td><style><b>", "<td> <svg*> <g*> <path*> </g> </td> <style> <b>"),
+            ("<svg><path><p><title>x", "<svg*> <path*> <p> <title> x"),
+            ("<div><svg><path></div><title>x", "<div> <svg*> <path*> </div> <title> x"),
+            ("<svg><font><font size=1><a>", "<svg*> <font*> <font> <a>"),
+            ("<math><mi><title>x</title></mi><title>", "<math*> <mi*> <title> x </title> </mi> <title*>"),
+            ("<math><annotation-xml encoding=MathML-Content><title>", "<math*> <annotation-xml*> <title*>"),
+            ("<math><annotation-xml><title>", "<math*> <annotation-xml*> <title*>"),
+            ("<math><annotation-xml encoding='text/html'><title>x", "<math*> <annotation-xml*> <title> x"),
+            ("<math><title>", "<math*> <title*>"),
+        ])
     func foreignContent(_ html: String, _ expected: String) {
         #expect(read(html) == expected)
     }
 
-    @Test func xmlClosesAnyTagItself() {
+    @Test("in XML mode, any tag can be self-closing")
+    func xmlClosesAnyTagItself() {
         let page = "<script src=x/><title/><script src='x'/><a/><![CDATA[<b>]]>"
-        // An unquoted value takes the slash, in XML too: there it is an error.
+        // An unquoted attribute value includes the slash, even in XML, where it is invalid.
         #expect(read("<script/><title/><a/><![CDATA[<b>]]>", isXML: true) == "<script> <title> <a> <b>")
         #expect(read(page).hasPrefix("<script> <title/>"))
     }
 
-    @Test func deeperThanItRemembers() {
+    @Test("HTML parsing resumes after 1,000 nested SVG elements are closed")
+    func deeperThanItRemembers() {
         let nested = String(repeating: "<svg><desc>", count: 1_000)
         let text = read(nested + String(repeating: "</desc></svg>", count: 1_000) + "<a>")
         #expect(text.hasSuffix("</svg> <a>"))
     }
 
-    @Test(arguments: [
-        ("a", MOCRA_HTML_A), ("A", MOCRA_HTML_A), ("TextArea", MOCRA_HTML_TEXTAREA), ("h1", MOCRA_HTML_H1),
-        ("noframes", MOCRA_HTML_NOFRAMES), ("blockquote", MOCRA_HTML_BLOCKQUOTE),
-        ("annotation-XML", MOCRA_HTML_ANNOTATION_XML), ("", MOCRA_HTML_OTHER), ("aa", MOCRA_HTML_OTHER),
-        ("h\u{11}", MOCRA_HTML_OTHER), ("textareas", MOCRA_HTML_OTHER), ("a\0", MOCRA_HTML_OTHER),
-    ])
+    @Test(
+        "a tag name maps to its element constant in any letter case",
+        arguments: [
+            ("a", MOCRA_HTML_A), ("A", MOCRA_HTML_A), ("TextArea", MOCRA_HTML_TEXTAREA),
+            ("h1", MOCRA_HTML_H1),
+            ("noframes", MOCRA_HTML_NOFRAMES), ("blockquote", MOCRA_HTML_BLOCKQUOTE),
+            ("annotation-XML", MOCRA_HTML_ANNOTATION_XML), ("", MOCRA_HTML_OTHER), ("aa", MOCRA_HTML_OTHER),
+            ("h\u{11}", MOCRA_HTML_OTHER), ("textareas", MOCRA_HTML_OTHER), ("a\0", MOCRA_HTML_OTHER),
+        ])
     func elements(_ name: String, _ element: mocra_html_element) {
         let bytes = Array(name.utf8)
         let found = unsafe bytes.withUnsafeBufferPointer { buffer in
@@ -100,7 +109,7 @@ import Testing
         #expect(found ?? MOCRA_HTML_OTHER == element)
     }
 
-    /// At every place of a text, within a block of sixteen bytes, across two, and at the end.
+    /// Tries every offset: within a 16-byte block, across two blocks, and at the end.
     @Test(arguments: ["charset", "CharSET"]) func theWordCharsetIsFoundAnywhere(word: String) {
         for before in 0..<70 {
             for after in [0, 1, 9, 40] {

@@ -45,7 +45,7 @@ private struct SuiteCase: Decodable {
         }
     }
 
-    /// "\uD83D" and the like once more; nil where that is half a surrogate pair, which UTF-8 cannot hold.
+    /// Decodes double escapes such as "\uD83D". Returns nil for a lone surrogate, which UTF-8 cannot hold.
     func unescaped(_ text: String) -> String? {
         guard doubleEscaped == true else { return text }
         let quoted = "\"" + text.replacingOccurrences(of: "\"", with: "\\\"") + "\""
@@ -97,7 +97,7 @@ private let states: [String: mocra_html_state] = [
 @Suite struct TokenizerSuiteTests {
     private static let folder = TestData.directory("html/tokenizer")
 
-    /// All but `xmlViolation.test`, which says what a tree for XML would hold.
+    /// Every file except `xmlViolation.test`, which describes the conversion to XML.
     private static func cases() throws -> [SuiteCase] {
         let folder = try #require(folder)
         let files = try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
@@ -107,7 +107,9 @@ private let states: [String: mocra_html_state] = [
         }
     }
 
-    @Test(.enabled(if: folder != nil, "there is no test data: MOCRA_TEST_DATA names its folder"))
+    @Test(
+        "the HTML tokenizer passes every html5lib case",
+        .enabled(if: folder != nil, "there is no test data: MOCRA_TEST_DATA names its folder"))
     func everyCase() throws {
         let guarded = GuardedBytes()
         var (done, notUTF8) = (0, 0)
@@ -129,11 +131,13 @@ private let states: [String: mocra_html_state] = [
             }
         }
         #expect(done > 6_900)
-        // Half a surrogate pair is no character, and no decoder gives one.
+        // The skipped cases have lone surrogates, which no decoder produces.
         #expect(notUTF8 < 10)
     }
 
-    @Test(.enabled(if: folder != nil, "there is no test data: MOCRA_TEST_DATA names its folder"))
+    @Test(
+        "the HTML tokenizer never reads past the end of a truncated html5lib case",
+        .enabled(if: folder != nil, "there is no test data: MOCRA_TEST_DATA names its folder"))
     func cutAnywhere() throws {
         let guarded = GuardedBytes()
         let step = TestSize.pick(8, full: 1)

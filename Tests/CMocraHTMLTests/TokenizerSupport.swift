@@ -1,5 +1,4 @@
-// Tokens in Swift: what the tokenizer gives, decoded, as the public test suite writes it down.
-// Must not know where the cases come from.
+// The tokenizer's output as Swift values, in the form that the html5lib suite uses.
 import CMocraHTML
 import TestSupport
 
@@ -24,12 +23,12 @@ enum Token: Equatable, CustomStringConvertible {
     }
 }
 
-/// Everything that a tokenizer gives of some bytes.
+/// All tokens of one input.
 @safe struct Tokenized {
     private(set) var tokens: [Token] = []
     private let data: UnsafePointer<UInt8>
 
-    /// Reads `count` bytes from `data` on, beginning in a state behind the start tag `lastName`.
+    /// Tokenizes `count` bytes of `data` from the given state. `lastName` is the preceding start tag.
     init(
         _ data: UnsafePointer<UInt8>, _ count: Int, from state: mocra_html_state = MOCRA_HTML_IN_DATA,
         lastName: String = ""
@@ -96,7 +95,7 @@ enum Token: Equatable, CustomStringConvertible {
 }
 
 enum HTMLText {
-    /// What some bytes mean. Memory behind what the function may write is checked to be untouched.
+    /// Decodes the bytes, and checks that the decoder writes nothing past its buffer.
     static func decoded(_ start: UnsafePointer<UInt8>, _ length: Int, _ form: mocra_html_form) -> String {
         let room = length * Int(MOCRA_HTML_TEXT_GROWTH_MAX)
         var out = [UInt8](repeating: 0xff, count: room + 8)

@@ -2,11 +2,11 @@
 import CMocraIO
 import Testing
 
-/// A prefix, what its first and last address are, and what lies beside it.
+/// An address prefix, with the expected classification of its edges and their neighbours.
 struct SpecialRange: Sendable, CustomTestStringConvertible {
     var prefix: String
     var isPublic: Bool
-    /// Of the addresses just before and just behind the range; nil where there is none.
+    /// Whether the addresses just before and after the range are public; nil if there is no such address.
     var before: Bool?
     var behind: Bool?
 
@@ -56,7 +56,7 @@ private func isPublic(_ bytes: [UInt8]) throws -> Bool {
     return unsafe mocra_address_is_public(&address)
 }
 
-/// The address one further, or one nearer; nil beyond the end.
+/// The next or previous address; nil on overflow.
 private func neighbour(_ bytes: [UInt8], down: Bool) -> [UInt8]? {
     var bytes = bytes
     for index in bytes.indices.reversed() {
@@ -136,7 +136,9 @@ private func neighbour(_ bytes: [UInt8], down: Bool) -> [UInt8]? {
         SpecialRange("ff00::/8", before: false, behind: nil),
     ]
 
-    @Test(arguments: ranges4 + ranges6)
+    @Test(
+        "addresses at both edges of each special range are classified as public or not",
+        arguments: ranges4 + ranges6)
     func edges(_ range: SpecialRange) throws {
         let (first, last) = try range.bounds()
         #expect(try isPublic(first) == range.isPublic, "the first address")
@@ -148,7 +150,7 @@ private func neighbour(_ bytes: [UInt8], down: Bool) -> [UInt8]? {
     }
 
     @Test(
-        "What other parsers take for an address is none",
+        "nonstandard IP address forms, such as octal or 127.1, are refused",
         arguments: [
             "127.1", "0x7f.1", "0x7f000001", "2130706433", "0177.0.0.1", "010.0.0.1", "127.0.0.1.",
             "127.0.0.1\u{0}.example", "[127.0.0.1]", "fe80::1%lo", "[::1%25lo]", " 127.0.0.1", "127.0.0.1 ",
@@ -160,7 +162,7 @@ private func neighbour(_ bytes: [UInt8], down: Bool) -> [UInt8]? {
     }
 
     @Test(
-        "Families take turns, and each keeps its share",
+        "a host's addresses alternate between IPv6 and IPv4, without duplicates",
         arguments: [
             (v4: 0, v6: 0, isV6First: true, order: ""),
             (v4: 1, v6: 1, isV6First: true, order: "64"),

@@ -1,5 +1,4 @@
-// Response bodies put together from pieces, around the C state machine. It must not know what a correct
-// answer is.
+// Feeds response bodies to the C state machine in pieces, and collects the output.
 import CMocraIO
 import TestSupport
 
@@ -11,16 +10,16 @@ enum BodyFraming: Sendable {
     case close
 }
 
-/// What came of a body.
+/// The result of reading a body.
 struct BodyOutcome: Equatable, Sendable {
-    /// `OK`, `MORE` or the name of an error: the last answer.
+    /// The last status: `OK`, `MORE` or the name of an error.
     var status: String
     var payload: [UInt8] = []
     /// Bytes that belong to the body and its framing; 0 after an error.
     var consumed = 0
-    /// The answer to the end of the connection.
+    /// The status after the connection closes.
     var end = "BODY_SHORT"
-    /// What did not hold.
+    /// Descriptions of the invariants that were violated.
     var violations: [String] = []
 }
 
@@ -34,7 +33,7 @@ struct BodyReader {
         guarded = GuardedBytes(capacity: capacity)
     }
 
-    /// Gives `bytes` in pieces. What a step leaves is given again with the next piece.
+    /// Feeds `bytes` in pieces. Unconsumed bytes are passed again with the next piece.
     func read(
         _ bytes: [UInt8], _ framing: BodyFraming, pieces: [Int],
         _ placement: GuardedBytes.Placement = .beforeGuard
@@ -43,7 +42,7 @@ struct BodyReader {
         var outcome = BodyOutcome(status: "MORE")
         var at = 0
         var given = 0
-        // With no piece at all one step is taken nevertheless: a body may be whole before its first byte.
+        // Empty input still takes one step, because an empty body can be complete.
         for piece in pieces.isEmpty ? [0] : pieces {
             given += piece
             repeat {
@@ -86,7 +85,7 @@ struct BodyReader {
         return body
     }
 
-    /// One step. Returns the bytes that are done with.
+    /// Takes one step, and returns the number of bytes consumed.
     private func step(
         _ body: inout mocra_http1_body, _ bytes: ArraySlice<UInt8>, _ placement: GuardedBytes.Placement,
         _ outcome: inout BodyOutcome

@@ -3,7 +3,7 @@ import CMocraIO
 import Testing
 
 @Suite struct ConnectionMachineTests {
-    /// One step that the table decides.
+    /// One transition and its expected result.
     struct Step: Sendable, CustomTestStringConvertible {
         var state: mocra_connection_state
         var event: mocra_connection_event_type
@@ -92,7 +92,7 @@ import Testing
         Step(
             state: MOCRA_CONNECTION_REQUESTING, event: MOCRA_EVENT_END, next: MOCRA_CONNECTION_CLOSING,
             actions: MOCRA_ACTION_FAIL | MOCRA_ACTION_CLOSE, error: MOCRA_ERR_CLOSED_EARLY),
-        // A fresh connection that dies is no stale one, and a request that may not be repeated is not.
+        // There is no retry on a new connection, or for a request that is not repeatable.
         Step(
             state: MOCRA_CONNECTION_REQUESTING, event: MOCRA_EVENT_END, repeatable: true,
             next: MOCRA_CONNECTION_CLOSING, actions: MOCRA_ACTION_FAIL | MOCRA_ACTION_CLOSE,
@@ -165,7 +165,9 @@ import Testing
             actions: MOCRA_ACTION_CLOSE, error: failedWith),
     ]
 
-    @Test(arguments: connecting + negotiating + exchanging + multiplexed)
+    @Test(
+        "each connection state and event gives the expected next state and actions",
+        arguments: connecting + negotiating + exchanging + multiplexed)
     func decides(_ step: Step) {
         var machine = mocra_connection_machine()
         machine.state = UInt8(step.state.rawValue)
@@ -181,7 +183,9 @@ import Testing
         if let error = step.error { #expect(update.error == error.rawValue) }
     }
 
-    @Test(arguments: UInt8(MOCRA_EVENT_OPEN.rawValue)...UInt8(MOCRA_EVENT_EVICT.rawValue))
+    @Test(
+        "a closing connection ignores further events",
+        arguments: UInt8(MOCRA_EVENT_OPEN.rawValue)...UInt8(MOCRA_EVENT_EVICT.rawValue))
     func nothingMattersWhileClosing(_ event: UInt8) {
         var machine = mocra_connection_machine()
         machine.state = UInt8(MOCRA_CONNECTION_CLOSING.rawValue)
@@ -191,7 +195,8 @@ import Testing
         #expect(update.actions == 0)
     }
 
-    @Test func aProxyRefusalIsReportedAsItIs() {
+    @Test("a proxy's authentication error closes the connection and keeps its code")
+    func aProxyRefusalIsReportedAsItIs() {
         var machine = mocra_connection_machine()
         machine.proxied = true
         _ = take(&machine, MOCRA_EVENT_OPEN)
@@ -201,7 +206,8 @@ import Testing
         #expect(update.error == MOCRA_ERR_PROXY_AUTH.rawValue)
     }
 
-    @Test func aWholeLifeIsCountedAsReuse() {
+    @Test("a connection counts as reused after one response, until it is reopened")
+    func aWholeLifeIsCountedAsReuse() {
         var machine = mocra_connection_machine()
         machine.repeatable = true
         _ = take(&machine, MOCRA_EVENT_OPEN)

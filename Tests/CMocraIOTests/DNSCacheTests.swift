@@ -1,4 +1,4 @@
-// The cache of names against a plain model, its bounds and lifetimes; servers and which of them is asked.
+// The DNS cache's capacity and TTLs, compared with a simple model, and the choice of a DNS server.
 import CMocraIO
 import Testing
 
@@ -33,7 +33,7 @@ private let second: UInt64 = 1_000_000_000
 }
 
 @Suite struct DNSCacheTests {
-    @Test("An answer lives until its time, an error likewise")
+    @Test("cached DNS results and errors expire after their TTL")
     func lifetime() throws {
         let cache = try Cache(10)
         try cache.put("a.test", ["192.0.2.1", "2001:db8::1", "192.0.2.2"], until: 5 * second)
@@ -45,18 +45,18 @@ private let second: UInt64 = 1_000_000_000
         #expect(cache.count == 0)
     }
 
-    @Test("A cache without room keeps nothing")
+    @Test("a DNS cache with no capacity stores nothing")
     func noRoom() throws {
         let cache = try Cache(0)
         try cache.put("a.test", until: 5 * second)
         #expect(cache.get("a.test", at: 0).0 == MOCRA_MORE)
     }
 
-    @Test("The one asked for longest ago goes first, as in a model", arguments: [1, 2, 3] as [UInt64])
+    @Test("a full DNS cache evicts the least recently used name", arguments: [1, 2, 3] as [UInt64])
     func eviction(seed: UInt64) throws {
         let namesMax = 50
         var random = SplitMix(state: seed)
-        var model: [(name: String, expires: UInt64)] = []  // the last used at the end
+        var model: [(name: String, expires: UInt64)] = []  // Most recently used last.
         let cache = try Cache(UInt32(namesMax))
         for step in 0..<20_000 {
             let now = UInt64(step)
@@ -80,7 +80,7 @@ private let second: UInt64 = 1_000_000_000
         }
     }
 
-    @Test("100,000 names are found again, and the bound holds beyond them")
+    @Test("the DNS cache holds 100,000 names, and never exceeds its capacity")
     func many() throws {
         let cache = try Cache(100_000)
         for index in 0..<110_000 { try cache.put("host\(index).test", until: second) }
@@ -112,28 +112,33 @@ func addressSet(_ texts: [String]) throws -> mocra_address_set {
         return (servers, result, String(decoding: text, as: UTF8.self))
     }
 
-    @Test(arguments: [
-        ("", 0), (" , \n", 0), ("192.0.2.53", 1),
-        ("192.0.2.53:5353,[2001:db8::53]:5353 2001:db8::53\n::1", 4),
-    ])
+    @Test(
+        "a list of IPv4 and IPv6 DNS servers with optional ports is parsed",
+        arguments: [
+            ("", 0), (" , \n", 0), ("192.0.2.53", 1),
+            ("192.0.2.53:5353,[2001:db8::53]:5353 2001:db8::53\n::1", 4),
+        ])
     func parses(text: String, count: UInt32) {
         let parsed = parse(text)
         #expect(parsed.result == MOCRA_OK && parsed.servers.count == count)
     }
 
-    @Test(arguments: [
-        "dns.example", "192.0.2.53:", "192.0.2.53:0", "192.0.2.53:65536", "192.0.2.53:5x", "[2001:db8::53",
-        "[2001:db8::53]5353", "192.0.2", "[]", ":53", "1.1.1.1,nonsense",
-        "1.1.1.1 1.1.1.2 1.1.1.3 1.1.1.4 1.1.1.5 1.1.1.6 1.1.1.7 1.1.1.8 1.1.1.9",
-        String(repeating: "9", count: 5_000),
-    ])
+    @Test(
+        "an invalid list of DNS servers is refused with a reason",
+        arguments: [
+            "dns.example", "192.0.2.53:", "192.0.2.53:0", "192.0.2.53:65536", "192.0.2.53:5x",
+            "[2001:db8::53",
+            "[2001:db8::53]5353", "192.0.2", "[]", ":53", "1.1.1.1,nonsense",
+            "1.1.1.1 1.1.1.2 1.1.1.3 1.1.1.4 1.1.1.5 1.1.1.6 1.1.1.7 1.1.1.8 1.1.1.9",
+            String(repeating: "9", count: 5_000),
+        ])
     func refuses(text: String) {
         let parsed = parse(text)
         #expect(parsed.result == MOCRA_ERR_DNS_SETTINGS.rawValue && parsed.servers.count == 0)
         #expect(parsed.reason.hasPrefix("the DNS server \""))
     }
 
-    @Test("A dead server is asked last, then tried by one question at a time")
+    @Test("a failed DNS server is tried last, and probed by one query at a time")
     func health() {
         var servers = parse("192.0.2.1 192.0.2.2").servers
         #expect(unsafe mocra_dns_servers_pick(&servers, 0, 0) == 0)
@@ -144,7 +149,7 @@ func addressSet(_ texts: [String]) throws -> mocra_address_set {
         unsafe mocra_dns_servers_note(&servers, 0, false, 0)
         #expect(unsafe mocra_dns_servers_pick(&servers, 0, 1) == 1)
         #expect(unsafe mocra_dns_servers_pick(&servers, 2, 1) == 0, "better a dead one than none")
-        // Questions that were under way fail, too, and change nothing.
+        // Failures of queries that were already in flight change nothing.
         for _ in 0..<100 { unsafe mocra_dns_servers_note(&servers, 0, false, 1) }
         #expect(unsafe mocra_dns_servers_pick(&servers, 0, second - 1) == 1)
         #expect(unsafe mocra_dns_servers_pick(&servers, 0, second) == 0, "one question tries it")
@@ -156,7 +161,7 @@ func addressSet(_ texts: [String]) throws -> mocra_address_set {
         for _ in 0..<3 { #expect(unsafe mocra_dns_servers_pick(&servers, 0, 4 * second) == 0) }
     }
 
-    @Test("The pause has a bound")
+    @Test("a failing DNS server's backoff never exceeds the maximum")
     func pause() {
         var servers = parse("192.0.2.1 192.0.2.2").servers
         var now: UInt64 = 0

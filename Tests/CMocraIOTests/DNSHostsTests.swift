@@ -1,4 +1,4 @@
-// Hosts files and given addresses: what is taken, what is passed over, what is refused and how that is said.
+// Hosts files and address overrides: accepted, skipped and refused entries, and their error messages.
 import CMocraIO
 import TestSupport
 import Testing
@@ -14,7 +14,7 @@ import Testing
         unsafe hosts = try #require(unsafe parsed)
     }
 
-    /// Given addresses; nil, with the reason, when the text is refused.
+    /// Parses address overrides. On failure, returns nil and sets `reason`.
     init?(given text: String, reason: inout String) {
         var parsed: OpaquePointer?
         var bytes = [CChar](repeating: 0, count: Int(MOCRA_HOSTS_REASON_BYTES))
@@ -35,7 +35,8 @@ import Testing
 }
 
 @Suite struct DNSHostsTests {
-    @Test func readsAFile() throws {
+    @Test("a hosts file yields its valid entries, and skips comments and invalid ones")
+    func readsAFile() throws {
         let text = """
             # a comment
             127.0.0.1\tlocalhost  Alias.Test.
@@ -61,7 +62,7 @@ import Testing
         #expect(hosts.count == 6)
     }
 
-    @Test("One name keeps its first addresses; many names are all found")
+    @Test("a hosts file keeps every name, and the first eight addresses of each")
     func bounds() throws {
         let lines = (0..<300).map {
             "192.0.2.\($0 % 256) one.test\n10.\($0 / 256).\($0 % 256).1 h\($0).test\n"
@@ -73,7 +74,7 @@ import Testing
         }
     }
 
-    @Test("More names than the bound are refused whole")
+    @Test("a hosts file with too many names is refused")
     func tooMany() {
         let line = "192.0.2.1" + String(repeating: " a.b", count: 1_024) + "\n"
         let text = String(repeating: line, count: 257)
@@ -82,7 +83,8 @@ import Testing
         #expect(unsafe result == MOCRA_ERR_TOO_LARGE.rawValue && hosts == nil)
     }
 
-    @Test func readsGivenAddresses() throws {
+    @Test("address overrides match by host and port, or by host with a wildcard port")
+    func readsGivenAddresses() throws {
         var reason = ""
         let given = Hosts(
             given:
@@ -105,7 +107,7 @@ import Testing
     }
 
     @Test(
-        "A wrong entry is refused, and named",
+        "an invalid address override is refused, and the error quotes it",
         arguments: [
             "example.test", "example.test:443", ":", "::", "[", "[::1", "[::1]", "a:1", "example.test:443:",
             "example.test:0:192.0.2.1", "example.test:65536:192.0.2.1", "example.test:x:192.0.2.1",
@@ -119,7 +121,7 @@ import Testing
         #expect(reason.hasPrefix("the address override \"\(entry)\" "), "\(reason)")
     }
 
-    @Test("What is left of an entry when it is cut anywhere never crashes", arguments: [true, false])
+    @Test("a truncated hosts file or address override does not crash the parser", arguments: [true, false])
     func cut(isGiven: Bool) throws {
         let text =
             isGiven ? "[2001:db8::5]:80:[::1],127.0.0.1\na.test:*:::1" : "::1 a.test b.test # c\n1.2.3.4 d"

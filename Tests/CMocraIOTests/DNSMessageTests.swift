@@ -1,9 +1,9 @@
-// Host names as DNS takes them, and answers of DNS servers: right, wrong, cut at every byte, and at random.
+// DNS name validation, and the parsing of valid, invalid, truncated and random responses.
 import CMocraIO
 import TestSupport
 import Testing
 
-/// What an answer was read as.
+/// The result of parsing a response.
 private struct Reading: Equatable {
     var result: Int32
     var ttl: UInt32 = 0
@@ -52,28 +52,33 @@ private let typeAAAA = DNSMessage.typeAAAA
 
     // MARK: Names
 
-    @Test(arguments: [
-        ("a.test", "a.test"), ("A.Test.", "a.test"), ("xn--bcher-kva.example", "xn--bcher-kva.example"),
-        ("_dmarc.a_b.test", "_dmarc.a_b.test"), ("1.2.3.4.test", "1.2.3.4.test"), ("localhost", "localhost"),
-        ("-a-.test", "-a-.test"), ("0xg.0xg", "0xg.0xg"), ("1a", "1a"),
-        (String(repeating: "a", count: 63) + ".test", String(repeating: "a", count: 63) + ".test"),
-    ])
+    @Test(
+        "a valid DNS name is accepted",
+        arguments: [
+            ("a.test", "a.test"), ("A.Test.", "a.test"), ("xn--bcher-kva.example", "xn--bcher-kva.example"),
+            ("_dmarc.a_b.test", "_dmarc.a_b.test"), ("1.2.3.4.test", "1.2.3.4.test"),
+            ("localhost", "localhost"),
+            ("-a-.test", "-a-.test"), ("0xg.0xg", "0xg.0xg"), ("1a", "1a"),
+            (String(repeating: "a", count: 63) + ".test", String(repeating: "a", count: 63) + ".test"),
+        ])
     func isName(text: String, expected: String) {
         #expect(name(Array(text.utf8)) == expected)
     }
 
-    @Test(arguments: [
-        "", ".", "..", "a..b", ".a", "a.b..", "127.1", "0x7f.1", "0x7f.0x1", "a.1", "a.0x", "2130706433",
-        "0x",
-        "a b", "a\u{0}b", "a/b", "a:b", "a@b", "a\\.b", "ü.test", "a*b", "%61", "[::1]", "1.2.3.4",
-        "1.2.3.4.",
-        String(repeating: "a", count: 64) + ".test", String(repeating: "a.", count: 128),
-    ])
+    @Test(
+        "an invalid DNS name is refused",
+        arguments: [
+            "", ".", "..", "a..b", ".a", "a.b..", "127.1", "0x7f.1", "0x7f.0x1", "a.1", "a.0x", "2130706433",
+            "0x",
+            "a b", "a\u{0}b", "a/b", "a:b", "a@b", "a\\.b", "ü.test", "a*b", "%61", "[::1]", "1.2.3.4",
+            "1.2.3.4.",
+            String(repeating: "a", count: 64) + ".test", String(repeating: "a.", count: 128),
+        ])
     func isNoName(text: String) {
         #expect(name(Array(text.utf8)) == nil)
     }
 
-    @Test("253 bytes are a name, 254 are not")
+    @Test("a DNS name of 253 bytes is accepted, and one of 254 is refused")
     func longest() {
         let longest = String(repeating: "abcdefg.", count: 31) + "abcde"
         #expect(longest.utf8.count == 253)
@@ -82,10 +87,12 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(name(Array((longest + "f").utf8)) == nil)
     }
 
-    @Test(arguments: [
-        ("localhost", true), ("a.localhost", true), ("a.b.localhost", true), ("notlocalhost", false),
-        ("localhost.test", false), ("ocalhost", false),
-    ])
+    @Test(
+        "only localhost and its subdomains are local names",
+        arguments: [
+            ("localhost", true), ("a.localhost", true), ("a.b.localhost", true), ("notlocalhost", false),
+            ("localhost.test", false), ("ocalhost", false),
+        ])
     func isLocal(text: String, expected: Bool) {
         #expect(unsafe mocra_dns_name_is_local(text, text.utf8.count) == expected)
     }
@@ -98,9 +105,10 @@ private let typeAAAA = DNSMessage.typeAAAA
         return String(decoding: out[..<length].map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    // MARK: Right answers
+    // MARK: Valid responses
 
-    @Test func readsAddresses() {
+    @Test("a DNS response yields its addresses and their lowest TTL")
+    func readsAddresses() {
         #expect(
             read(answers: [
                 .address("a.test", "192.0.2.1", ttl: 300), .address("A.TEST", "192.0.2.2", ttl: 20),
@@ -118,7 +126,8 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(read(answers: [.address("a.test", "192.0.2.1", ttl: 0x8000_0000)]).ttl == 0)
     }
 
-    @Test func followsAliases() {
+    @Test("a CNAME chain is followed, whatever the order of its records")
+    func followsAliases() {
         let chain: [DNSRecord] = [
             .alias("a.test", "b.test", ttl: 100), .alias("b.test", "c.test", ttl: 9),
             .address("c.test", "192.0.2.1", ttl: 50),
@@ -127,7 +136,7 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(read(answers: chain.reversed()) == .found(["192.0.2.1"], ttl: 9), "in any order")
     }
 
-    @Test("16 aliases are followed, not one more")
+    @Test("a chain of 16 CNAMEs is followed, and one of 17 fails")
     func longChain() {
         func chain(_ length: Int) -> [DNSRecord] {
             let names = ["a.test"] + (0..<length).map { "c\($0).test" }
@@ -139,7 +148,7 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(read(answers: chain(17)) == .failed)
     }
 
-    @Test("Of hundreds of addresses the first are kept")
+    @Test("a DNS response with hundreds of addresses yields the first eight")
     func many() {
         let records = (0..<400).map { DNSRecord.address("a.test", "10.0.\($0 / 200).\($0 % 200)") }
         #expect(read(answers: records) == .found((0..<8).map { "10.0.0.\($0)" }, ttl: 60))
@@ -149,7 +158,8 @@ private let typeAAAA = DNSMessage.typeAAAA
             "what stands behind 512 others")
     }
 
-    @Test func readsNegativeAnswers() {
+    @Test("a negative DNS response takes its TTL from the SOA record, or the default")
+    func readsNegativeAnswers() {
         #expect(read(answers: []) == .none(ttl: MOCRA_DNS_NEGATIVE_TTL_S, isNoName: false))
         #expect(read(answers: []) { $0.code = 3 } == .none(ttl: MOCRA_DNS_NEGATIVE_TTL_S, isNoName: true))
         for (ttl, minimum, expected) in [(60, 20, 20), (20, 60, 20), (0, 60, 0), (90_000, 90_000, 900)] {
@@ -165,9 +175,9 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(alias == .none(ttl: 40, isNoName: false))
     }
 
-    // MARK: Wrong answers
+    // MARK: Invalid responses
 
-    @Test("Records of another name, type or class are not ours")
+    @Test("DNS records for another name or type are ignored")
     func foreign() {
         var other = DNSRecord.address("a.test", "192.0.2.1")
         other.type = 99
@@ -178,7 +188,7 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(read(answers: [other]) == none)
     }
 
-    @Test("Aliases in a circle, or to what is no host name")
+    @Test("a CNAME loop or an invalid CNAME target fails the lookup")
     func circles() {
         #expect(read(answers: [.alias("a.test", "a.test")]) == .failed)
         #expect(read(answers: [.alias("a.test", "b.test"), .alias("b.test", "a.test")]) == .failed)
@@ -188,7 +198,7 @@ private let typeAAAA = DNSMessage.typeAAAA
         #expect(read(answers: [DNSRecord(owner: "a.test", type: 5, ttl: 1, data: [1, 98, 0, 0])]) == .failed)
     }
 
-    @Test("Another question, a failure, no answer at all, addresses of the wrong size")
+    @Test("a DNS response with the wrong question, an error code or a bad address fails")
     func wrong() {
         let good: [DNSRecord] = [.address("a.test", "192.0.2.1")]
         #expect(read(answers: good) { $0.name = "b.test" } == .failed)
@@ -209,7 +219,7 @@ private let typeAAAA = DNSMessage.typeAAAA
     }
 
     @Test(
-        "Pointers that point forward, at themselves or at each other end the reading",
+        "DNS compression pointers that point forward or form a loop stop the parser",
         arguments: [
             [0xc0, 0xff], [0xc0, 24], [0xc0, 26], [0xff, 0xff], [1, 97, 0xc0, 24], [0x80], [0x40, 1],
         ]
@@ -225,7 +235,7 @@ private let typeAAAA = DNSMessage.typeAAAA
             read(bytes: bytes + [0xc0, 12] + rest + [0xc0, 12] + rest) == .found(["192.0.2.1"], ttl: 60))
     }
 
-    @Test("Cut anywhere, an answer is no answer")
+    @Test("a DNS response truncated at any byte is refused")
     func cut() {
         var message = DNSMessage(id: 7, name: "a.test", type: typeA)
         message.answers = [.alias("a.test", "b.test"), .address("b.test", "192.0.2.1")]
@@ -237,7 +247,8 @@ private let typeAAAA = DNSMessage.typeAAAA
         for length in 0..<negative.count { #expect(read(bytes: Array(negative[..<length])) == .failed) }
     }
 
-    @Test("Bytes changed at random give an answer or an error", arguments: [1, 2, 3, 4] as [UInt64])
+    @Test(
+        "a randomly corrupted DNS response gives a result or an error", arguments: [1, 2, 3, 4] as [UInt64])
     func random(seed: UInt64) {
         var message = DNSMessage(id: 7, name: "a.test", type: typeA)
         message.answers = [.alias("a.test", "b.test"), .address("b.test", "192.0.2.1")]

@@ -20,7 +20,8 @@ struct DNSSearchTests {
         }
     }
 
-    @Test func candidatesFollowTheFile() {
+    @Test("the names to look up follow the search list of resolv.conf")
+    func candidatesFollowTheFile() {
         let long = Array(repeating: String(repeating: "a", count: 62), count: 4).joined(separator: ".")
         let rows: [(host: String, file: String, expected: String)] = [
             ("h", "", "h"), ("h", "search a b\n", "h.a h.b h"), ("h.x", "search a b", "h.x h.x.a h.x.b"),
@@ -32,7 +33,8 @@ struct DNSSearchTests {
         for row in rows { #expect(names(row.host, row.file) == row.expected, "\(row.file)") }
     }
 
-    @Test func theEnvironmentOverridesTheFile() {
+    @Test("DNS search settings in the environment override resolv.conf")
+    func theEnvironmentOverridesTheFile() {
         #expect(
             names("h.x", "search a\noptions ndots:1", domains: "b c", options: "ndots:2") == "h.x.b h.x.c h.x"
         )

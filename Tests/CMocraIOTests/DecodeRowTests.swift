@@ -1,4 +1,4 @@
-// br, zstd and codings in a row: sound, cut, mislabelled, too large, and bombs of each kind and nested.
+// br, zstd and stacked encodings: valid, truncated, mislabelled and oversized bodies, and bombs.
 import CMocraIO
 import TestSupport
 import Testing
@@ -79,10 +79,10 @@ enum DecodeRow {
 
 @Suite("codings in a row")
 struct DecodeRowTests {
-    @Test("sound bodies at every split")
+    @Test("valid br, zstd and stacked encodings decode wherever the input is split")
     func splits() throws {
         for sample in try DecodeRow.sound() {
-            // Rows are never gathered, so one way will do.
+            // Stacked encodings are always streamed, so one mode is enough.
             let ways: [Decoding.Way] = sample.row.count == 1 ? [.streamed, .gatheredToLength] : [.streamed]
             for way in ways {
                 let decoding = Decoding(row: sample.row, way: way)
@@ -94,7 +94,7 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("a body cut anywhere gives what was decoded, and an error")
+    @Test("a truncated br, zstd or stacked body gives partial output and an error")
     func truncated() throws {
         let rows =
             DecodeRow.single.map { [$0.1] } + [
@@ -110,7 +110,7 @@ struct DecodeRowTests {
                     let outcome = decoding.decode(cut)
                     #expect(outcome.status == "DECODE", "\(row) cut at \(count), \(way)")
                     #expect(DecodeRow.page.hasPrefix(bytes: outcome.bytes))
-                    // Cut by its receiver it is what it is.
+                    // Truncation by the receiver is not an error.
                     decoding.whole = false
                     #expect(decoding.decode(cut) == Decoded(status: "OK", bytes: outcome.bytes))
                 }
@@ -118,7 +118,7 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("a wrong label is an error")
+    @Test("a body that does not match its Content-Encoding fails to decode")
     func labels() throws {
         for (name, coding) in DecodeRow.single {
             let bytes = try DecodeRow.encode(DecodeRow.page, coding)
@@ -130,14 +130,14 @@ struct DecodeRowTests {
             }
             let plain = Decoding(coding).decode(latin1("<!DOCTYPE html><title>not encoded</title>"))
             #expect(plain.status == "DECODE", "\(name)")
-            // The order of a row counts, and its length.
+            // Both the order and the number of encodings must match.
             #expect(Decoding(coding, coding).decode(bytes).status == "DECODE", "\(name) once, not twice")
         }
         let row = try DecodeRow.encode(DecodeRow.page, row: [MOCRA_CODING_BROTLI, MOCRA_CODING_ZSTD])
         #expect(Decoding(MOCRA_CODING_ZSTD, MOCRA_CODING_BROTLI).decode(row).status == "DECODE")
     }
 
-    @Test("damage never gives another outcome than an error, or the page")
+    @Test("a corrupted br, zstd or stacked body gives an error or the original page")
     func corrupt() throws {
         for row in [[MOCRA_CODING_ZSTD], [MOCRA_CODING_GZIP, MOCRA_CODING_BROTLI]] {
             let bytes = try DecodeRow.encode(DecodeRow.page, row: row)
@@ -157,7 +157,7 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("output is cut exactly at the limit")
+    @Test("br, zstd and stacked output is truncated exactly at the size limit")
     func limit() throws {
         let plain = DecodeRow.page
         let rows =
@@ -184,7 +184,7 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("bombs of each kind, and nested")
+    @Test("decompression bombs are detected in each encoding, and when nested")
     func bombs() throws {
         let zeros = Array(repeating: 0 as UInt8, count: 8 << 20)
         let zstd = Zstandard.zeros(blocks: 64)
@@ -200,7 +200,7 @@ struct DecodeRowTests {
                 [MOCRA_CODING_GZIP, MOCRA_CODING_ZSTD, MOCRA_CODING_BROTLI, MOCRA_CODING_GZIP],
                 try DecodeRow.encode(gzip, row: [MOCRA_CODING_ZSTD, MOCRA_CODING_BROTLI, MOCRA_CODING_GZIP])
             ),
-            // The outer codings say nothing against it: the inner one alone expands too much.
+            // The inner encoding alone exceeds the ratio.
             ([MOCRA_CODING_GZIP, MOCRA_CODING_GZIP], DecodeRow.gzipped(gzip)),
         ]
         for (row, bytes) in bombs {
@@ -214,7 +214,7 @@ struct DecodeRowTests {
                     #expect(outcome.bytes.count <= allowed && zeros.hasPrefix(bytes: outcome.bytes), "\(row)")
                 }
             }
-            // The same body is no bomb where the ratio allows it.
+            // The same body decodes under a higher ratio limit.
             let allowed = Decoding(row: row, decodedMax: 32 << 20, ratioMax: 1_000_000).decode(bytes)
             #expect(allowed == Decoded(status: "OK", bytes: zeros), "\(row)")
             let limited = Decoding(row: row, decodedMax: 100_000, ratioMax: 1_000_000).decode(bytes)
@@ -222,9 +222,9 @@ struct DecodeRowTests {
         }
     }
 
-    @Test("the ratio holds for the whole row, where each coding keeps it")
+    @Test("the compression ratio limit applies to stacked encodings together")
     func ratioOfTheRow() throws {
-        // Text that shrinks some 300 times, and what is left again.
+        // This text compresses about 300 to 1, and the result compresses further.
         let line = "a line that comes again and again\n"
         let plain = Array(String(repeating: line, count: 2_000_000 / line.count).utf8)
         let row = [MOCRA_CODING_GZIP, MOCRA_CODING_BROTLI]
@@ -237,7 +237,7 @@ struct DecodeRowTests {
         #expect(Decoding(row: row, ratioMax: ratio).decode(twice) == Decoded(status: "OK", bytes: plain))
     }
 
-    @Test("what lies between two codings is bounded, too")
+    @Test("oversized intermediate output between two encodings counts as a bomb")
     func between() throws {
         let nothing = Deflate.gzip([3, 0], of: [])
         var members: [UInt8] = []
@@ -250,7 +250,7 @@ struct DecodeRowTests {
         #expect(roomy.decode(bytes) == Decoded(status: "OK", bytes: []))
     }
 
-    @Test("zstd with a window up to 8 MiB (RFC 9659)")
+    @Test("zstd windows of up to 8 MiB are accepted (RFC 9659)")
     func window() {
         for log in [10, 17, 23] as [UInt8] {
             let outcome = Decoding(MOCRA_CODING_ZSTD, ratioMax: 100_000).decode(

@@ -1,6 +1,5 @@
 import CMocraIO
-// Content decoding: both codings and their variants, bounds, truncation, damage; split at every point and at
-// random. It must not know of connections.
+// gzip and deflate decoding: variants, limits, truncation and corruption, with the input split anywhere.
 import TestSupport
 import Testing
 
@@ -73,7 +72,7 @@ struct DecodeTests {
             bytes: Deflate.stored(words) + [0x78, 0x9c, 1], plain: words),
     ]
 
-    @Test("sound bodies at every split", arguments: sound)
+    @Test("valid gzip and deflate bodies decode wherever the input is split", arguments: sound)
     func splits(_ example: DecodeCase) {
         let expected = Decoded(status: "OK", bytes: example.plain)
         for way in Decoding.Way.allCases {
@@ -81,7 +80,7 @@ struct DecodeTests {
         }
     }
 
-    @Test("a body cut anywhere gives what was decoded, and an error")
+    @Test("a truncated gzip or deflate body gives partial output and an error")
     func truncated() {
         let bodies: [(mocra_coding, [UInt8])] = [
             (MOCRA_CODING_GZIP, Self.gzipPage),
@@ -112,7 +111,7 @@ struct DecodeTests {
         }
     }
 
-    @Test("damage is an error wherever a checksum or the format can tell")
+    @Test("gzip or deflate corruption is an error wherever the format can detect it")
     func corrupt() {
         let bodies: [(mocra_coding, [UInt8], sound: Set<Int>)] = [
             // MTIME, XFL and OS may hold anything. So may the sample's last deflated byte above its lowest
@@ -141,7 +140,7 @@ struct DecodeTests {
         }
     }
 
-    @Test("output is cut exactly at the limit")
+    @Test("gzip and deflate output is truncated exactly at the size limit")
     func limit() {
         let bodies: [(mocra_coding, [UInt8])] = [
             (MOCRA_CODING_GZIP, Self.gzipPage), (MOCRA_CODING_DEFLATE, Deflate.deflatedPage),
@@ -164,7 +163,7 @@ struct DecodeTests {
         #expect(nothing == Decoded(status: "OK", bytes: []))
     }
 
-    @Test("a bomb is stopped soon after the ratio is passed")
+    @Test("a decompression bomb is stopped soon after it exceeds the ratio limit")
     func bomb() {
         // 5 MB out of 33 KB: 159 to 1.
         let deflated = Deflate.zeros(matches: 20_000)
@@ -176,7 +175,7 @@ struct DecodeTests {
                 let pieces = stride(from: 0, to: count, by: size).map { min(size, count - $0) }
                 let outcome = decoding.decode(deflated, pieces: pieces)
                 #expect(outcome.status == "BOMB", "ratio \(ratio), pieces of \(size)")
-                // It stops within one step of where the bytes given so far allow it.
+                // Decoding stops within one step of the output that the ratio allows for the input so far.
                 #expect(outcome.bytes.count >= 1 << 20)
                 let given = min(((1 << 20) / 159 / size + 1) * size, deflated.count)
                 let allowed = max(1 << 20, given * Int(ratio)) + 2 * 65536
@@ -187,12 +186,12 @@ struct DecodeTests {
             let outcome = Decoding(MOCRA_CODING_DEFLATE, ratioMax: ratio).decode(deflated)
             #expect(outcome == Decoded(status: "OK", bytes: Array(repeating: 0, count: plainCount)))
         }
-        // The limit is what stops it when the ratio allows more.
+        // With a higher ratio limit, the size limit stops decoding.
         let limited = Decoding(MOCRA_CODING_DEFLATE, decodedMax: 1_000_000, ratioMax: 1000).decode(deflated)
         #expect(limited.status == "TOO_LARGE" && limited.bytes.count == 1_000_000)
     }
 
-    @Test("below 1 MiB the ratio does not count")
+    @Test("the compression ratio limit does not apply below 1 MiB of output")
     func smallRatio() {
         let below = Deflate.zeros(matches: 4_064)
         #expect(1 + 258 * 4_064 < 1 << 20)
@@ -201,7 +200,7 @@ struct DecodeTests {
         #expect(Decoding(MOCRA_CODING_DEFLATE, ratioMax: 1).decode(above).status == "BOMB")
     }
 
-    @Test("the output's room may end anywhere")
+    @Test("deflate output is complete whatever the output buffer's initial capacity")
     func room() {
         // The last byte of this stream holds the end of its last match and the end of its block, so nothing
         // that comes later makes up for output that was left inside zlib.
@@ -215,7 +214,7 @@ struct DecodeTests {
         }
     }
 
-    @Test("only codings that it knows")
+    @Test("the decoder refuses unknown encodings, and too many stacked ones")
     func arguments() {
         for coding in [MOCRA_CODING_IDENTITY, MOCRA_CODING_UNKNOWN, mocra_coding(rawValue: 77)] {
             #expect(Decoding(coding).decode([]).status == "ARGUMENT")
@@ -227,7 +226,7 @@ struct DecodeTests {
         mocra_decoder_destroy(nil)
     }
 
-    @Test("byte arrays grow, and stay as they were when there is no memory")
+    @Test("a byte array grows, and is unchanged after a failed allocation")
     func byteArray() {
         var bytes = unsafe mocra_bytes()
         defer { unsafe mocra_bytes_free(&bytes) }

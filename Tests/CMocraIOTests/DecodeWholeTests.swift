@@ -1,5 +1,4 @@
-// Whole gzip and zlib bodies, which libdeflate decodes: one outcome however a body is decoded, be it sound,
-// damaged, cut, too large or a bomb.
+// libdeflate decodes buffered gzip and zlib bodies. Its result must match that of streamed decoding.
 import CMocraIO
 import Testing
 
@@ -9,7 +8,7 @@ struct DecodeWholeTests {
     private static let gzip = DecodeRow.gzip
     private static let words = latin1("a few words")
 
-    /// Streamed, gathered with and without a known length: one outcome.
+    /// Expects the same result when streamed, and when buffered with or without a known length.
     private func expectOneOutcome(
         _ coding: mocra_coding, _ bytes: [UInt8], decodedMax: Int = 1 << 24, ratioMax: UInt32 = 200,
         _ comment: Comment
@@ -27,7 +26,7 @@ struct DecodeWholeTests {
         return outcome
     }
 
-    @Test("comes to what the stream comes to, whatever is damaged, cut or limited")
+    @Test("buffered and streamed decoding agree on corrupt, truncated and oversized bodies")
     func sameOutcome() {
         let oddHeader: [UInt8] = latin1("\u{4}\0abcdname\0comment\0")
         let bodies: [(mocra_coding, [UInt8])] = [
@@ -55,7 +54,7 @@ struct DecodeWholeTests {
         }
     }
 
-    @Test("whatever a gzip member says of its size")
+    @Test("buffered and streamed decoding agree whatever size a gzip trailer declares")
     func sizes() {
         let zeros = Array(repeating: 0 as UInt8, count: 1 + 258 * 400)
         let large = Deflate.gzip(Deflate.zeros(matches: 400), of: zeros)
@@ -63,7 +62,7 @@ struct DecodeWholeTests {
         for size in [0, 1, 1_024, zeros.count - 1, zeros.count + 1, 1 << 24, 0xffff_ffff] as [Int] {
             let lie = Array(large.dropLast(4)) + Deflate.littleEndian(UInt32(size))
             #expect(expectOneOutcome(MOCRA_CODING_GZIP, lie, "\(size)").status == "DECODE")
-            // Behind the end the same bytes are garbage, and mislead only the guess.
+            // As trailing garbage, the same bytes affect only the estimate of the output's size.
             let outcome = expectOneOutcome(
                 MOCRA_CODING_GZIP, large + Deflate.littleEndian(UInt32(size)), "\(size)")
             #expect(outcome == Decoded(status: "OK", bytes: zeros))
@@ -74,7 +73,7 @@ struct DecodeWholeTests {
         #expect(outcome == Decoded(status: "OK", bytes: zeros + Self.words + zeros + Self.words))
     }
 
-    @Test("a header checksum counts")
+    @Test("a wrong gzip header checksum is a decode error")
     func headerChecksum() {
         let header: [UInt8] = [0x1f, 0x8b, 8, 2, 0, 0, 0, 0, 0, 3]
         let checksum = Deflate.littleEndian(Deflate.crc32(header)).prefix(2)
@@ -87,7 +86,7 @@ struct DecodeWholeTests {
         #expect(expectOneOutcome(MOCRA_CODING_GZIP, damaged, "damaged").status == "DECODE")
     }
 
-    @Test("a bomb is one in either way, and so is a body at the edge of it")
+    @Test("buffered and streamed decoding detect a bomb at the same ratio")
     func bombs() {
         for matches in [4_064, 4_065] {
             let plain = Array(repeating: 0 as UInt8, count: 1 + 258 * matches)
@@ -101,7 +100,7 @@ struct DecodeWholeTests {
         }
     }
 
-    @Test("a body that is too large to be held is streamed")
+    @Test("a compressed body too large to buffer is decoded as a stream")
     func large() {
         let held = Int(MOCRA_DECODE_GATHER_BYTES_MAX)
         for count in [held - 100, held, held + 40_000] {
@@ -119,7 +118,7 @@ struct DecodeWholeTests {
         }
     }
 
-    @Test("output goes behind what is there")
+    @Test("a gzip body decodes into an output buffer of exactly its size")
     func appends() {
         for way in Decoding.Way.allCases {
             let outcome = Decoding(MOCRA_CODING_GZIP, way: way).decode(Self.gzip, room: Self.page.count)

@@ -1,9 +1,9 @@
-// Drives the C decoder. It must not know of connections.
+// Drives the C decoder.
 import CMocraIO
 import TestSupport
 import Testing
 
-/// What came of an encoded body.
+/// The result of decoding a body.
 struct Decoded: Equatable, Sendable, CustomStringConvertible {
     /// `OK` or the name of the error.
     var status: String
@@ -20,7 +20,7 @@ struct Decoded: Equatable, Sendable, CustomStringConvertible {
 ///
 /// Isolation: one thread.
 struct Decoding {
-    /// How the decoder may go about it; the outcome must be the same.
+    /// Whether the decoder streams or buffers its input. The result must be the same.
     enum Way: CaseIterable {
         case streamed
         case gathered
@@ -31,7 +31,7 @@ struct Decoding {
     var decodedMax = 1 << 24
     var ratioMax: UInt32 = 200
     var way = Way.streamed
-    /// False: the body was cut by whoever received it.
+    /// False if the receiver truncated the body.
     var whole = true
 
     private let guarded = GuardedBytes(capacity: 2 * Int(MOCRA_DECODE_GATHER_BYTES_MAX))
@@ -44,7 +44,7 @@ struct Decoding {
         self.init(row: codings, decodedMax: decodedMax, ratioMax: ratioMax, way: way)
     }
 
-    /// `row`: in the order they were applied.
+    /// `row` lists the encodings in the order in which they were applied.
     init(row: [mocra_coding], decodedMax: Int = 1 << 24, ratioMax: UInt32 = 200, way: Way = .streamed) {
         codings = row.isEmpty ? [MOCRA_CODING_GZIP] : row
         self.decodedMax = decodedMax
@@ -101,7 +101,7 @@ struct Decoding {
     }
 }
 
-/// What decoders keep between bodies.
+/// The state that decoders reuse between bodies.
 @safe private final class Decoders {
     let pointer: OpaquePointer
 

@@ -1,5 +1,4 @@
-// Deflate streams made here, by an encoder that shares nothing with zlib, and one that zlib made. It must
-// not know the decoder.
+// Deflate streams from a small encoder that is independent of zlib, and one stream from zlib.
 import FoundationEssentials
 
 /// Encoders just good enough to feed a decoder.
@@ -45,7 +44,7 @@ enum Deflate {
         header + deflated + littleEndian(adler32(plain)).reversed()
     }
 
-    /// A page of links, and what zlib at level 9 makes of it (with codes of its own).
+    /// A page of links, and its compressed form from zlib at level 9, with dynamic Huffman codes.
     static let page: [UInt8] = (0..<60).flatMap { index in
         let number = index * 7919 % 1000
         return Array(
@@ -71,7 +70,7 @@ enum Deflate {
         private(set) var bytes: [UInt8] = []
         private var used = 8
 
-        /// Lowest bit first, as everything but codes is written.
+        /// Writes the lowest bit first, which deflate does for everything except Huffman codes.
         mutating func write(_ value: UInt32, _ count: Int) {
             for bit in 0..<count {
                 if used == 8 {

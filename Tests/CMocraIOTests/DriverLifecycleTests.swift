@@ -1,11 +1,10 @@
-// One table for io_uring, its fallbacks and epoll: cancelling, waiting, polling, many sockets, numbers of
-// descriptors that come back, and a kernel that refuses io_uring.
+// Cancellation, waiting, polling, many sockets and reused descriptors, on io_uring, its fallbacks and epoll.
 import CMocraIO
 import Glibc
 import TestSupport
 import Testing
 
-/// One after the other: a ring's work for its thread may interrupt the wait of another driver there.
+/// Runs serially, because a ring's task work can interrupt another driver's wait on the same thread.
 @Suite("A driver's operations", .serialized, .timeLimit(.minutes(10)))
 struct DriverLifecycleTests {
     static let receive = MOCRA_OPERATION_RECEIVE
@@ -16,7 +15,9 @@ struct DriverLifecycleTests {
     // MARK: Cancelling
 
     /// Each operation that waits is cancelled before or after it reached the kernel, and completes once.
-    @Test("what waits is cancelled once", arguments: DriverChoice.allCases, [false, true])
+    @Test(
+        "a cancelled pending I/O operation completes once, with ECANCELED", arguments: DriverChoice.allCases,
+        [false, true])
     func cancelWaiting(choice: DriverChoice, submitted: Bool) throws {
         let driver = try Driver(choice)
         let full = try FullBacklogPort()
@@ -48,12 +49,14 @@ struct DriverLifecycleTests {
         #expect(events.results(Self.send, slot: 2) == [-ECANCELED])
         #expect(events.results(Self.poll, slot: 0) == [-ECANCELED])
         #expect(events.allSatisfy { !$0.more })
-        // Bytes that come later belong to nobody.
+        // Bytes that arrive after the cancellation produce no event.
         pair.write([1])
         #expect(driver.quietTurns().isEmpty)
     }
 
-    @Test("what was faster keeps its result, and completes once", arguments: DriverChoice.allCases)
+    @Test(
+        "an I/O operation that ends before its cancellation keeps its result",
+        arguments: DriverChoice.allCases)
     func cancelFinished(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -81,7 +84,7 @@ struct DriverLifecycleTests {
     }
 
     @Test(
-        "a receive that is cancelled with bytes at hand leaves no buffer behind",
+        "cancelling a receive with data pending leaks no buffer",
         arguments: DriverChoice.allCases)
     func cancelReadable(choice: DriverChoice) throws {
         let driver = try Driver(choice)
@@ -98,7 +101,9 @@ struct DriverLifecycleTests {
 
     // MARK: Waiting
 
-    @Test("a wait ends with its time", .timeLimit(.minutes(1)), arguments: DriverChoice.allCases)
+    @Test(
+        "an idle I/O driver's wait returns after its timeout", .timeLimit(.minutes(1)),
+        arguments: DriverChoice.allCases)
     func timeouts(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         for least in [1, 8] as [UInt32] {
@@ -115,7 +120,9 @@ struct DriverLifecycleTests {
         for _ in 0..<100 { driver.wait(ms: 0) }
     }
 
-    @Test("another thread wakes a wait without limit, again and again", arguments: DriverChoice.allCases)
+    @Test(
+        "another thread can repeatedly wake an I/O driver that waits without a timeout",
+        arguments: DriverChoice.allCases)
     func wakes(choice: DriverChoice) async throws {
         let stops = PlainLock(false)
         let address = PlainLock<UInt?>(nil)
@@ -148,7 +155,7 @@ struct DriverLifecycleTests {
 
     // MARK: Polling
 
-    @Test("polls descriptors of others, once an order", arguments: DriverChoice.allCases)
+    @Test("each poll of a descriptor completes exactly once", arguments: DriverChoice.allCases)
     func polls(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -159,7 +166,7 @@ struct DriverLifecycleTests {
         #expect(readable.first?.generation == 1)
         #expect((readable.results(Self.poll, slot: 3).first ?? 0) & POLLIN != 0)
         #expect(driver.quietTurns().isEmpty)
-        // What is there already completes at once; with another wish under another generation.
+        // A ready descriptor completes at once. A poll for other events uses a new generation.
         driver.poll(3, 1, fd: pair.near, POLLIN)
         #expect((driver.events(count: 1).results(Self.poll, slot: 3).first ?? 0) & POLLIN != 0)
         driver.poll(3, 2, fd: pair.near, POLLPRI)
@@ -171,10 +178,10 @@ struct DriverLifecycleTests {
         #expect(writable.count == 1 && (writable.first ?? 0) & POLLOUT != 0)
     }
 
-    @Test("a descriptor that is none is an error, not a hang", arguments: DriverChoice.allCases)
+    @Test("polling or sending on an invalid descriptor gives EBADF", arguments: DriverChoice.allCases)
     func badDescriptor(choice: DriverChoice) throws {
         let driver = try Driver(choice)
-        // Beyond every limit, so that no test beside this one opens it.
+        // Above any descriptor limit, so no concurrent test can open it.
         let fd: Int32 = 1 << 30
         driver.poll(0, fd: fd, POLLIN)
         driver.send(1, fd: fd, [1])
@@ -186,7 +193,7 @@ struct DriverLifecycleTests {
     // MARK: Many
 
     /// More operations than the submission queue has entries, and more completions than the completion queue.
-    @Test("thousands of sockets with everything at once", arguments: DriverChoice.allCases)
+    @Test("simultaneous operations on thousands of sockets all complete", arguments: DriverChoice.allCases)
     func thousands(choice: DriverChoice) throws {
         try Self.raiseDescriptorLimit()
         let count: UInt32 = 2_500
@@ -230,9 +237,10 @@ struct DriverLifecycleTests {
         #expect(driver.buffersFree == 1024)
     }
 
-    /// A slot and a descriptor's number are used again at once; what happened to the old socket is told to
-    /// nobody.
-    @Test("a number that comes back is another socket", arguments: DriverChoice.allCases)
+    /// The slot and the descriptor number are reused at once. The old socket's events must be dropped.
+    @Test(
+        "a reused descriptor number gets no events from the previous socket", arguments: DriverChoice.allCases
+    )
     func reusedDescriptor(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         for generation in 0..<50 as Range<UInt32> {
@@ -242,7 +250,7 @@ struct DriverLifecycleTests {
             driver.cancel(5, Self.receive, generation: generation)
             let ends = driver.events { events in events.contains { !$0.more } }
             #expect(ends.map(\.generation) == [generation])
-            // The last edge of the old socket, which nobody has looked at when it is closed.
+            // The old socket is closed with an unread readiness event.
             pair.write([UInt8](repeating: 1, count: 10))
             pair.closeNear()
             let next = try TCPPair()
@@ -256,7 +264,9 @@ struct DriverLifecycleTests {
         }
     }
 
-    @Test("is destroyed with operations under way", arguments: DriverChoice.allCases)
+    @Test(
+        "destroying an I/O driver with operations in flight leaves the socket usable",
+        arguments: DriverChoice.allCases)
     func destroyed(choice: DriverChoice) throws {
         let pair = try TCPPair()
         do {
@@ -266,7 +276,7 @@ struct DriverLifecycleTests {
             pair.write([UInt8](repeating: 1, count: 100_000))
             driver.wait(ms: 1)
         }
-        // The socket is the caller's, still.
+        // The caller still owns the socket.
         #expect(unsafe Glibc.send(pair.near, [1], 1, 0) == 1)
     }
 

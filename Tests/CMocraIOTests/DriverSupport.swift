@@ -1,5 +1,4 @@
-// What the tests of the drivers share: each driver and fallback as a value, a driver that is used as the loop
-// uses it, and pairs of sockets. It must not know what is tested.
+// Helpers for the I/O driver tests: driver variants, a wrapper that acts like the loop, and socket pairs.
 import CMocraIO
 import CSystemCalls
 import Glibc
@@ -9,14 +8,14 @@ import Testing
 /// A broken connection is an error, not a signal.
 let noSignal = Int32(MSG_NOSIGNAL)
 
-/// What is left unused: every driver and every fallback of io_uring.
+/// Each driver and io_uring fallback. The raw value names the feature to disable.
 enum DriverChoice: String, CaseIterable, Sendable, CustomTestStringConvertible {
     case ring = ""
     case withoutMultishot = "multishot"
     case withoutBufferRing = "buffer_ring"
     case withoutDeferredTaskRun = "defer_taskrun"
     case epoll = "all"
-    /// Nothing is left unused, but bytes are received to be read once.
+    /// Disables nothing, but uses transient receives, whose bytes are read once.
     case transient = "transient"
 
     var disabled: String { self == .transient ? "" : rawValue }
@@ -42,7 +41,7 @@ struct DriverEvent: Equatable {
     var bytes: [UInt8] = []
 }
 
-/// A driver, used from the thread that made it. Like the loop it arms a receive again that came to no end.
+/// A driver, used only on the thread that made it. Like the loop, it re-arms unfinished receives.
 @safe final class Driver {
     let pointer: OpaquePointer
     /// Buffers are kept instead of given back.
@@ -121,7 +120,7 @@ struct DriverEvent: Equatable {
         kept = []
     }
 
-    /// What completed, without wake-ups and what only cancels.
+    /// The completions, excluding those of wake-ups and cancel requests.
     func reap(max: UInt32 = 256) -> [DriverEvent] {
         var events = [mocra_driver_event](repeating: mocra_driver_event(), count: Int(max))
         let count = unsafe mocra_driver_reap(pointer, &events, max)
@@ -157,7 +156,7 @@ struct DriverEvent: Equatable {
         }
     }
 
-    /// Turns until `done` holds for what came so far, or the time is over; returns what came.
+    /// Runs the driver until the events satisfy `done` or the time is up, and returns them.
     func events(withinMs: Int = 20_000, until done: ([DriverEvent]) throws -> Bool) rethrows -> [DriverEvent]
     {
         var all: [DriverEvent] = []
@@ -169,7 +168,7 @@ struct DriverEvent: Equatable {
         return all
     }
 
-    /// Turns until `done` holds, or the time is over. `done` reaps by itself.
+    /// Runs the driver until `done` is true or the time is up. `done` must reap the events.
     func turns(withinMs: Int = 60_000, until done: () throws -> Bool) rethrows {
         let end = monotonicNanoseconds() + UInt64(withinMs) * 1_000_000
         while try !done(), monotonicNanoseconds() < end { wait(ms: 1) }
@@ -177,7 +176,7 @@ struct DriverEvent: Equatable {
 
     func events(count: Int) -> [DriverEvent] { events { $0.count >= count } }
 
-    /// Some turns in which nothing is expected.
+    /// Runs a few iterations in which no event is expected.
     func quietTurns() -> [DriverEvent] {
         var all: [DriverEvent] = []
         for _ in 0..<4 {
@@ -234,13 +233,13 @@ final class TCPPair {
         closeFar()
     }
 
-    /// Writes at the far end; what the socket takes.
+    /// Writes as much as the socket accepts at the far end.
     @discardableResult
     func write(_ bytes: [UInt8], flags: Int32 = 0) -> Int {
         unsafe Glibc.send(far, bytes, bytes.count, flags | noSignal)
     }
 
-    /// Reads at the far end what is there.
+    /// Reads the available bytes at the far end.
     func read() -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: 1 << 18)
         let count = unsafe Glibc.recv(far, &bytes, bytes.count, 0)
@@ -302,7 +301,7 @@ final class Listener {
     }
 }
 
-/// Bytes in which a lost, doubled or moved piece shows.
+/// A byte pattern that reveals lost, duplicated or reordered data.
 func pattern(_ count: Int) -> [UInt8] {
     let period = Array((0..<65_537).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) })
     var bytes: [UInt8] = []

@@ -11,7 +11,9 @@ struct DriverTests {
     static let connect = MOCRA_OPERATION_CONNECT
     static let poll = MOCRA_OPERATION_POLL
 
-    @Test("says what it is, and why it is not io_uring", arguments: DriverChoice.allCases)
+    @Test(
+        "an I/O driver reports its kind, its features, and why it is not io_uring",
+        arguments: DriverChoice.allCases)
     func kind(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         #expect((driver.kind == MOCRA_DRIVER_RING) == driver.reason.isEmpty)
@@ -24,7 +26,7 @@ struct DriverTests {
 
     // MARK: Connecting
 
-    @Test("connects, and is told of a refusal", arguments: DriverChoice.allCases)
+    @Test("an I/O driver reports both successful and refused connections", arguments: DriverChoice.allCases)
     func connecting(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let listener = try Listener()
@@ -36,7 +38,7 @@ struct DriverTests {
         let events = driver.events(count: 2)
         #expect(events.results(Self.connect, slot: 0) == [0])
         #expect(events.results(Self.connect, slot: 1) == [-ECONNREFUSED])
-        // What was connected works.
+        // The connected socket is usable.
         let far = try listener.accept()
         defer { close(far) }
         driver.receive(0, fd: sockets[0])
@@ -49,7 +51,7 @@ struct DriverTests {
 
     // MARK: Sending
 
-    @Test("sends what is larger than any socket buffer in pieces", arguments: DriverChoice.allCases)
+    @Test("data larger than the socket buffer is sent in several parts", arguments: DriverChoice.allCases)
     func largeSend(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -85,7 +87,7 @@ struct DriverTests {
     }
 
     @Test(
-        "of a reset, whoever the kernel tells it, comes word before the plain end that others see",
+        "a reset during a send and a receive is reported before EOF or EPIPE",
         arguments: DriverChoice.allCases)
     func resetOrder(choice: DriverChoice) throws {
         let driver = try Driver(choice)
@@ -93,7 +95,7 @@ struct DriverTests {
         pair.resetFar()
         var arrival = pollfd(fd: pair.near, events: 0, revents: 0)
         try #require(unsafe Glibc.poll(&arrival, 1, 10_000) == 1)
-        // Both start in one turn, on a socket that knows of the reset already: the kernel tells it once.
+        // Both start in one iteration on a socket that is already reset. The kernel reports that once.
         driver.receive(0, fd: pair.near)
         driver.send(0, fd: pair.near, [1])
         let results = driver.events(count: 2).map(\.result)
@@ -101,16 +103,16 @@ struct DriverTests {
         #expect(results == [-ECONNRESET, -EPIPE] || results == [-ECONNRESET, 0], "\(results)")
     }
 
-    @Test("completions that are never all handed out find room, however many there were")
+    @Test("the completion queue keeps working when it is never fully drained")
     func backlog() throws {
         let driver = try Driver(.ring)
         let pair = try TCPPair()
         pair.write([1])
-        // More than fit into the ring, each ready at once, and each begun again as soon as it is told.
+        // More polls than fit in the ring. Each is ready at once, and is resubmitted when it completes.
         let slots: UInt32 = 3_000
         for slot in 0..<slots { driver.poll(slot, fd: pair.near, POLLIN) }
         var told = 0
-        // As many as the queue of completions has places.
+        // Enough completions to use every slot of the completion queue.
         while told < 1_200_000 {
             driver.wait(ms: 10_000)
             let events = driver.reap(max: 1_200)
@@ -122,7 +124,7 @@ struct DriverTests {
 
     // MARK: Receiving
 
-    @Test("receives pieces of every size in order", arguments: DriverChoice.allCases)
+    @Test("an I/O driver receives chunks of every size in order", arguments: DriverChoice.allCases)
     func pieces(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -160,7 +162,7 @@ struct DriverTests {
         #expect(driver.quietTurns().isEmpty)
     }
 
-    @Test("after the peer's end it still sends", arguments: DriverChoice.allCases)
+    @Test("a socket can still send after the peer half-closes it", arguments: DriverChoice.allCases)
     func halfClose(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -175,7 +177,7 @@ struct DriverTests {
     }
 
     /// A read stops at urgent data, so a short one does not mean that nothing is left.
-    @Test("urgent data hides nothing that comes after it", arguments: DriverChoice.allCases)
+    @Test("bytes after TCP urgent data are still received", arguments: DriverChoice.allCases)
     func urgentData(choice: DriverChoice) throws {
         let driver = try Driver(choice)
         let pair = try TCPPair()
@@ -188,7 +190,8 @@ struct DriverTests {
     }
 
     @Test(
-        "without a free buffer it says so, and goes on once one came back", arguments: DriverChoice.allCases)
+        "a receive reports that no buffer is free, and resumes when one is returned",
+        arguments: DriverChoice.allCases)
     func buffersExhausted(choice: DriverChoice) throws {
         let driver = try Driver(choice, buffers: 2)
         let pair = try TCPPair()
@@ -240,7 +243,7 @@ struct DriverTests {
             _ = driver.events { $0.bytes(slot: 0).count > 1 << 20 }
             for _ in 0..<20 {
                 slow.write([2])
-                // What the fast one is given before the slow one has its turn is bounded.
+                // The fast socket gets a bounded number of events before the slow one is served.
                 let events = driver.events { !$0.bytes(slot: 1).isEmpty }
                 #expect(events.of(Self.receive, slot: 1).count == 1)
                 #expect(events.of(Self.receive, slot: 0).count <= 256)

@@ -1,5 +1,4 @@
-// The table of errors: every code has a name, a text and a kind of the project's list. It must not know who
-// returns them.
+// The C error table: every code has a name, a message and one of the project's error kinds.
 import CMocraIO
 import Testing
 
@@ -24,7 +23,7 @@ struct ErrorTableTests {
     /// Every code that has a name.
     private let rows = (1...200).map { Row(-$0) }.filter { $0.name != "UNKNOWN" }
 
-    @Test("names and texts are there once each, and well formed")
+    @Test("every C error code has a unique, well-formed name and message")
     func distinct() {
         #expect(rows.count >= 40)
         #expect(Set(rows.map(\.name)).count == rows.count)
@@ -35,7 +34,7 @@ struct ErrorTableTests {
         }
     }
 
-    @Test("kinds are those of the project's list")
+    @Test("the C error table uses exactly the project's error kinds")
     func kinds() {
         let kinds: Set = [
             "dns", "connect", "tls", "reset", "timeout_connect", "timeout_first_byte", "timeout_idle",
@@ -49,7 +48,7 @@ struct ErrorTableTests {
     }
 
     @Test(
-        "what callers rely on",
+        "well-known error codes keep their name, kind and retryability",
         arguments: [
             (MOCRA_ERR_NOT_HTTP, "NOT_HTTP", "protocol", false),
             (MOCRA_ERR_FRAMING_AMBIGUOUS, "FRAMING_AMBIGUOUS", "protocol", false),
@@ -72,7 +71,9 @@ struct ErrorTableTests {
         #expect(row.isRetryable == isRetryable)
     }
 
-    @Test("other numbers are answered too", arguments: [0, 1, 42, -9, -1000, Int32.min, Int32.max])
+    @Test(
+        "an unknown error code is reported as UNKNOWN, and is not retryable",
+        arguments: [0, 1, 42, -9, -1000, Int32.min, Int32.max])
     func unknown(_ code: Int32) {
         let row = Row(code)
         #expect(row.name == "UNKNOWN")

@@ -1,10 +1,9 @@
-// Response bodies: the three framings, chunk syntax and its bounds, split at every point and at random. It
-// must not know of heads.
+// Response bodies: the three framings, and chunk syntax and limits, with the input split anywhere.
 import CMocraIO
 import TestSupport
 import Testing
 
-/// One body and what it must come to.
+/// A body and its expected result.
 struct BodyCase: Sendable, CustomTestStringConvertible {
     let name: String
     let bytes: [UInt8]
@@ -118,7 +117,7 @@ struct HTTP1BodyTests {
             name: "trailers without end"),
     ]
 
-    @Test("bodies at every split", arguments: accepted + refused)
+    @Test("an HTTP/1 body gives the same result wherever the input is split", arguments: accepted + refused)
     func splits(_ example: BodyCase) {
         let reader = BodyReader(capacity: 128 << 10)
         var random = SeededRandom(seed: 3)
@@ -128,7 +127,7 @@ struct HTTP1BodyTests {
             #expect(reader.read(bytes, example.framing, pieces: whole, placement) == example.expected)
             let singly = Array(repeating: 1, count: bytes.count)
             #expect(reader.read(bytes, example.framing, pieces: singly, placement) == example.expected)
-            // In two pieces: at every point of short bodies, at some of long ones.
+            // Splits short bodies at every offset, and long ones at a sample of offsets.
             let step = bytes.count > 20_000 ? 4_999 : bytes.count > 500 ? 97 : 1
             for first in stride(from: 1, to: max(bytes.count, 1), by: step) {
                 let pieces = [first, bytes.count - first]
@@ -143,7 +142,7 @@ struct HTTP1BodyTests {
         }
     }
 
-    @Test("a chunked body that is cut anywhere is short", arguments: accepted)
+    @Test("a chunked body truncated at any byte is reported as incomplete", arguments: accepted)
     func truncated(_ example: BodyCase) {
         guard case .chunked = example.framing, example.expected.status == "OK" else { return }
         let reader = BodyReader()
@@ -156,7 +155,7 @@ struct HTTP1BodyTests {
         }
     }
 
-    @Test("random bodies are put together exactly, whatever the splits")
+    @Test("random HTTP/1 bodies are reassembled exactly, wherever they are split")
     func reassembly() {
         var random = SeededRandom(seed: 0x6368_756e_6b73)
         let reader = BodyReader(capacity: 65536)

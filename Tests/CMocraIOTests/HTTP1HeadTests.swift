@@ -1,10 +1,9 @@
-// Response heads: what is accepted and refused, at every cut, in drips, and after random damage. It must not
-// know of bodies.
+// Valid, invalid and randomly corrupted response heads, parsed whole, split and byte by byte.
 import CMocraIO
 import TestSupport
 import Testing
 
-/// One head and what it must come to.
+/// A response head and its expected result.
 struct HeadCase: Sendable, CustomTestStringConvertible {
     let name: String
     let bytes: [UInt8]
@@ -33,17 +32,17 @@ struct HeadCase: Sendable, CustomTestStringConvertible {
 
 @Suite("HTTP/1 heads")
 struct HTTP1HeadTests {
-    @Test("accepted, also at every cut and in drips", arguments: HeadTables.accepted)
+    @Test("a valid response head parses whole, split or byte by byte", arguments: HeadTables.accepted)
     func accepted(_ example: HeadCase) {
         check(example)
     }
 
-    @Test("refused, never early unless it is the same error", arguments: HeadTables.refused)
+    @Test("an invalid response head gives the same error however it is split", arguments: HeadTables.refused)
     func refused(_ example: HeadCase) {
         check(example)
     }
 
-    @Test("what is no status line is refused at the first byte that tells", arguments: HeadTables.notHTTP)
+    @Test("an invalid status line is refused at its first invalid byte", arguments: HeadTables.notHTTP)
     func refusedAtOnce(_ example: EarlyCase) {
         let parser = HeadParser()
         let bytes = latin1(example.text)
@@ -72,7 +71,7 @@ struct HTTP1HeadTests {
         }
     }
 
-    @Test("every byte value in a value, a name and a reason phrase")
+    @Test("each byte value is accepted or refused as expected in headers and reason phrases")
     func everyByte() {
         let parser = HeadParser()
         let tokens = Set("!#$%&'*+-.^_`|~0123456789".utf8)
@@ -95,7 +94,7 @@ struct HTTP1HeadTests {
         #expect(parser.violations == [])
     }
 
-    @Test("random damage: every way of giving the same bytes gives the same answer")
+    @Test("a randomly corrupted response head gives the same result however it is split")
     func mutations() {
         var random = SeededRandom(seed: 0x6d6f_6372_6131)
         let parser = HeadParser()
@@ -117,7 +116,7 @@ struct HTTP1HeadTests {
             }
         }
         #expect(parser.violations == [])
-        // The damage must reach every kind of answer, or it tests nothing.
+        // The mutations must produce every kind of result, or the test proves nothing.
         for name in ["OK", "MORE", "NOT_HTTP", "HEADER_SYNTAX", "FRAMING_AMBIGUOUS", "TRANSFER_ENCODING"] {
             #expect(counts[name, default: 0] > 20, "\(name): \(counts)")
         }
@@ -143,7 +142,7 @@ struct HTTP1HeadTests {
         #expect(offset("") == -1)
     }
 
-    @Test("a head that drips in is looked at once: pages seen before may be out of reach")
+    @Test("a response head that arrives slowly is not rescanned from its start")
     func dripCost() {
         let lines = String(repeating: "X-Padding: \(String(repeating: "p", count: 1000))\r\n", count: 64)
         let bytes = latin1("HTTP/1.1 200 OK\r\n" + lines + "\r\n")
@@ -152,7 +151,7 @@ struct HTTP1HeadTests {
             unsafe withUnsafeTemporaryAllocation(of: mocra_http1_head.self, capacity: 1) { head in
                 let start = head.baseAddress!
                 for count in 1..<length {
-                    // The status line may be read again, so the first page stays.
+                    // The parser may reread the status line, so the first memory page stays readable.
                     let seen = (count - 4) / guarded.pageBytes
                     guarded.protectPages(1..<max(1, seen))
                     let status = unsafe mocra_http1_parse_head(data, count, count - 1, false, start)
@@ -169,7 +168,7 @@ struct HTTP1HeadTests {
         }
     }
 
-    /// The whole, every prefix, byte by byte, and in random pieces; before and behind a guard page.
+    /// Parses the head whole, by prefix, by byte and in random pieces, with a guard page on either side.
     private func check(_ example: HeadCase) {
         let parser = HeadParser()
         var random = SeededRandom(seed: 17)

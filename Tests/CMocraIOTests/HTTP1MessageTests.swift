@@ -1,12 +1,12 @@
-// Whole messages, section by section of RFC 9112 (and RFC 9110 where it shows a response): head and body
-// together, at every cut and byte by byte, before and behind a guard page. It must not know of connections.
+// Complete responses for each section of RFC 9112, and the examples of RFC 9110. Each is split at every
+// offset and fed byte by byte, next to guard pages.
 import CMocraIO
 import TestSupport
 import Testing
 
-/// One message and what it must come to.
+/// A message and its expected result.
 struct MessageCase: Sendable, CustomTestStringConvertible {
-    /// What came of head and body.
+    /// The result of parsing the head and the body.
     enum Outcome: Equatable, Sendable {
         /// Status, framing, the body, and whether the connection may be used again.
         case whole(Int, mocra_framing, String, keepAlive: Bool)
@@ -19,7 +19,7 @@ struct MessageCase: Sendable, CustomTestStringConvertible {
     let section: String
     let text: String
     var method = "GET"
-    /// What follows the message and must not be taken.
+    /// Bytes after the message, which the parser must not consume.
     var rest = ""
     let expected: Outcome
 
@@ -28,7 +28,9 @@ struct MessageCase: Sendable, CustomTestStringConvertible {
 
 @Suite("HTTP/1 messages of the RFCs")
 struct HTTP1MessageTests {
-    @Test("at every cut and byte by byte, between guard pages", arguments: MessageTables.all)
+    @Test(
+        "an HTTP/1 response gives the expected result whole, split or byte by byte",
+        arguments: MessageTables.all)
     func message(_ example: MessageCase) {
         let bytes = latin1(example.text)
         let all = bytes + latin1(example.rest)
@@ -46,7 +48,7 @@ struct HTTP1MessageTests {
         }
     }
 
-    /// Whether the start of a message may come to this when the whole comes to that.
+    /// Whether a prefix's result is consistent with that of the whole message.
     private func isPartOf(_ part: MessageCase.Outcome, _ whole: MessageCase.Outcome) -> Bool {
         switch (part, whole) {
         case (.more, _): true
@@ -57,7 +59,7 @@ struct HTTP1MessageTests {
         }
     }
 
-    /// Passes interim responses over, as a client does, and reads the final one with its body.
+    /// Skips interim responses, as a client does, and reads the final one with its body.
     private func read(
         _ bytes: [UInt8], _ example: MessageCase, pieces: [Int]? = nil, placement: GuardedBytes.Placement
     ) -> MessageCase.Outcome {

@@ -1,12 +1,11 @@
-// The scanning primitives: every path this machine has against the plain meaning, at every offset and
-// length. It must not know of messages.
+// Compares each scanner that this CPU supports with a reference implementation, at every offset and length.
 import CMocraIO
 import TestSupport
 import Testing
 
 @Suite("HTTP/1 scanning")
 struct HTTP1ScanTests {
-    /// What each primitive means, stated without regard to speed.
+    /// Simple reference implementations of the scanners.
     private enum Meaning {
         static func headEnd(_ bytes: [UInt8]) -> Int {
             for end in stride(from: 2, through: bytes.count, by: 1) where bytes[end - 1] == 10 {
@@ -34,7 +33,7 @@ struct HTTP1ScanTests {
         mocra_scan_path(rawValue: $0)
     }
 
-    @Test("x86-64 never scans byte by byte")
+    @Test("the HTTP/1 scanner always uses SIMD on x86-64")
     func best() {
         #if arch(x86_64)
         #expect(mocra_scan_best() != MOCRA_SCAN_SCALAR)
@@ -43,7 +42,7 @@ struct HTTP1ScanTests {
         #endif
     }
 
-    @Test("all paths agree at every length 0…200 and offset 0…31, at both guards")
+    @Test("SIMD and scalar scanners agree at lengths 0…200 and offsets 0…31")
     func everyOffsetAndLength() {
         var random = SeededRandom(seed: 0x7363_616e)
         let guarded = GuardedBytes()
@@ -60,7 +59,7 @@ struct HTTP1ScanTests {
         }
     }
 
-    @Test("every byte value at every place of a block is told apart")
+    @Test("SIMD and scalar scanners agree on every byte value at every position")
     func everyByte() {
         let guarded = GuardedBytes()
         for byte in UInt8.min...UInt8.max {
@@ -72,7 +71,7 @@ struct HTTP1ScanTests {
         }
     }
 
-    @Test("an empty line at every place, whole and almost whole")
+    @Test("SIMD and scalar scanners agree on complete and partial empty lines")
     func everyEmptyLine() {
         let guarded = GuardedBytes()
         let patterns = [
@@ -105,7 +104,7 @@ struct HTTP1ScanTests {
                 case .tokens: latin1("ABCxyz019-_~!")
                 }
             var bytes = (0..<length).map { _ in alphabet[Int.random(in: 0..<alphabet.count, using: &random)] }
-            // One byte that ends a scan, mostly late in an input that would run to its end.
+            // Inserts one terminating byte, usually late, into an input that has none.
             if self == .text || self == .tokens, length > 0, Bool.random(using: &random) {
                 let enders: [UInt8] = [0, 10, 13, 31, 127, 58, 32, 128]
                 bytes[Int.random(in: length / 2..<length, using: &random)] =

@@ -1,9 +1,9 @@
-// Response heads as values that compare, around the C parser. It must not know what a correct answer is.
+// Wraps the C parser, and returns response heads as comparable values.
 import CMocraIO
 import Glibc
 import TestSupport
 
-/// What a parsed head says, its spans read out.
+/// A parsed head, with its spans copied out.
 struct ParsedHead: Equatable, Sendable {
     var status = 200
     var reason = "OK"
@@ -36,7 +36,7 @@ enum HeadOutcome: Equatable, Sendable {
     private let guarded: GuardedBytes
     private let out: UnsafeMutablePointer<mocra_http1_head>
     private let untouched: UnsafeMutablePointer<mocra_http1_head>
-    /// What did not hold, as text.
+    /// Descriptions of the invariants that were violated.
     private(set) var violations: [String] = []
 
     init(capacity: Int = 16384) {
@@ -69,7 +69,7 @@ enum HeadOutcome: Equatable, Sendable {
         }
     }
 
-    /// Gives the bytes in pieces, telling each time how many were seen before.
+    /// Feeds the bytes in pieces, and tells the parser how many it has already seen.
     func drip(
         _ bytes: [UInt8], pieces: [Int], headRequest: Bool = false,
         _ placement: GuardedBytes.Placement = .beforeGuard

@@ -1,4 +1,4 @@
-// The table of heads that are accepted or refused, with what they must come to. It must not call the parser.
+// Valid and invalid response heads, with their expected results.
 import CMocraIO
 
 /// A text that stops being a possible status line after `bytesNeeded` bytes.

@@ -1,10 +1,10 @@
 import CMocraIO
-// The pool machine: what each call decides, and its bounds under a long random history.
+// The pool machine: each call's decision, and its limits under many random calls.
 import TestSupport
 import Testing
 
 @Suite struct PoolMachineTests {
-    /// The machine with Swift's types around it.
+    /// A Swift wrapper for the C state machine.
     @safe final class Pool {
         private let pool: OpaquePointer
 
@@ -96,7 +96,8 @@ import Testing
     private let nothing = UInt8(MOCRA_POOL_NOTHING.rawValue)
     private let none = UInt32.max
 
-    @Test func aSharedConnectionServesAsManyAsItMay() throws {
+    @Test("a multiplexed connection serves fetches up to its stream limit")
+    func aSharedConnectionServesAsManyAsItMay() throws {
         let pool = try Pool(connections: 8, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         #expect(pool.acquire("a", fetch: 2).action == wait)
@@ -107,7 +108,7 @@ import Testing
         #expect(pool.takeWaiting(1) == 3)
         #expect(pool.takeWaiting(1) == none)
         #expect(pool.waiting == 1 && pool.idle == 0)
-        // A stream that ends makes room for the one that waits.
+        // When a stream ends, the waiting fetch takes its slot.
         let next = pool.release(1)
         #expect(next.action == use && next.fetch == 4)
         #expect(pool.release(1).action == nothing)
@@ -119,7 +120,8 @@ import Testing
         #expect(pool.idle == 0 && pool.connections == 0 && pool.origins == 0)
     }
 
-    @Test func aSharedConnectionThatIsRetiredTakesNoMore() throws {
+    @Test("a retired multiplexed connection gets no new fetches")
+    func aSharedConnectionThatIsRetiredTakesNoMore() throws {
         let pool = try Pool(connections: 8, perOrigin: 2)
         pool.open("a", fetch: 1, as: 1)
         pool.share(1, streams: 10)
@@ -131,7 +133,7 @@ import Testing
         #expect(pool.acquire("a", fetch: 4).action == wait)
         #expect(pool.release(1).action == nothing)
         #expect(pool.takeWaiting(1) == none)
-        // Its end makes a place for another.
+        // Closing the connection frees a slot for a new one.
         let freed = pool.closed(1)
         #expect(freed.action == connect && freed.fetch == 4)
     }
@@ -159,7 +161,8 @@ import Testing
         #expect(second.action == use && second.connection == 1)
     }
 
-    @Test func holdsTheLimitOfAnOriginAndServesInOrder() throws {
+    @Test("fetches beyond an origin's connection limit wait, and are served in order")
+    func holdsTheLimitOfAnOriginAndServesInOrder() throws {
         let pool = try Pool(connections: 8, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         #expect(pool.acquire("a", fetch: 2).action == wait)
@@ -183,7 +186,8 @@ import Testing
         #expect(pool.connections == 2)
     }
 
-    @Test func aFreshConnectionTakesThePlaceOfAnIdleOne() throws {
+    @Test("a fetch that needs a new connection evicts an idle one only at the limit")
+    func aFreshConnectionTakesThePlaceOfAnIdleOne() throws {
         let pool = try Pool(connections: 2, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         _ = pool.release(1, now: 10)
@@ -198,7 +202,8 @@ import Testing
         #expect(beside.action == connect && beside.evict == none)
     }
 
-    @Test func aFreedPlaceGoesToTheOriginThatWaitsForOne() throws {
+    @Test("a full pool replaces a released connection with one for a waiting origin")
+    func aFreedPlaceGoesToTheOriginThatWaitsForOne() throws {
         let pool = try Pool(connections: 1, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         #expect(pool.acquire("b", fetch: 2).action == wait)
@@ -209,7 +214,8 @@ import Testing
         #expect(pool.origins == 1)
     }
 
-    @Test func aPlaceThatCouldNotBeOpenedGoesToTheNext() throws {
+    @Test("the pool slot of a failed connection goes to the next waiting fetch")
+    func aPlaceThatCouldNotBeOpenedGoesToTheNext() throws {
         let pool = try Pool(connections: 4, perOrigin: 1)
         let failed = pool.acquire("a", fetch: 1)
         #expect(pool.acquire("a", fetch: 2).action == wait)
@@ -219,7 +225,8 @@ import Testing
         #expect(pool.connections == 0 && pool.origins == 0)
     }
 
-    @Test func anOriginMayHaveALimitOfItsOwn() throws {
+    @Test("an origin's own connection limit overrides the pool's default")
+    func anOriginMayHaveALimitOfItsOwn() throws {
         let pool = try Pool(connections: 3, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         pool.limit("a", 3)
@@ -230,7 +237,8 @@ import Testing
 
     // MARK: Without descriptors
 
-    @Test func whoFindsNoDescriptorWaitsBeforeTheOthers() throws {
+    @Test("a fetch that finds no free descriptor goes to the front of the queue")
+    func whoFindsNoDescriptorWaitsBeforeTheOthers() throws {
         let pool = try Pool(connections: 8, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)
         let unlucky = pool.acquire("b", fetch: 2)
@@ -238,11 +246,11 @@ import Testing
         let waits = pool.postpone(unlucky)
         #expect(waits.action == wait && waits.fetch == 2 && waits.evict == none)
         #expect(pool.isShort && pool.waitsForDescriptors() && pool.waitsForDescriptors(2))
-        // Others wait behind it, though the limits would let them connect.
+        // Later fetches queue behind it, although the limits would let them connect.
         #expect(pool.acquire("b", fetch: 3).action == wait)
         #expect(pool.acquire("c", fetch: 4).action == wait)
         #expect(!pool.waitsForDescriptors(1))
-        // Its descriptor is not free when the pool hears of it, but when it is closed.
+        // The descriptor becomes free only when it is really closed, after the pool is notified.
         #expect(pool.closed(1).action == nothing)
         let first = pool.grow()
         #expect(first.action == connect && first.fetch == 2)
@@ -255,7 +263,8 @@ import Testing
         #expect(!pool.isShort)
     }
 
-    @Test func anIdleConnectionGivesItsDescriptor() throws {
+    @Test("an idle connection is evicted when descriptors run out")
+    func anIdleConnectionGivesItsDescriptor() throws {
         let pool = try Pool(connections: 8, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)
         _ = pool.release(1, now: 10)
@@ -265,14 +274,15 @@ import Testing
         let now = pool.grow()
         #expect(now.action == connect && now.fetch == 2)
         pool.bind(now, 2)
-        // One that is released meanwhile goes to who waits, not to the pool.
+        // A connection released meanwhile is evicted for the waiting fetch, and does not become idle.
         #expect(pool.acquire("c", fetch: 3).action == wait)
         let released = pool.release(2, now: 20)
         #expect(released.action == nothing && released.evict == 2)
         #expect(pool.grow().fetch == 3)
     }
 
-    @Test func anOriginInNeedKeepsItsOwnConnection() throws {
+    @Test("a fetch that waits for a descriptor reuses its origin's released connection")
+    func anOriginInNeedKeepsItsOwnConnection() throws {
         let pool = try Pool(connections: 8, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)
         _ = pool.postpone(pool.acquire("a", fetch: 2))
@@ -281,7 +291,8 @@ import Testing
         #expect(!pool.waitsForDescriptors())
     }
 
-    @Test func aNewcomerEvictsAnIdleOneAndWaitsForItsDescriptor() throws {
+    @Test("when descriptors are short, a new fetch evicts an idle connection and waits")
+    func aNewcomerEvictsAnIdleOneAndWaitsForItsDescriptor() throws {
         let pool = try Pool(connections: 8, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)
         _ = pool.postpone(pool.acquire("b", fetch: 2))
@@ -292,7 +303,8 @@ import Testing
         #expect(pool.grow().fetch == 3)
     }
 
-    @Test func whoGivesUpIsNotServed() throws {
+    @Test("a fetch cancelled while it waits gets no connection")
+    func whoGivesUpIsNotServed() throws {
         let pool = try Pool(connections: 4, perOrigin: 1)
         pool.open("a", fetch: 1, as: 1)
         #expect(pool.acquire("a", fetch: 2).action == wait)
@@ -302,7 +314,8 @@ import Testing
         #expect(pool.release(1).fetch == 3)
     }
 
-    @Test func namesWhatIsIdleTooLong() throws {
+    @Test("the pool reports the oldest connection that is idle since a given time")
+    func namesWhatIsIdleTooLong() throws {
         let pool = try Pool(connections: 4, perOrigin: 4)
         pool.open("a", fetch: 1, as: 1)
         pool.open("a", fetch: 2, as: 2)
@@ -315,9 +328,10 @@ import Testing
         #expect(pool.oldestIdle(before: 20) == 2)
     }
 
-    /// 30,000 random calls against a plain model: limits hold, nobody waits beside a free place, nothing
-    /// leaks.
-    @Test(arguments: TestSize.first(1, of: [1, 2, 3] as [UInt64]))
+    /// Compares 30,000 random calls with a model: limits hold, no fetch waits needlessly, nothing leaks.
+    @Test(
+        "the connection pool stays within its limits under random operations",
+        arguments: TestSize.first(1, of: [1, 2, 3] as [UInt64]))
     func holdsItsBoundsUnderARandomHistory(seed: UInt64) throws {
         var history = RandomHistory(
             pool: try Pool(connections: 6, perOrigin: 2), seed: seed, connectionsMax: 6, perOriginMax: 2)
@@ -433,7 +447,7 @@ private struct RandomHistory {
         for host in idle.values { perHost[host, default: 0] += 1 }
         #expect(perHost.values.allSatisfy { $0 <= perOriginMax })
         for host in waiting.values {
-            // Who waits does so because its origin or the loop is full of connections that work.
+            // A fetch waits only if its origin or the pool is at its connection limit.
             #expect(!idle.values.contains(host))
             #expect(perHost[host, default: 0] == perOriginMax || active.count + idle.count == connectionsMax)
         }

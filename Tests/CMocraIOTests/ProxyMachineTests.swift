@@ -1,11 +1,10 @@
-// What is said to a proxy and what its answers mean, whole, in two pieces at every border, and byte by byte.
-// No socket.
+// Proxy handshakes without sockets. Replies arrive whole, split at every offset, and byte by byte.
 import CMocraIO
 import TestSupport
 import Testing
 
 @Suite struct ProxyMachineTests {
-    /// A conversation: what we say first, then each answer and what we say to it.
+    /// A handshake: the client's messages and the proxy's replies.
     struct Talk: Sendable, CustomTestStringConvertible {
         var name: String
         var type = MOCRA_PROXY_SOCKS5
@@ -13,7 +12,7 @@ import Testing
         var address = "192.0.2.7"
         var username: String?
         var password = ""
-        /// What is said before each answer.
+        /// The bytes that the client sends before each reply.
         var said: [[UInt8]]
         var answers: [[UInt8]]
         var result: Int32 = MOCRA_OK
@@ -156,12 +155,14 @@ import Testing
             "CONNECT, a field with a NUL", "HTTP/1.1 200 OK\r\nx\0\r\n\r\n", MOCRA_ERR_PROXY_PROTOCOL, ""),
     ]
 
-    @Test(arguments: socks + brokenSocks + connects)
+    @Test(
+        "SOCKS5 and CONNECT handshakes give the expected result for whole replies",
+        arguments: socks + brokenSocks + connects)
     func whole(_ talk: Talk) {
         play(talk) { [$0[...]] }
     }
 
-    /// What comes in one piece with an answer that ends it.
+    /// Replies that arrive together with extra bytes.
     static let overlong: [Talk] = [
         broken("a method with more behind it", [hello], [[5, 0, 0]]),
         broken("bytes behind the reply", [hello, toName], [[5, 0], done + [72]]),
@@ -170,24 +171,29 @@ import Testing
             "unexpected bytes follow its response"),
     ]
 
-    @Test(arguments: overlong)
+    @Test("extra bytes after a proxy's reply fail the handshake", arguments: overlong)
     func bytesBehindAnAnswerAreNobodys(_ talk: Talk) {
         play(talk) { [$0[...]] }
     }
 
-    @Test(arguments: socks + brokenSocks + connects)
+    @Test(
+        "a proxy handshake gives the same result when replies arrive byte by byte",
+        arguments: socks + brokenSocks + connects)
     func byteByByte(_ talk: Talk) {
         play(talk) { bytes in bytes.indices.map { bytes[$0...$0] } }
     }
 
-    @Test(arguments: socks + brokenSocks + connects)
+    @Test(
+        "a proxy handshake gives the same result wherever a reply is split",
+        arguments: socks + brokenSocks + connects)
     func cutAtEveryByte(_ talk: Talk) {
         for at in 1..<(talk.answers.map(\.count).max() ?? 1) {
             play(talk) { at < $0.count ? [$0[..<at], $0[at...]] : [$0[...]] }
         }
     }
 
-    @Test func anEndlessAnswerEndsAtTheLimit() throws {
+    @Test("an endless CONNECT response fails at the size limit")
+    func anEndlessAnswerEndsAtTheLimit() throws {
         for filler in ["X: 0123456789\r\n", "HTTP/1.1 100 Continue\r\n\r\n"] {
             let start = filler.hasPrefix("X") ? "HTTP/1.1 200 OK\r\n" : ""
             let negotiation = try Negotiation(Self.connects[0])
@@ -202,7 +208,8 @@ import Testing
         }
     }
 
-    @Test func randomAnswersEnd() throws {
+    @Test("corrupted proxy replies cause no crash and no unbounded output")
+    func randomAnswersEnd() throws {
         var random = SeededRandom(seed: 11)
         for talk in Self.socks + Self.connects {
             for _ in 0..<100 {
@@ -219,7 +226,7 @@ import Testing
         }
     }
 
-    /// Plays the answers in the pieces that `cut` makes of each.
+    /// Feeds each reply in the pieces that `cut` returns.
     private func play(_ talk: Talk, cut: ([UInt8]) -> [ArraySlice<UInt8>]) {
         guard let negotiation = try? Negotiation(talk) else {
             Issue.record("\(talk.name): no negotiation")
@@ -240,7 +247,7 @@ import Testing
         if result < 0 { #expect(!negotiation.reason.isEmpty) }
     }
 
-    /// The machine with Swift's types around it.
+    /// A Swift wrapper for the C state machine.
     @safe final class Negotiation {
         private var negotiation = unsafe mocra_negotiation()
         private var bytes = unsafe mocra_bytes()

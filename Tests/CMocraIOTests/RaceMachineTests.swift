@@ -11,7 +11,7 @@ import Testing
             unsafe mocra_race_begin(&race, addresses)
         }
 
-        /// Everything that is to be done at a time, up to the wait or the end.
+        /// All actions that are due at the given time, until the machine waits or ends.
         mutating func run(at ms: UInt64) -> [String] {
             var done: [String] = []
             while true {
@@ -39,7 +39,8 @@ import Testing
         }
     }
 
-    @Test func oneAddressIsTriedOnce() {
+    @Test("a host with one address gets one connection attempt")
+    func oneAddressIsTriedOnce() {
         var race = Race(1)
         #expect(race.run(at: 0) == ["try 0 in 0", "wait"])
         #expect(race.run(at: 5_000) == ["wait"])
@@ -47,12 +48,14 @@ import Testing
         #expect(race.run(at: 5_000) == ["over"])
     }
 
-    @Test func noAddressIsOverAtOnce() {
+    @Test("a connection race without addresses ends at once")
+    func noAddressIsOverAtOnce() {
         var race = Race(0)
         #expect(race.run(at: 0) == ["over"])
     }
 
-    @Test func theSecondBeginsAfterTheDelay() {
+    @Test("a host's second address is tried after the connection attempt delay")
+    func theSecondBeginsAfterTheDelay() {
         var race = Race(2)
         #expect(race.run(at: 0) == ["try 0 in 0", "wait until 250"])
         #expect(race.run(at: 249) == ["wait until 250"])
@@ -60,7 +63,8 @@ import Testing
         #expect(race.underWay == 2)
     }
 
-    @Test func aFailureStartsTheNextAtOnce() {
+    @Test("a failed connection attempt starts the next address at once")
+    func aFailureStartsTheNextAtOnce() {
         var race = Race(3)
         _ = race.run(at: 0)
         race.fail(0)
@@ -72,7 +76,8 @@ import Testing
         #expect(race.run(at: 280) == ["over"])
     }
 
-    @Test func noMoreThanThePlacesRunAndTheOldestGivesWay() {
+    @Test("at most two connection attempts run at once, and a new one replaces the oldest")
+    func noMoreThanThePlacesRunAndTheOldestGivesWay() {
         var race = Race(8)
         #expect(race.run(at: 0) == ["try 0 in 0", "wait until 250"])
         #expect(race.run(at: 250) == ["try 1 in 1", "wait until 1000"])
@@ -88,7 +93,8 @@ import Testing
         #expect(race.run(at: 60_000) == ["wait"])
     }
 
-    @Test func anAddressThatIsPassedOverCostsNoTime() {
+    @Test("addresses that fail immediately add no delay before the next attempt")
+    func anAddressThatIsPassedOverCostsNoTime() {
         var race = Race(3)
         #expect(race.run(at: 0).first == "try 0 in 0")
         race.fail(0)
@@ -97,7 +103,8 @@ import Testing
         #expect(race.run(at: 0) == ["try 2 in 0", "wait"])
     }
 
-    @Test func randomHistoriesTryEveryAddressOnceAndEnd() {
+    @Test("a connection race with random events tries each address once, and ends")
+    func randomHistoriesTryEveryAddressOnceAndEnd() {
         for seed in 0..<500 {
             var random = UInt64(seed) &* 0x9e37_79b9_7f4a_7c15 | 1
             func next(_ bound: UInt64) -> UInt64 {

@@ -1,10 +1,10 @@
-// Deadlines by identifier against a plain model, and addresses against tables.
+// Compares the timers with a simple model, and checks address classification against tables.
 import CMocraIO
 import Testing
 
 @Suite struct TimersTests {
     /// 100,000 random sets, clears and expiries: everything fires once, at its deadline, never before.
-    @Test(arguments: [1, 2, 3] as [UInt64])
+    @Test("randomly set and cleared timers fire once, at their deadlines", arguments: [1, 2, 3] as [UInt64])
     func firesLikeAModel(seed: UInt64) {
         var timers = unsafe mocra_timers()
         unsafe mocra_timers_init(&timers)
@@ -57,18 +57,22 @@ import Testing
         "2002:808:808::",
     ]
 
-    @Test(arguments: notPublic) func isNotPublic(_ text: String) throws {
+    @Test("a private or reserved IP address is not classified as public", arguments: notPublic)
+    func isNotPublic(_ text: String) throws {
         #expect(try !isPublic(text))
     }
 
-    @Test(arguments: publicOnes) func isPublicAddress(_ text: String) throws {
+    @Test("a globally routable IP address is classified as public", arguments: publicOnes)
+    func isPublicAddress(_ text: String) throws {
         #expect(try isPublic(text))
     }
 
-    @Test(arguments: [
-        "", "[]", "1.2.3", "1.2.3.4.5", "localhost", "[1.2.3.4", "1.2.3.256", "::g",
-        String(repeating: "1", count: 300),
-    ])
+    @Test(
+        "a malformed IP address is refused",
+        arguments: [
+            "", "[]", "1.2.3", "1.2.3.4.5", "localhost", "[1.2.3.4", "1.2.3.256", "::g",
+            String(repeating: "1", count: 300),
+        ])
     func isNoAddress(_ text: String) {
         var address = mocra_address()
         #expect(unsafe !mocra_address_parse(Array(text.utf8), text.utf8.count, &address))

@@ -1,13 +1,13 @@
-// JSON that is right, wrong, cut off and hostile, read up to where memory ends.
+// Valid, invalid, truncated and hostile JSON. Each input ends at a guard page.
 import CMocraJSON
 import TestSupport
 import Testing
 
-/// The tree of a text whose bytes end where memory does.
+/// A parsed tree whose input ends at a guard page.
 @safe private struct TestTree {
     private let tree: UnsafePointer<mocra_json_tree>
 
-    /// Lends the tree of a text, or nil and the fault.
+    /// Passes the parsed tree to the closure, or nil and the error.
     static func with<Result>(
         _ json: some Collection<UInt8>, _ body: (TestTree?, (offset: Int, reason: String)) -> Result
     ) -> Result {
@@ -27,7 +27,7 @@ import Testing
     private func node(_ number: UInt32) -> mocra_json_node { unsafe tree.pointee.nodes[Int(number)] }
     var count: Int { unsafe Int(tree.pointee.count) }
 
-    /// The value again, without white space, strings as they are meant.
+    /// The value as text, without white space and with strings unescaped.
     func outline(of number: UInt32 = 0) -> String {
         let node = node(number)
         let written = unsafe Array(
@@ -66,41 +66,47 @@ import Testing
 }
 
 @Suite struct JSONReaderTests {
-    @Test(arguments: [
-        ("0", "0"), (" -12.50e+3 ", "-12.50e+3"), ("\"\"", "''"), ("[]", "[]"), ("{ }", "{}"),
-        ("[1 , [ ], {}, null,true,false]", "[1 [] {} null true false]"),
-        (#"{"a":1,"b":[{"c":"d"}]}"#, "{'a' 1 'b' [{'c' 'd'}]}"),
-        (#""\"\\\/\b\f\n\r\t""#, "'\"\\/\u{08}\u{0C}\n\r\t'"), (#""\u00e9\uD83D\uDE00""#, "'é😀'"),
-        (#""\ud83d\u0041\ude00""#, "'\u{FFFD}A\u{FFFD}'"), (#""\ud83d""#, "'\u{FFFD}'"),
-        ("123456789012345678901234567890", "123456789012345678901234567890"),
-        ("[\n                    1\n        ]", "[1]"),
-        ("\"a rather long text — and its end\"", "'a rather long text — and its end'"),
-    ])
+    @Test(
+        "valid JSON parses to the expected value",
+        arguments: [
+            ("0", "0"), (" -12.50e+3 ", "-12.50e+3"), ("\"\"", "''"), ("[]", "[]"), ("{ }", "{}"),
+            ("[1 , [ ], {}, null,true,false]", "[1 [] {} null true false]"),
+            (#"{"a":1,"b":[{"c":"d"}]}"#, "{'a' 1 'b' [{'c' 'd'}]}"),
+            (#""\"\\\/\b\f\n\r\t""#, "'\"\\/\u{08}\u{0C}\n\r\t'"), (#""\u00e9\uD83D\uDE00""#, "'é😀'"),
+            (#""\ud83d\u0041\ude00""#, "'\u{FFFD}A\u{FFFD}'"), (#""\ud83d""#, "'\u{FFFD}'"),
+            ("123456789012345678901234567890", "123456789012345678901234567890"),
+            ("[\n                    1\n        ]", "[1]"),
+            ("\"a rather long text — and its end\"", "'a rather long text — and its end'"),
+        ])
     func reads(_ json: String, _ expected: String) {
         TestTree.with(json.utf8) { tree, _ in #expect(tree?.outline() == expected) }
     }
 
-    @Test(arguments: [
-        ("", 0, "a value"), ("[", 1, "a value"), ("[1", 2, ", or ]"), ("[1,]", 3, "a value"),
-        ("[1 2]", 3, ", or ]"),
-        ("{", 1, "a quoted key"), ("{1:2}", 1, "a quoted key"), (#"{"a" 1}"#, 5, ":"),
-        (#"{"a":1,}"#, 7, "a quoted key"),
-        (#"{"a":1]"#, 6, ", or }"), ("01", 0, "leading zero"), ("-", 1, "a digit"), ("1.", 2, "a digit"),
-        ("1e", 2, "a digit"),
-        ("+1", 0, "a value"), (".5", 0, "a value"), ("nul", 0, "a value"), ("truey", 4, "after the value"),
-        ("1 2", 2, "after the value"),
-        ("\"a", 0, "unterminated"), ("\"\n\"", 1, "a control"), (#""\x""#, 1, "escape"),
-        (#""\u12g4""#, 1, "four"),
-        ("'a'", 0, "a value"), ("[1]\0", 3, "after the value"), ("NaN", 0, "a value"),
-        ("\u{FEFF}1", 0, "a value"),
-    ])
+    @Test(
+        "invalid JSON is refused",
+        arguments: [
+            ("", 0, "a value"), ("[", 1, "a value"), ("[1", 2, ", or ]"), ("[1,]", 3, "a value"),
+            ("[1 2]", 3, ", or ]"),
+            ("{", 1, "a quoted key"), ("{1:2}", 1, "a quoted key"), (#"{"a" 1}"#, 5, ":"),
+            (#"{"a":1,}"#, 7, "a quoted key"),
+            (#"{"a":1]"#, 6, ", or }"), ("01", 0, "leading zero"), ("-", 1, "a digit"), ("1.", 2, "a digit"),
+            ("1e", 2, "a digit"),
+            ("+1", 0, "a value"), (".5", 0, "a value"), ("nul", 0, "a value"),
+            ("truey", 4, "after the value"),
+            ("1 2", 2, "after the value"),
+            ("\"a", 0, "unterminated"), ("\"\n\"", 1, "a control"), (#""\x""#, 1, "escape"),
+            (#""\u12g4""#, 1, "four"),
+            ("'a'", 0, "a value"), ("[1]\0", 3, "after the value"), ("NaN", 0, "a value"),
+            ("\u{FEFF}1", 0, "a value"),
+        ])
     func refuses(_ json: String, _ offset: Int, _ reason: String) {
         TestTree.with(json.utf8) { tree, fault in
             #expect(tree == nil && fault.offset == offset && fault.reason.contains(reason), "\(fault)")
         }
     }
 
-    @Test func whatIsCutOffIsNoJSON() {
+    @Test("truncated JSON is refused")
+    func whatIsCutOffIsNoJSON() {
         let json = #"{"a\n":[1.5e-3,"\ud83d\ude00 and more text",{"b":null}],"c":[[true],"x"]}"#
         for end in 0..<json.utf8.count {
             TestTree.with(json.utf8.prefix(end)) { tree, fault in
@@ -109,7 +115,8 @@ import Testing
         }
     }
 
-    @Test func depthIsBounded() {
+    @Test("JSON nested beyond the depth limit is refused")
+    func depthIsBounded() {
         let deepest = Int(MOCRA_JSON_DEPTH_MAX)
         for (depth, isRead) in [(deepest, true), (deepest + 1, false), (1_000_000, false)] {
             let json = String(repeating: "[", count: depth) + "1" + String(repeating: "]", count: depth)
@@ -117,15 +124,17 @@ import Testing
         }
     }
 
-    @Test func membersAreFoundByWhatTheirNamesMean() {
+    @Test("a JSON member is found by its unescaped name, and the last duplicate wins")
+    func membersAreFoundByWhatTheirNamesMean() {
         TestTree.with(#"{"a":1,"\u0061b":2,"a":3,"":4,"ab ":5}"#.utf8) { tree, _ in
             #expect(tree?.member("a") == "3" && tree?.member("ab") == "2" && tree?.member("") == "4")
             #expect(tree?.member("b") == nil && tree?.member("abc") == nil)
         }
     }
 
-    /// A value takes a byte and a comma: nothing takes more nodes.
-    @Test func nodesAreBoundedByBytes() {
+    /// One digit and a comma for each value is the densest possible input.
+    @Test("a dense JSON array needs only one node for each value")
+    func nodesAreBoundedByBytes() {
         let json = "[" + String(repeating: "0,", count: 500_000) + "0]"
         TestTree.with(json.utf8) { tree, _ in #expect(tree?.count == 500_002) }
     }

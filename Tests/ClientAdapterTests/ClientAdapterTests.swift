@@ -15,7 +15,7 @@ import Tracing
 
 @Suite("Client: adapters", .timeLimit(.minutes(5)))
 struct ClientAdapterTests {
-    @Test("buffers go both ways")
+    @Test("NIO ByteBuffers work as request and response bodies")
     func buffers() async throws {
         let origin = try ScriptedOrigin { .response(body: $0.body) }
         let client = try FetchClient(.internalServices)

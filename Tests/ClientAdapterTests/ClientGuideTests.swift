@@ -40,7 +40,7 @@ struct ClientGuideTests {
         print(try await client.send(request).status)
     }
 
-    @Test("the example of a mock passes")
+    @Test("the client guide's mock example passes")
     func mocking() async throws {
         let mock = MockFetcher()
         try mock.on("http://catalogue/items", .failure(.reset), .redirect(to: "/v2/items"))
@@ -50,7 +50,7 @@ struct ClientGuideTests {
         #expect(mock.requests.count == 3)
     }
 
-    @Test("the examples match the code above, the middleware tests or the example service")
+    @Test("the client guide's examples match code that is compiled")
     func isCompiled() throws {
         let service = TestData.packageRoot + "/examples/link-service/Sources/link-service/Main.swift"
         let middleware = TestData.packageRoot + "/Tests/ClientTests/ClientMiddlewareTests.swift"

@@ -100,7 +100,7 @@ struct LinkServiceTests {
         }
     }
 
-    @Test("a preview follows a redirect, retries, and decodes")
+    @Test("the link service's preview follows a redirect, retries, and decodes the page")
     func preview() async throws {
         let page = #"<TITLE>Tea &amp; "cake"</TITLE><meta content="Hot" property="og:description">"#
         let packed = try await onThread { try Gzip.compress(Array(page.utf8)) }

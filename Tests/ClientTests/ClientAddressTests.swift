@@ -46,7 +46,7 @@ struct ClientAddressTests {
         #expect(origin.requests.count == 30)
     }
 
-    @Test("only a service spreads its connections over the addresses", arguments: [false, true])
+    @Test("connections use all of a host's addresses only with spreadsConnections", arguments: [false, true])
     func spreading(spreads: Bool) async throws {
         let first = try ScriptedOrigin { _ in Self.closing }
         let second = try ScriptedOrigin(address: "127.0.0.2", port: first.port) { _ in Self.closing }

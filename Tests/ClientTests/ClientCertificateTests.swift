@@ -32,7 +32,7 @@ struct ClientCertificateTests {
         do { return try await client.get(nginx.url()).text } catch { return error.code }
     }
 
-    @Test("renewed files are used, and a half-written pair holds nothing up")
+    @Test("a renewed client certificate is used, and a half-written one blocks no call")
     func renewal() async throws {
         let client = try makeClient {
             $0.network.caFile = try authority.join("ca", [authority.rootPath])
@@ -51,7 +51,7 @@ struct ClientCertificateTests {
         #expect(try await eventually { await outcome(client) == "[CN=new]" })
     }
 
-    @Test("an identity from memory is presented, and its key is never shown")
+    @Test("a client certificate from memory is presented, and its key is never shown")
     func fromMemory() async throws {
         func client(key: String) throws -> FetchClient {
             try makeClient {
@@ -70,7 +70,9 @@ struct ClientCertificateTests {
         #expect(error.message.hasSuffix("keyPEM is not the key of certificatePEM"))
     }
 
-    @Test("an intermediate vouches only for its purpose", arguments: ["serverAuth", "clientAuth"])
+    @Test(
+        "a trusted intermediate CA verifies a server only if it allows serverAuth",
+        arguments: ["serverAuth", "clientAuth"])
     func purpose(_ usage: String) async throws {
         let (root, middle) = (authority.rootPath.dropLast(4), authority.intermediatePath.dropLast(4))
         _ = try await run(

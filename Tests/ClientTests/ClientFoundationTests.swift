@@ -9,7 +9,7 @@ struct ClientFoundationTests {
         var items: [[String: Int]]
     }
 
-    @Test("URL, Data and JSON go both ways")
+    @Test("Foundation's URL, Data and JSON types work in requests and responses")
     func roundTrip() async throws {
         let (mock, order) = (MockFetcher(), Order(items: [["tea": 2]]))
         try mock.on("https://a.test/v1/orders", method: "POST", .text(#"{"items":[{"tea":2}]}"#))
@@ -21,7 +21,7 @@ struct ClientFoundationTests {
         #expect(try ServerEvent(data: response.text).json() == order)
     }
 
-    @Test("errors describe themselves, without the query")
+    @Test("a client error's description omits the URL's query")
     func descriptions() async throws {
         let (mock, url) = (MockFetcher(), "https://a.test/x?key=secret")
         try mock.on(url, .failure(.tls), .response(404), .text(#"{"items":[{"tea":"two"}]}"#))

@@ -11,7 +11,7 @@ struct ClientHTTP2Tests {
         }
     }
 
-    @Test("window updates for an upload are no flood, but further ones are")
+    @Test("WINDOW_UPDATE frames count as a flood only beyond those that an upload needs")
     func uploadCredit() async throws {
         let origin = try await serve("upload", "upload-flood")
         let client = try await makeTLSClient()
@@ -34,7 +34,7 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("a download needs far fewer than the 64 round trips of its first window")
+    @Test("an HTTP/2 download grows its window, and needs far fewer than 64 round trips")
     func windowGrows() async throws {
         let origin = try await serve("far")
         let whole = try await makeTLSClient().get(origin.url("far"))

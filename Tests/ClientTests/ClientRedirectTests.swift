@@ -61,7 +61,7 @@ struct ClientRedirectTests {
         #expect(try await failure { try await FetchClient.shared.get(inside.url()) }.kind == .blocked)
         await FetchClient.shared.shutdown()
         #expect(try await failure { try await FetchClient.shared.stream(inside.url()) }.kind == .blocked)
-        // A proxy on loopback plays the public site.
+        // A proxy on loopback stands in for the public site.
         let site = try ScriptedOrigin { _ in .redirect(to: inside.url()) }
         var configuration = FetchClient.Configuration.untrustedURLs
         configuration.network.proxy = .init(
@@ -73,7 +73,7 @@ struct ClientRedirectTests {
         #expect(site.requests.count == 1 && inside.counts.accepted == 0)
     }
 
-    @Test("what is not followed")
+    @Test("redirect loops, unsafe targets and redirects against the policy are not followed")
     func refusals() async throws {
         let mock = MockFetcher()
         let targets = [

@@ -141,7 +141,7 @@ struct ClientResponseTests {
         #expect(sizes.reduce(0, +) == 64 << 20 && sizes.allSatisfy { $0 <= 17 << 20 })
     }
 
-    @Test("trailers over HTTP/1.1, wherever the input is split", arguments: [1, 7, 1_000])
+    @Test("HTTP/1.1 trailers are delivered wherever the input is split", arguments: [1, 7, 1_000])
     func trailers(pieceBytes: Int) async throws {
         let whole =
             Script.head(200, [("Transfer-Encoding", "chunked")])
@@ -158,7 +158,7 @@ struct ClientResponseTests {
         #expect(try await stream.body.collect(upTo: 5) == bytes("hello") && stream.trailers == expected)
     }
 
-    @Test("trailers over HTTP/2")
+    @Test("HTTP/2 trailers are delivered with the response")
     func http2Trailers() async throws {
         let origin = try ScriptedOrigin { _ in .chunked(["hello"]) }
         let long = String(repeating: "x", count: 3_000)

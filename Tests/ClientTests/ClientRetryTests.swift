@@ -45,7 +45,7 @@ struct ClientRetryTests {
         .response(429, headers: [HeaderField("Retry-After", retryAfter)])
     }
 
-    @Test("only idempotent requests are retried, and only after failures that may pass")
+    @Test("only idempotent requests are retried, and only after transient failures")
     func whatIsRetried() async throws {
         try mock.on(url, .failure(.reset), .response(503), .text("third"), .response(500), .failure(.tls))
         let third = try await client.get(url)

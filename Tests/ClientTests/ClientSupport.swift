@@ -13,7 +13,7 @@ func makeClient(_ change: (inout FetchClient.Configuration) throws -> Void = { _
     return try FetchClient(configuration)
 }
 
-/// The error that an operation ends with. Success is an issue.
+/// The error that an operation throws. Success fails the test.
 func failure(
     sourceLocation: SourceLocation = #_sourceLocation, _ operation: () async throws -> some Any
 ) async throws -> FetchError {

@@ -15,7 +15,7 @@ struct ServerEventTests {
         return events
     }
 
-    @Test("the grammar, split at every byte")
+    @Test("server-sent events parse correctly wherever the input is split")
     func grammar() throws {
         let text = bytes(
             "\u{FEFF}data: é\r\ndata:  b\r\n\r\n: comment\nevent: lost\n\nevent:tick\rid: 7\rdata\r\r"
@@ -29,7 +29,7 @@ struct ServerEventTests {
         }
     }
 
-    @Test("random input gives the same events whole and byte by byte")
+    @Test("the server-sent event parser reads random input alike, whole or byte by byte")
     func fuzz() throws {
         var random = SeededRandom(seed: 1)
         let words = ["data", "id", "event", "retry", ":", " ", "\n", "\n", "\r", "9", "\u{FEFF}", "\0"].map(
@@ -45,7 +45,7 @@ struct ServerEventTests {
         #expect(count > 20)
     }
 
-    @Test("an endless line or event is refused", arguments: ["x", "data: x\n"])
+    @Test("an endless server-sent event or line is refused", arguments: ["x", "data: x\n"])
     func limit(piece: String) {
         #expect(throws: FetchError.self) {
             try parse(Array(repeating: bytes(piece), count: 200), bytesMax: 100)
@@ -83,7 +83,7 @@ struct ServerEventTests {
         #expect(try await stream.events().reduce([]) { $0 + [$1.data] } == ["a", "b"])
     }
 
-    @Test("without reconnects, an end is the end and a failure is an error")
+    @Test("without reconnection, an event stream ends at EOF and throws on failure")
     func endings() async throws {
         let (mock, url) = (MockFetcher(), "https://a.test/")
         let sent = [ServerEvent(type: "tick", data: "a\n\n b", id: "1"), ServerEvent(data: "")]

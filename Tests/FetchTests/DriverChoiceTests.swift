@@ -7,8 +7,8 @@ import Testing
 
 @Suite("The driver of a loop", .timeLimit(.minutes(10)))
 struct DriverChoiceTests {
-    /// The filter is the process's, so each case has a process of its own.
-    @Test("is epoll where a seccomp filter refuses io_uring")
+    /// A seccomp filter affects the whole process, so each case runs in its own.
+    @Test("the fetcher falls back to epoll when seccomp refuses io_uring")
     func refusedBySeccomp() async throws {
         await #expect(processExitsWith: .success) {
             try await DriverChoiceTests.fetchRefused(EPERM, "seccomp profile")
@@ -18,7 +18,7 @@ struct DriverChoiceTests {
         }
     }
 
-    @Test("is epoll where the environment says so")
+    @Test("the fetcher uses epoll when the environment disables io_uring")
     func disabled() async throws {
         await #expect(processExitsWith: .success) {
             unsafe setenv("MOCRA_RING_DISABLE", "multishot,all", 1)

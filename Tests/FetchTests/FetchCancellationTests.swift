@@ -1,4 +1,4 @@
-// Fetches that are given up: cancelled at any point, or shut down under way. Nothing may be left behind.
+// Fetches that are cancelled or shut down in flight must leak nothing.
 import Glibc
 import MocraFastPath
 import TestSupport
@@ -22,7 +22,7 @@ struct FetchCancellationTests {
         let cancelled = Locked(0)
         let finished = Locked(0)
         try await withFetcher { configuration in
-            // Small enough that a leak of one in a hundred would be felt.
+            // The limits are small, so a leak in 1% of the fetches would exhaust them.
             configuration.poolSize = 8
             configuration.poolPerHost = 8
             configuration.receiveBuffers = 16
@@ -62,7 +62,7 @@ struct FetchCancellationTests {
             }
             #expect(cancelled.value + finished.value == 1_000)
             #expect(cancelled.value > 100 && finished.value > 10, "\(cancelled.value) were cancelled")
-            // Whatever leaked is missing now: eight connections, sixteen buffers, all slots.
+            // A leak would show now, as fewer than eight connections, sixteen buffers or all slots.
             try await withThrowingTaskGroup(of: Int.self) { group in
                 for _ in 0..<200 { group.addTask { try await fetcher.get(origin.url("/quick")).body.count } }
                 for try await count in group { #expect(count == 400) }
@@ -113,7 +113,7 @@ struct FetchCancellationTests {
         }
     }
 
-    @Test("While connecting, in the handshake and in the queue for a connection, too")
+    @Test("A fetch can be cancelled while it connects, does its handshake or is queued")
     func cancelledInEveryPhase() async throws {
         let backlog = try FullBacklogPort()
         let silent = try ScriptedOrigin(onConnect: { _ in [.hold] }, answer: { _ in [.hold] })
@@ -143,7 +143,7 @@ struct FetchCancellationTests {
         }
     }
 
-    @Test("A shutdown ends what runs, what waits and what comes later")
+    @Test("A shutdown fails running, queued and later fetches")
     func shutdownUnderWay() async throws {
         let origin = try slowOrigin()
         var configuration = FetchConfiguration()
@@ -164,7 +164,7 @@ struct FetchCancellationTests {
         #expect(try connectionCount(toPort: origin.port) == 0)
     }
 
-    @Test("A shutdown waits for a response that is held")
+    @Test("A shutdown waits until a leased response is released")
     func shutdownWithHeldResponse() async throws {
         let origin = try slowOrigin()
         let fetcher = try Fetcher(anyAddress())
@@ -203,7 +203,7 @@ struct FetchCancellationTests {
                 _ = try await held.value
                 await fetcher.shutdown()
             }
-            // The first time opens what stays for good: the process's own pools and stores.
+            // The first run opens the process-wide pools and stores, which stay open.
             try await once()
             let before = try await settled(whatAFetcherOpens)
             for _ in 0..<5 { try await once() }
@@ -231,7 +231,7 @@ func anyAddress() -> FetchConfiguration {
         + threadNames().filter { $0.hasPrefix("mocra-loop") }
 }
 
-/// A list once it has stopped shrinking: what was closed a moment ago may take the system a moment to drop.
+/// Returns the list once it stops shrinking, because the kernel can be slow to drop closed entries.
 private func settled(_ list: @Sendable () throws -> [String]) async throws -> [String] {
     let shortest = Locked(try list())
     // Half a second without a shorter list ends the wait.

@@ -1,12 +1,12 @@
-// Several fetchers in one process, each with its own life. That one alone leaves no descriptor and no thread
-// behind is shown in FetchCancellationTests; that it lives beside NIO, in MocraDemoSiteTests.
+// Independent fetchers in one process. FetchCancellationTests checks for leaked descriptors and threads, and
+// MocraDemoSiteTests runs a fetcher together with NIO.
 import MocraFastPath
 import TestSupport
 import Testing
 
 @Suite("Fetchers beside each other", .needsRing)
 struct FetchCoexistenceTests {
-    @Test("have their own settings, pools and responses; one ends while the other one works")
+    @Test("two fetchers share no settings or pools, and one survives the other's shutdown")
     func twoFetchers() async throws {
         let origin = try ScriptedOrigin { request in
             request.target == "/hold" ? [.hold] : .html(request.header("user-agent") ?? "")
@@ -31,7 +31,7 @@ struct FetchCoexistenceTests {
             for try await isOwn in group { #expect(isOwn) }
         }
         #expect(origin.counts.openMax <= 3)
-        // A lease of one is used on a loop of the other, and given back there.
+        // One fetcher's lease is read and released on the other fetcher's loop.
         let leased = try await one.fetch(FetchRequest(url))
         let isOver = PlainLock(false)
         let held = Task {
@@ -50,10 +50,8 @@ struct FetchCoexistenceTests {
     }
 }
 
-/// Lives on a loop, reads a lease there and gives it back there.
-///
-/// A task's closure will not do: the last of its references gives the lease back, on whichever thread that is
-/// dropped, and ThreadSanitizer does not see the hand-over inside the runtime's reference counts.
+/// Reads and releases a lease on a loop. A task's closure would release it on whichever thread drops the last
+/// reference, and ThreadSanitizer cannot see that hand-over inside the runtime.
 private actor LeaseReader {
     private let loop: RingLoop
     nonisolated var unownedExecutor: UnownedSerialExecutor {

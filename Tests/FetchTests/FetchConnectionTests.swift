@@ -1,11 +1,11 @@
-// The connections behind the fetches: used again, bounded, thrown away when they are no good any more.
+// Connection reuse, pool limits, and the closing of unusable connections.
 import MocraFastPath
 import TestSupport
 import Testing
 
 @Suite("Connections of a fetcher", .needsRing, .timeLimit(.minutes(10)))
 struct FetchConnectionTests {
-    @Test("are used again")
+    @Test("consecutive fetches reuse a connection")
     func reuse() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { fetcher in
@@ -23,12 +23,12 @@ struct FetchConnectionTests {
     }
 
     @Test(
-        "are not used again after an answer that forbids it",
+        "a connection is not reused after a response that forbids it",
         arguments: [
             "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nok",
             "HTTP/1.1 200 OK\r\nconnection: foo, Close\r\nContent-Length: 2\r\n\r\nok",
             "HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok",
-            // What comes after the answer belongs to no request.
+            // Extra bytes after the response belong to no request.
             "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nokHTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil",
         ])
     func noReuse(answer: String) async throws {
@@ -42,10 +42,10 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("that the server closed while they were idle cost no fetch")
+    @Test("no fetch fails when the server closes an idle connection")
     func staleConnections() async throws {
         let origin = try ScriptedOrigin { request in
-            // Without a word about it, every connection ends after its first answer.
+            // Every connection closes after its first response, without `Connection: close`.
             .html("\(request.connection)") + [.close]
         }
         try await withFetcher { fetcher in
@@ -57,7 +57,7 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("that break when they are used again are replaced once, for a request that may be repeated")
+    @Test("an idempotent request is resent once if its reused connection breaks")
     func resetOnReuse() async throws {
         let origin = try ScriptedOrigin { request in
             request.indexOnConnection == 0 ? .html("first") : [.reset]
@@ -76,7 +76,7 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("to one origin stay within poolPerHost", arguments: [1, 2, 5])
+    @Test("connections to one origin stay within poolPerHost", arguments: [1, 2, 5])
     func perHostBound(bound: Int) async throws {
         let origin = try ScriptedOrigin { _ in [.pause(ms: 10)] + .html("ok") }
         try await withFetcher { configuration in
@@ -93,7 +93,7 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("to all origins stay within poolSize: idle ones make room")
+    @Test("idle connections are evicted to keep the total within poolSize")
     func totalBound() async throws {
         let origins = try (1...6).map { try ScriptedOrigin(address: "127.0.0.\($0)") { _ in .html("ok") } }
         try await withFetcher { configuration in
@@ -113,7 +113,7 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("that are idle for poolIdleMs are closed")
+    @Test("a connection that is idle for poolIdleMs is closed")
     func idleLimit() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { configuration in
@@ -125,7 +125,7 @@ struct FetchConnectionTests {
         }
     }
 
-    @Test("wait for no response that is held")
+    @Test("fetches complete while more responses are held than there are receive buffers")
     func heldResponses() async throws {
         let origin = try ScriptedOrigin { request in .html(request.target) }
         try await withFetcher { configuration in
@@ -139,7 +139,7 @@ struct FetchConnectionTests {
                         let response = try await fetcher.fetch(
                             FetchRequest(try WebURL(origin.url("/\(number)"))))
                         held.update { $0 += 1 }
-                        // Nobody lets go before all have theirs.
+                        // Each task holds its response until all responses have arrived.
                         #expect(try await eventually(withinMs: 15_000) { held.value == 100 })
                         return Fetched(response).text
                     }

@@ -1,4 +1,4 @@
-// Requests with content: whole, asked for first, and made while it is sent; over HTTP/1.1, TLS and HTTP/2.
+// Request bodies: buffered, streamed, and with Expect: 100-continue, over HTTP/1.1, TLS and HTTP/2.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -6,10 +6,10 @@ import Testing
 
 @Suite("Request content", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct FetchContentTests {
-    /// How a request travels.
+    /// The protocol that carries the request.
     enum Way: Int, CaseIterable, Sendable { case plain, tls, http2 }
 
-    /// nginx in front of an origin that echoes, and once more with a small limit.
+    /// nginx in front of an echo origin, plus a second site with a small body limit.
     private final class Servers: Sendable {
         let echo: ScriptedOrigin
         let nginx: NginxServer
@@ -65,7 +65,7 @@ struct FetchContentTests {
             guard start < content.count else { return nil }
             let end = min(content.count, start + 1 + (start &* 7919) % 70_000)
             position.set(end)
-            // Sometimes it takes a moment.
+            // Some pieces are delayed.
             if start % 3 == 0 { await Task.yield() }
             return Array(content[start..<end])
         }
@@ -73,7 +73,7 @@ struct FetchContentTests {
 
     private static let content = (0..<1_500_000).map { UInt8(truncatingIfNeeded: $0 >> 8 &+ $0) }
 
-    @Test("content made while it is sent arrives whole", arguments: Way.allCases, [true, false])
+    @Test("a streamed request body arrives complete", arguments: Way.allCases, [true, false])
     func streamed(_ way: Way, isLengthKnown: Bool) async throws {
         try await with { fetcher, servers in
             for _ in 0..<2 {
@@ -90,7 +90,7 @@ struct FetchContentTests {
         }
     }
 
-    @Test("no content at all, and content in two places", arguments: Way.allCases)
+    @Test("an empty streamed body is sent, and a request with two bodies is refused", arguments: Way.allCases)
     func edges(_ way: Way) async throws {
         try await with { fetcher, servers in
             let empty = try servers.request(way, "/") { $0.content = FetchContent { nil } }
@@ -108,7 +108,9 @@ struct FetchContentTests {
         }
     }
 
-    @Test("content that fails, or has another length than it said, ends the fetch", arguments: Way.allCases)
+    @Test(
+        "a streamed request body that throws or has the wrong length fails the fetch", arguments: Way.allCases
+    )
     func failing(_ way: Way) async throws {
         struct Broken: Error {}
         try await with { fetcher, servers in
@@ -144,7 +146,7 @@ struct FetchContentTests {
         }
     }
 
-    @Test("whoever makes the content is cancelled when the fetch is over", arguments: Way.allCases)
+    @Test("a request body's producer is cancelled when the fetch ends", arguments: Way.allCases)
     func endsItsMaker(_ way: Way) async throws {
         try await with { fetcher, servers in
             let ended = Locked(false)
@@ -167,7 +169,7 @@ struct FetchContentTests {
         }
     }
 
-    @Test("the time-out for an answer begins when the content is there", arguments: Way.allCases)
+    @Test("the first-byte timeout starts only after the upload ends", arguments: Way.allCases)
     func longUpload(_ way: Way) async throws {
         let servers = try await Self.shared.value
         try await withFetcher {
@@ -189,7 +191,7 @@ struct FetchContentTests {
         }
     }
 
-    @Test("the server is asked before content is sent, and may refuse it", arguments: Way.allCases)
+    @Test("with Expect: 100-continue, a server can refuse a body before it is sent", arguments: Way.allCases)
     func expects(_ way: Way) async throws {
         try await with { fetcher, servers in
             let accepted = try servers.request(way, "/") {

@@ -1,5 +1,5 @@
-// DNS servers that lie: each answer ends in addresses, a typed error or the next server, never in a hang, and
-// never in a connection that the address policy forbids.
+// Misbehaving DNS servers. Each response must give addresses, a typed error or a query to the next server.
+// None may cause a hang, or a connection that the address policy forbids.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -10,7 +10,7 @@ struct FetchDNSHostileTests {
         try ScriptedOrigin { _ in closingScript }
     }
 
-    /// The code of the error that a fetch ends with when the server answers so; nil for a response.
+    /// The fetch's error code with this DNS behaviour, or nil on success.
     private func outcome(
         _ origin: ScriptedOrigin, timeoutMs: Int = 200, _ reply: @escaping @Sendable (DNSQuestion) -> DNSReply
     ) async throws -> String? {
@@ -30,7 +30,7 @@ struct FetchDNSHostileTests {
         return code.value
     }
 
-    @Test("Right answers in unusual form")
+    @Test("CNAME chains, truncated UDP responses and extreme TTLs all resolve")
     func unusual() async throws {
         let origin = try origin()
         let chain: [DNSRecord] = [
@@ -39,7 +39,7 @@ struct FetchDNSHostileTests {
         #expect(
             try await outcome(origin, timeoutMs: 15_000) { $0.isIPv6 ? .addresses([]) : .records(chain) }
                 == nil)
-        // Too long for UDP: cut there, whole over TCP.
+        // The response is truncated over UDP, and complete over TCP.
         #expect(try await outcome(origin, timeoutMs: 15_000) { _ in .cut(.addresses(["127.0.0.1"])) } == nil)
         let many = ["127.0.0.1"] + (0..<400).map { "127.0.\($0 / 200).\(1 + $0 % 200)" }
         #expect(try await outcome(origin, timeoutMs: 15_000) { _ in .cut(.addresses(many)) } == nil)
@@ -51,7 +51,7 @@ struct FetchDNSHostileTests {
             } == nil)
     }
 
-    @Test("An answer that was cut and is never whole")
+    @Test("A truncated DNS response is retried over TCP, and times out if that is silent")
     func cutForever() async throws {
         let origin = try origin()
         #expect(try await outcome(origin) { _ in .cut(.silence) } == "DNS_TIMEOUT")
@@ -63,7 +63,7 @@ struct FetchDNSHostileTests {
             } == nil)
     }
 
-    @Test("An answer with another number, or to another question, is passed over; the right one counts")
+    @Test("A DNS response with the wrong ID or question is ignored")
     func foreign() async throws {
         let origin = try origin()
         #expect(
@@ -89,13 +89,13 @@ struct FetchDNSHostileTests {
             } == "DNS_TIMEOUT")
     }
 
-    @Test("Records for another name count for nothing")
+    @Test("DNS records for another name are ignored")
     func unrelated() async throws {
         let origin = try origin()
         #expect(try await outcome(origin) { _ in .records([.address("b.test", "127.0.0.1")]) } == "DNS_NAME")
     }
 
-    @Test("Aliases in a circle or without end")
+    @Test("A CNAME loop or an overlong chain gives DNS_FAILED")
     func circles() async throws {
         let origin = try origin()
         let circle: [DNSRecord] = [.alias("a.test", "b.test"), .alias("b.test", "a.test")]
@@ -113,14 +113,14 @@ struct FetchDNSHostileTests {
         #expect(
             try await outcome(origin) { question in
                 var bytes = question.reply.encoded
-                bytes[7] = 9  // answers that do not come
+                bytes[7] = 9  // Declares records that are missing.
                 return .bytes(bytes + [0xc0, 0xff, 1, 2, 3])
             } == "DNS_FAILED")
         #expect(
             try await outcome(origin) { question in
                 var bytes = question.reply.encoded
                 bytes[7] = 1
-                // An owner that points at itself.
+                // The record's name is a compression pointer to itself.
                 return .bytes(bytes + [0xc0, UInt8(bytes.count), 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 127, 0, 0, 1])
             } == "DNS_FAILED")
         for bytes in [[], [1], [UInt8](repeating: 0xff, count: 300), [UInt8](repeating: 0, count: 12)]
@@ -151,7 +151,7 @@ struct FetchDNSHostileTests {
         }
     }
 
-    @Test("Given names and the hosts file do not go around the policy")
+    @Test("The address policy also applies to address overrides and the hosts file")
     func givenPrivate() async throws {
         let origin = try origin()
         let folder = try TemporaryDirectory()
@@ -169,7 +169,7 @@ struct FetchDNSHostileTests {
         }
     }
 
-    @Test("Rebinding: what was public for one fetch is judged anew for the next, and never connected")
+    @Test("A name that rebinds from a public to a private address is blocked")
     func rebinding() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in
@@ -181,7 +181,7 @@ struct FetchDNSHostileTests {
             configuration.addressPolicy = .publicOnly
             configuration.addressFamilies = .ipv4
         } _: { fetcher async throws in
-            // The public address comes when its fetch is over, so that nothing leaves this machine.
+            // The public address arrives after its fetch has timed out, so no packet leaves this machine.
             #expect(try await fetcher.failure("http://a.test:\(origin.port)/", timeoutMs: 100) != nil)
             #expect(try await fetcher.failure("http://clock.test/")?.code == "DNS_NAME")
             #expect(server.count("a.test") == 1)

@@ -1,16 +1,16 @@
-// Names on the way to a fetch: lifetimes, servers that fail, names that are given, and who waits for whom.
+// Name resolution for fetches: TTLs, failing servers, address overrides and concurrent lookups.
 import MocraFastPath
 import TestSupport
 import Testing
 
-/// Runs `body` with a fetcher that asks these servers alone.
+/// Runs `body` with a fetcher that uses only these DNS servers.
 func withDNS(
     _ servers: [String], _ change: (inout FetchConfiguration) -> Void = { _ in },
     _ body: (Fetcher) async throws -> Void
 ) async throws {
     try await withFetcher { configuration in
         configuration.dnsServers = servers
-        // Whether this machine has a route to IPv6 must not decide what is asked.
+        // The queries must not depend on whether this machine has an IPv6 route.
         configuration.addressFamilies = .both
         configuration.connectTimeoutMs = 20_000
         configuration.dnsTimeoutMs = 5_000
@@ -20,7 +20,7 @@ func withDNS(
     }
 }
 
-/// The answer "ok" of an origin that closes the connection with it.
+/// An "ok" response that closes its connection.
 let closingScript = Script.response(headers: [("Connection", "close")], body: Array("ok".utf8))
 
 @Suite("Names", .needsRing, .serialized, .timeLimit(.minutes(10)))
@@ -32,7 +32,7 @@ struct FetchDNSTests {
 
     // MARK: Lifetimes
 
-    @Test("An answer is asked for once, by both families, and kept for its time")
+    @Test("A name gets one A and one AAAA query, and is cached for its TTL")
     func cached() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { _ in .addresses(["127.0.0.1"]) }
@@ -45,7 +45,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("An address can be had without a fetch, which then asks for it no more")
+    @Test("A name resolved in advance needs no DNS query when it is fetched")
     func addressAlone() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { $0.name == "a.test" ? .addresses(["127.0.0.1"]) : .noName() }
@@ -65,7 +65,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("After its time it is asked for again; with a TTL of 0 each time")
+    @Test("A name is looked up again after its TTL, and each time if that is 0")
     func expires() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { .addresses(["127.0.0.1"], ttl: $0.name == "zero.test" ? 0 : 1) }
@@ -82,7 +82,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("Many who want one name cost one look-up")
+    @Test("Concurrent fetches of one host share one DNS lookup")
     func shared() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { _ in .after(milliseconds: 100, .addresses(["127.0.0.1"], ttl: 0)) }
@@ -98,7 +98,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("That a name does not exist is kept as long as its zone says", arguments: [60, 0] as [UInt32])
+    @Test("NXDOMAIN is cached for the zone's negative TTL", arguments: [60, 0] as [UInt32])
     func negative(ttl: UInt32) async throws {
         let server = try ScriptedDNS { _ in .noName(ttl: ttl) }
         try await withDNS([server.address]) {
@@ -112,7 +112,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("A name without addresses")
+    @Test("A name without addresses gives DNS_NAME, and the result is cached")
     func noAddresses() async throws {
         let server = try ScriptedDNS { _ in .addresses([]) }
         try await withDNS([server.address]) { fetcher async throws in
@@ -137,7 +137,7 @@ struct FetchDNSTests {
 
     // MARK: Families
 
-    @Test("IPv4 does not wait for IPv6 that is never answered, nor fails with it")
+    @Test("An unanswered or failed AAAA query does not delay or fail an IPv4 fetch")
     func slowIPv6() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { $0.isIPv6 ? .silence : .addresses(["127.0.0.1"]) }
@@ -188,7 +188,9 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("One family alone is asked for where that is wanted", arguments: [AddressFamilies.ipv4, .ipv6])
+    @Test(
+        "A fetcher limited to one address family queries only that family",
+        arguments: [AddressFamilies.ipv4, .ipv6])
     func oneFamily(families: AddressFamilies) async throws {
         let server = try ScriptedDNS { _ in .noName() }
         try await withDNS([server.address]) {
@@ -201,7 +203,7 @@ struct FetchDNSTests {
 
     // MARK: Servers
 
-    @Test("A server that fails or refuses hands over to the next", arguments: [1, 2, 4, 5] as [UInt16])
+    @Test("After SERVFAIL or REFUSED, the next DNS server is tried", arguments: [1, 2, 4, 5] as [UInt16])
     func failover(code: UInt16) async throws {
         let origin = try origin()
         let bad = try ScriptedDNS { _ in .code(code) }
@@ -217,7 +219,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("A server that is not there hands over at once")
+    @Test("After an unreachable DNS server, the next one is tried at once")
     func refusedServer() async throws {
         let origin = try origin()
         let refused = try RefusedPort()
@@ -233,7 +235,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("A server that is silent is asked last after it was found out")
+    @Test("A DNS server that has timed out is tried last")
     func deadServer() async throws {
         let origin = try origin()
         let dead = try ScriptedDNS { _ in .silence }
@@ -244,14 +246,14 @@ struct FetchDNSTests {
             for index in 0..<20 {
                 #expect(try await fetcher.get("http://h\(index).test:\(origin.port)/").text == "ok")
             }
-            // Two questions find it out; others only look whether it is back.
+            // Two queries detect the dead server. Later ones only probe for its recovery.
             #expect(dead.questions.count < 20, "\(dead.questions.count)")
-            // The question for IPv6 is dropped where the one for IPv4 was answered long before.
+            // The AAAA query is dropped if the A query was answered long before.
             #expect((20...40).contains(good.questions.count))
         }
     }
 
-    @Test("Silence ends in DNS_TIMEOUT, after the tries that were asked for")
+    @Test("A silent DNS server gives DNS_TIMEOUT after the configured attempts")
     func silence() async throws {
         let server = try ScriptedDNS { _ in .silence }
         try await withDNS([server.address]) { configuration in
@@ -265,7 +267,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("The connect timeout ends a look-up; an answer too late is dropped and harms nobody")
+    @Test("The connect timeout ends a DNS lookup, and a late response is ignored")
     func late() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in
@@ -287,7 +289,7 @@ struct FetchDNSTests {
         }
     }
 
-    // MARK: Many
+    // MARK: Concurrent lookups
 
     @Test("A zone that never answers keeps no other name waiting", arguments: ["test", "co.zz"])
     func tarpit(suffix: String) async throws {
@@ -307,7 +309,7 @@ struct FetchDNSTests {
                 }
             }
             #expect(try await eventually { server.questions.count >= 128 })
-            // Many zones: none may share the limit of the one that is silent.
+            // None of these zones may share the silent zone's limit.
             for index in 0..<200 {
                 #expect(try await fetcher.get("http://good\(index).\(suffix):\(origin.port)/").text == "ok")
             }
@@ -318,7 +320,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("10,000 names at once take two sockets")
+    @Test("10,000 concurrent DNS lookups use two sockets")
     func tenThousand() async throws {
         let server = try ScriptedDNS { _ in .noName(ttl: 60) }
         try await withDNS([server.address]) { configuration in
@@ -345,12 +347,12 @@ struct FetchDNSTests {
             }
             #expect(failed == ["DNS_NAME": 10_000])
             #expect(Set(server.questions.map(\.name)).count == 10_000)
-            // The socket is closed whenever nothing is under way, and opened again at another port.
+            // The socket closes whenever no query is in flight, and reopens on another port.
             #expect(Set(server.questions.map(\.clientPort)).count < 100)
         }
     }
 
-    @Test("Cancelled while it waits, a fetch leaves nothing behind")
+    @Test("A fetch cancelled during its DNS lookup leaks nothing")
     func cancelled() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in
@@ -372,9 +374,9 @@ struct FetchDNSTests {
         }
     }
 
-    // MARK: Given names
+    // MARK: Address overrides
 
-    @Test("Given addresses win over everything and cost no question")
+    @Test("An address override takes precedence, and needs no DNS query")
     func given() async throws {
         let origin = try origin()
         let server = try ScriptedDNS { _ in .noName() }
@@ -414,7 +416,8 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("Names below localhost are this machine", arguments: ["localhost", "a.localhost", "LOCALHOST."])
+    @Test(
+        "Subdomains of localhost resolve to loopback", arguments: ["localhost", "a.localhost", "LOCALHOST."])
     func local(name: String) async throws {
         let origin = try origin()
         let server = try ScriptedDNS { _ in .addresses(["192.0.2.1"]) }
@@ -426,7 +429,7 @@ struct FetchDNSTests {
 
     // MARK: Settings
 
-    @Test("Wrong settings are told when the fetcher is made, with the entry and the way out")
+    @Test("Invalid DNS settings fail the fetcher's creation, with the entry and a remedy")
     func settings() throws {
         let cases: [(String, (inout FetchConfiguration) -> Void)] = [
             (

@@ -1,12 +1,12 @@
-// Coded answers end to end: every coding and rows of them in every framing, from a scripted origin and from
-// nginx; limits, bombs and damage, after which the next fetch is whole and no buffer is missing.
+// Compressed responses from a scripted origin and nginx, in every encoding and framing. After a limit, a bomb
+// or corruption, the next fetch must succeed and no buffer may leak.
 import MocraFastPath
 import TestSupport
 import Testing
 
 @Suite("Coded responses", .needsRing, .timeLimit(.minutes(10)))
 struct FetchDecodingTests {
-    /// Not so even that it shrinks like a bomb.
+    /// Varied enough that its compression ratio stays below the bomb limit.
     private static let plain = Array((0..<20_000).map { "\($0 &* 7_919 % 10_007) " }.joined().utf8)
 
     /// Each `Content-Encoding` and the body in it.
@@ -29,7 +29,7 @@ struct FetchDecodingTests {
         Array((String(bytes.count, radix: 16) + "\r\n").utf8) + bytes + Array("\r\n".utf8)
     }
 
-    @Test("in every coding and rows of them, with every framing and in any pieces")
+    @Test("single and stacked content encodings decode with any framing and any splits")
     func framings() async throws {
         let samples = try await Self.samples(Self.plain)
         let origin = try ScriptedOrigin { request in
@@ -73,7 +73,7 @@ struct FetchDecodingTests {
         }
     }
 
-    @Test("of nginx, packed on the way and before")
+    @Test("nginx's dynamically compressed and precompressed responses are decoded")
     func nginx() async throws {
         let directory = try TemporaryDirectory()
         let plain = Self.plain
@@ -104,7 +104,7 @@ struct FetchDecodingTests {
         }
     }
 
-    @Test("with a fault or a bomb in them, end as such and spoil nothing")
+    @Test("a corrupt body or a decompression bomb fails only its own fetch")
     func faults() async throws {
         let samples = try await Self.samples(Self.plain)
         let zeros = Zstandard.zeros(blocks: 240)
@@ -142,7 +142,7 @@ struct FetchDecodingTests {
         }
     }
 
-    @Test("are cut at the limit, flagged, and the next fetch is whole")
+    @Test("a decoded body is truncated and flagged at the limit, and the next is complete")
     func limit() async throws {
         let samples = try await Self.samples(Self.plain)
         let origin = try ScriptedOrigin { request in
@@ -169,7 +169,7 @@ struct FetchDecodingTests {
         }
     }
 
-    @Test("are asked for as configured")
+    @Test("Accept-Encoding follows the configuration unless the request sets it")
     func acceptEncoding() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         for (configured, sent) in [
@@ -180,7 +180,7 @@ struct FetchDecodingTests {
             } _: { fetcher in
                 _ = try await fetcher.get(origin.url("/"))
                 #expect(origin.requests.last?.header("accept-encoding") == sent)
-                // With a field given the written ones go one by one.
+                // A request's own header replaces only the default header of the same name.
                 _ = try await fetcher.get(origin.url("/"), headers: [HeaderField("Accept", "text/plain")])
                 #expect(origin.requests.last?.header("accept-encoding") == sent)
                 _ = try await fetcher.get(origin.url("/"), headers: [HeaderField("Accept-Encoding", "br")])

@@ -1,5 +1,4 @@
-// What goes wrong between a request and its whole answer: deadlines, limits, broken and hostile answers.
-// Every case ends in a typed error, in time; none in a hang.
+// Timeouts, limits, and broken or hostile responses. Every case must give a typed error without hanging.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -25,7 +24,7 @@ struct FetchFailureTests {
             configuration.connectTimeoutMs = 3_000
         } _: { fetcher in
             let error = try await fetcher.failure("http://no-such-host.invalid/")
-            // Without a resolver the name cannot be resolved, with one it does not exist: dns either way.
+            // The error kind is dns whether or not this machine has a resolver.
             #expect(error?.kind == .dns || error?.kind == .timeoutConnect, "\(String(describing: error))")
         }
     }
@@ -66,7 +65,7 @@ struct FetchFailureTests {
         #expect(took >= deadlineMs - 1, sourceLocation: sourceLocation)
     }
 
-    @Test("connecting")
+    @Test("A connection attempt that hangs times out")
     func connectDeadline() async throws {
         let port = try FullBacklogPort()
         try await withFetcher { configuration in
@@ -81,7 +80,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("TLS handshake")
+    @Test("A TLS handshake that hangs times out")
     func handshakeDeadline() async throws {
         let origin = try ScriptedOrigin(onConnect: { _ in [.hold] }, answer: { _ in [.hold] })
         try await withFetcher { configuration in
@@ -96,7 +95,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("first byte")
+    @Test("A server that never responds causes a first-byte timeout")
     func firstByteDeadline() async throws {
         let origin = try ScriptedOrigin { _ in [.hold] }
         try await withFetcher { configuration in
@@ -112,7 +111,7 @@ struct FetchFailureTests {
     }
 
     @Test(
-        "idle, inside the head or the body",
+        "A pause inside the head or the body causes an idle timeout",
         arguments: ["HTTP/1.1 2", "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhel"])
     func idleDeadline(start: String) async throws {
         let origin = try ScriptedOrigin { _ in [.text(start), .hold] }
@@ -127,7 +126,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("total, though bytes keep coming")
+    @Test("The total timeout ends a fetch even while bytes keep arriving")
     func totalDeadline() async throws {
         let body = [UInt8](repeating: 1, count: 1_000)
         let origin = try ScriptedOrigin { _ in
@@ -144,7 +143,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("A slow answer within its deadlines is whole")
+    @Test("A slow response that meets its deadlines arrives complete")
     func slowButInTime() async throws {
         let origin = try ScriptedOrigin { _ in
             .dripping(
@@ -160,10 +159,10 @@ struct FetchFailureTests {
         }
     }
 
-    // MARK: - Broken answers
+    // MARK: - Broken responses
 
     @Test(
-        "Answers that are no HTTP, or whose framing is wrong, are protocol errors",
+        "A non-HTTP response or invalid framing is a protocol error",
         arguments: [
             "SSH-2.0-OpenSSH_9\r\n\r\n",
             "HTTP/1.1 abc OK\r\n\r\n",
@@ -210,7 +209,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("Corrupt, cut and unknown codings are decode errors, bombs are bombs")
+    @Test("Corrupt, truncated or unknown encodings give decode errors, and bombs give bomb errors")
     func codings() async throws {
         let plain = Array(String(repeating: "some text ", count: 2_000).utf8)
         let (gzip, bomb) = try await onThread {
@@ -243,7 +242,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("Connections that end too early are reset errors, which may be tried again")
+    @Test("A connection that closes early gives a retryable reset error")
     func earlyEnds() async throws {
         let origin = try ScriptedOrigin([
             "/close": [.close],
@@ -285,7 +284,7 @@ struct FetchFailureTests {
         ("interim", "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok", "ok"),
     ]
 
-    @Test("An answer that ends after any of its bytes is an error", arguments: 0..<3)
+    @Test("A response truncated at any byte is an error", arguments: 0..<3)
     func cutAtEveryByte(which: Int) async throws {
         let (name, text, body) = Self.answers[which]
         let bytes = Array(text.utf8)
@@ -302,7 +301,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("An answer in two pieces, split at any byte, is whole", arguments: 0..<3)
+    @Test("A response split at any byte arrives complete", arguments: 0..<3)
     func splitAtEveryByte(which: Int) async throws {
         let (name, text, body) = Self.answers[which]
         let bytes = Array(text.utf8)
@@ -319,7 +318,7 @@ struct FetchFailureTests {
         }
     }
 
-    @Test("Random answers end in an error or an answer")
+    @Test("Random response bytes give an error or a response")
     func randomAnswers() async throws {
         // A fixed seed: the same bytes in every run.
         let origin = try ScriptedOrigin { request in

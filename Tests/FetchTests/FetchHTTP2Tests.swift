@@ -6,8 +6,8 @@ import Testing
 
 @Suite("HTTP/2", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct FetchHTTP2Tests {
-    /// 3 MiB in which each block of 256 bytes has a value of its own. Made once: instrumented, that takes
-    /// longer than a server may be silent.
+    /// 3 MiB in which each block of 256 bytes has its own value. It is built once, because under a sanitizer
+    /// that takes longer than the fetch's timeout.
     private static let large = (0..<12_288).flatMap {
         [UInt8](repeating: UInt8(truncatingIfNeeded: $0), count: 256)
     }
@@ -51,7 +51,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("every kind of answer, over one connection")
+    @Test("every kind of response arrives over one HTTP/2 connection")
     func answers() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -78,7 +78,7 @@ struct FetchHTTP2Tests {
         #expect(log.allSatisfy { $0.request.hasSuffix("HTTP/2.0") })
     }
 
-    @Test("streams that wait for memory do not stop each other for good")
+    @Test("HTTP/2 streams that wait for body memory do not deadlock")
     func sharesMemory() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -93,7 +93,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("hundreds of fetches at once share the connections that there are")
+    @Test("hundreds of concurrent fetches share the open HTTP/2 connections")
     func multiplexes() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -116,7 +116,7 @@ struct FetchHTTP2Tests {
         #expect(log.count == 400 && Set(log.map(\.connection)).count <= 2)
     }
 
-    @Test("HTTP/1.1 where HTTP/2 is not offered or not wanted")
+    @Test("HTTP/1.1 is used when HTTP/2 is not offered or is disabled")
     func fallsBack() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -128,7 +128,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("cancelled and timed-out streams leave the connection to the others")
+    @Test("cancelled and timed-out HTTP/2 streams leave their connection usable")
     func endsStreams() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -148,7 +148,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("a server that says goodbye after some requests loses none")
+    @Test("no request is lost when a server sends GOAWAY after a few requests")
     func goesAway() async throws {
         let server = try await onThread { try Server(directives: "keepalive_requests 5;") }
         try await withFetcher {
@@ -167,7 +167,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("a body is cut at its limit and the connection goes on")
+    @Test("an HTTP/2 body is truncated at its limit, and the connection stays usable")
     func cuts() async throws {
         let server = try await onThread { try Server() }
         try await withFetcher {
@@ -182,7 +182,7 @@ struct FetchHTTP2Tests {
         }
     }
 
-    @Test("the server's limit of streams is kept")
+    @Test("fetches respect the server's limit on concurrent HTTP/2 streams")
     func keepsTheServersLimit() async throws {
         let server = try await onThread { try Server(directives: "http2_max_concurrent_streams 3;") }
         try await withFetcher {

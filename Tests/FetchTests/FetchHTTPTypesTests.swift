@@ -14,7 +14,7 @@ struct FetchHTTPTypesTests {
         HTTPRequest(method: method, scheme: scheme, authority: authority, path: path)
     }
 
-    @Test("a request goes in with all that it has")
+    @Test("an HTTPRequest converts to a FetchRequest without loss")
     func requestIn() throws {
         var given = request(.put, "http", "Example.org:8080", "/a/./b?q=%20&r=é")
         given.headerFields[.contentType] = "text/plain"
@@ -28,7 +28,7 @@ struct FetchHTTPTypesTests {
     }
 
     @Test(
-        "a request that would be read as another one is refused",
+        "an HTTPRequest whose parts would form a different request is refused",
         arguments: [
             (HTTPRequest.Method.get, nil, "example.org", "/"), (.get, "https", nil, "/"),
             (.get, "https", "example.org", nil), (.get, "ftp", "example.org", "/"),
@@ -52,7 +52,7 @@ struct FetchHTTPTypesTests {
         }
     }
 
-    @Test("two slashes in front stay a path")
+    @Test("an HTTPRequest path that starts with two slashes is not read as a host")
     func doubleSlash() throws {
         let request = try FetchRequest(request(.get, "https", "example.org", "//other.org/x"))
         #expect(request.url.href == "https://example.org//other.org/x")
@@ -65,7 +65,7 @@ struct FetchHTTPTypesTests {
         #expect(throws: FetchError.self) { try FetchRequest(given) }
     }
 
-    @Test("a response comes out with status and fields, in order; what has no place in the type is left out")
+    @Test("conversion to HTTPResponse keeps the status and valid fields, in order")
     func responseOut() throws {
         let url = try WebURL("https://example.org/")
         let response = FetchedResponse(
@@ -82,7 +82,7 @@ struct FetchHTTPTypesTests {
         #expect(response.httpFields == head.headerFields)
     }
 
-    @Test("in and out of a real fetcher, by copy, lease and stream", .needsRing)
+    @Test("swift-http-types work with copied, leased and streamed responses", .needsRing)
     func throughFetcher() async throws {
         let origin = try ScriptedOrigin { request in
             .response(

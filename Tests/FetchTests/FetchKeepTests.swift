@@ -1,4 +1,4 @@
-// How long connections are kept, and where they come from.
+// Connection lifetimes, and the local address that connections bind to.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -9,7 +9,7 @@ struct FetchKeepTests {
         .response(headers: [("Keep-Alive", keepAlive)], body: [65])
     }
 
-    @Test("Past their maximum age they are not used again")
+    @Test("A connection past its maximum age is not reused")
     func age() async throws {
         let origin = try ScriptedOrigin { _ in [.pause(ms: 3)] + .html("ok") }
         try await withFetcher { configuration in
@@ -23,7 +23,7 @@ struct FetchKeepTests {
         }
     }
 
-    @Test("Idle ones end with their age")
+    @Test("An idle connection is closed at its maximum age")
     func idleAge() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { configuration in
@@ -36,7 +36,9 @@ struct FetchKeepTests {
         }
     }
 
-    @Test("A server's max is counted", arguments: [("max=0", 4), ("timeout=100, max=1", 2), ("Max=3", 1)])
+    @Test(
+        "Keep-Alive's max parameter limits the requests on a connection",
+        arguments: [("max=0", 4), ("timeout=100, max=1", 2), ("Max=3", 1)])
     func uses(hint: String, connections: Int) async throws {
         let origin = try ScriptedOrigin { _ in answer(hint) }
         try await withFetcher { fetcher in
@@ -45,7 +47,7 @@ struct FetchKeepTests {
         }
     }
 
-    @Test("A server's timeout ends an idle connection before the server does")
+    @Test("An idle connection is closed before the server's Keep-Alive timeout")
     func timeout() async throws {
         let origin = try ScriptedOrigin { _ in answer("timeout=1") }
         try await withFetcher { fetcher in
@@ -55,7 +57,7 @@ struct FetchKeepTests {
     }
 
     @Test(
-        "What is no hint changes nothing",
+        "An invalid Keep-Alive header does not affect connection reuse",
         arguments: [
             "", "timeout", "timeout=", "timeout=x, max=y", "max=99999999999999999999", "foo=1", ",,,",
         ])
@@ -67,7 +69,7 @@ struct FetchKeepTests {
         }
     }
 
-    @Test("They come from bindAddress, to addresses of its family")
+    @Test("Connections come from bindAddress, and go only to addresses of its family")
     func bindAddress() async throws {
         let nginx = try await onThread {
             try NginxServer([NginxSite(.directives("return 200 $remote_addr;"))])

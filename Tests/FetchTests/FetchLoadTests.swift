@@ -1,4 +1,4 @@
-// Much at once: connections, loops, fetchers, bytes, and the batch interface.
+// Load tests: many connections, loops and fetchers, large bodies, and the batch interface.
 import Glibc
 import MocraFastPath
 import Synchronization
@@ -7,9 +7,9 @@ import Testing
 
 @Suite("Fetches in numbers", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct FetchLoadTests {
-    @Test("1,000 fetches are under way at once on one loop")
+    @Test("One loop has 1,000 fetches in flight at once")
     func thousandAtOnce() async throws {
-        // Nobody gets an answer before all have asked.
+        // The origin responds only after all requests have arrived.
         let origin = try ScriptedOrigin { request in [.awaitRequests(1_000)] + .html(request.target) }
         try await withFetcher { configuration in
             configuration.poolPerHost = 1_000
@@ -29,7 +29,7 @@ struct FetchLoadTests {
         #expect(origin.counts.openMax == 1_000)
     }
 
-    @Test("2,000 fetches from nginx through two loops, 100 at a time")
+    @Test("2,000 fetches from nginx succeed on two loops, 100 at a time")
     func manyThroughLoops() async throws {
         let directory = try TemporaryDirectory()
         let files = 20
@@ -43,7 +43,7 @@ struct FetchLoadTests {
         } _: { fetcher in
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for worker in 0..<100 {
-                    // Half of the workers live on a loop, half come from outside.
+                    // Half of the workers run on a loop, and half outside the loops.
                     let loop = fetcher.loops[worker % 2]
                     group.addTask(executorPreference: worker < 50 ? loop.taskExecutor : nil) {
                         for step in 0..<20 {
@@ -60,7 +60,7 @@ struct FetchLoadTests {
         #expect(try await settled(2_000) { try nginx.accessLog() }.count == 2_000)
     }
 
-    @Test("Two fetchers live beside each other")
+    @Test("Two fetchers work independently in one process")
     func twoFetchers() async throws {
         let origin = try ScriptedOrigin { .html($0.header("user-agent") ?? "") }
         try await withFetcher { configuration in
@@ -76,13 +76,13 @@ struct FetchLoadTests {
                     #expect(texts == ["first", "second"])
                 }
             }
-            // The first one lives on when the second one is gone.
+            // The first fetcher still works after the second has shut down.
             let fetched = try await first.get(origin.url("/"))
             #expect(fetched.text == "first")
         }
     }
 
-    @Test("50 MB come whole under a raised limit", arguments: [false, true])
+    @Test("A 50 MB body arrives complete when the size limit is raised", arguments: [false, true])
     func largeBody(isChunked: Bool) async throws {
         let length = 50_000_000
         // A pattern whose period fits no buffer's length.
@@ -115,7 +115,7 @@ struct FetchLoadTests {
         }
     }
 
-    @Test("A batch gives every tag once, whatever comes of it")
+    @Test("A batch reports each fetch's tag once, on success or failure")
     func batch() async throws {
         let refused = try RefusedPort()
         let origin = try ScriptedOrigin { request in

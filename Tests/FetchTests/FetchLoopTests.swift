@@ -1,5 +1,4 @@
-// What a loop says of itself and of its fetches: notices, statistics, the end of batches, kernels that can
-// less.
+// A loop's notifications and statistics, batch shutdown, and kernels with fewer io_uring features.
 import Foundation
 import Glibc
 import MocraFastPath
@@ -8,7 +7,7 @@ import Testing
 
 @Suite("A ring loop", .needsRing)
 struct FetchLoopTests {
-    @Test("says when a request has left, before its answer, and says nothing of one that never does")
+    @Test("a loop reports a sent request before its response, and never an unsent one")
     func requestedIsTold() async throws {
         let origin = try ScriptedOrigin { request in
             request.target == "/hold" ? [.hold] : .html("ok")
@@ -16,7 +15,7 @@ struct FetchLoopTests {
         try await withFetcher { fetcher in
             let loop = fetcher.loops[0]
             let told = Locked(0)
-            // The second one goes over the connection of the first.
+            // The second fetch reuses the first one's connection.
             for count in 1...2 {
                 let request = FetchRequest(try WebURL(origin.url("/")))
                 let response = try await loop.fetch(request) { told.set(told.value + 1) }
@@ -37,7 +36,7 @@ struct FetchLoopTests {
         }
     }
 
-    @Test("holds nothing after a storm of fetches that end in every way")
+    @Test("a loop holds no resources after many fetches with mixed outcomes")
     func nothingIsHeld() async throws {
         let origin = try ScriptedOrigin { request in
             switch request.target {
@@ -56,7 +55,7 @@ struct FetchLoopTests {
                 for index in 0..<400 {
                     let path = ["/", "/reset", "/short", "/hold"][index % 4]
                     group.addTask {
-                        // How each of them ends is other tests' matter.
+                        // Other tests check the individual results.
                         _ = try? await fetcher.get(origin.url(path), timeoutMs: 300)
                     }
                 }
@@ -68,7 +67,7 @@ struct FetchLoopTests {
         }
     }
 
-    @Test("ends a batch at a shutdown, whatever its fetches wait for")
+    @Test("a shutdown ends a batch, whatever phase its fetches are in")
     func shutdownEndsBatch() async throws {
         let origin = try ScriptedOrigin { _ in [.hold] }
         let fetcher = try Fetcher(anyAddress())
@@ -102,10 +101,10 @@ struct FetchLoopTests {
     }
 
     @Test(
-        "works without the kernel features that it can do without",
+        "fetches succeed with each optional io_uring feature disabled",
         arguments: ["multishot", "buffer_ring", "defer_taskrun", "all"])
     func olderKernels(disabled: String) async throws {
-        // The variable is the process's, so each case has a process of its own.
+        // The environment variable affects the whole process, so each case runs in its own.
         switch disabled {
         case "multishot":
             await #expect(processExitsWith: .success) { try await FetchLoopTests.crawlWithout("multishot") }
@@ -134,7 +133,7 @@ struct FetchLoopTests {
         try await withFetcher(few) { fetcher in
             let statistics = try #require(await fetcher.loops[0].statistics())
             let isMultishot = feature == "defer_taskrun"
-            // A kernel that lacks a feature anyway may do without it here, too.
+            // The kernel may also lack features that the test did not disable.
             try #require(!statistics.usesMultishotReceive || isMultishot)
             try #require(!statistics.usesDeferredTaskRun || (feature != "defer_taskrun" && feature != "all"))
             try await withThrowingTaskGroup(of: Int.self) { group in

@@ -1,4 +1,4 @@
-// Proxies that do not do what they should, and what a proxy is told: scripted, on loopback.
+// Scripted proxies on loopback: faulty handshakes, and the requests that a proxy receives.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -56,7 +56,7 @@ struct FetchProxyHostileTests {
             code: "TLS_PROTOCOL"),
     ]
 
-    @Test("A CONNECT that goes wrong is an error in time", arguments: connectFaults)
+    @Test("A failed CONNECT handshake gives an error and does not hang", arguments: connectFaults)
     func connect(fault: Fault) async throws {
         let proxy = try ScriptedOrigin { _ in fault.script }
         try await withFetcher { configuration in
@@ -85,7 +85,7 @@ struct FetchProxyHostileTests {
             code: "PROXY_PROTOCOL"),
     ]
 
-    @Test("A SOCKS5 negotiation that goes wrong is an error in time", arguments: socksFaults)
+    @Test("A failed SOCKS5 handshake gives an error and does not hang", arguments: socksFaults)
     func socks(fault: Fault) async throws {
         let proxy = try ScriptedOrigin(onConnect: { _ in fault.script }, answer: { _ in [.close] })
         try await withFetcher { configuration in
@@ -97,7 +97,7 @@ struct FetchProxyHostileTests {
         #expect(try await eventually { proxy.counts.open == 0 })
     }
 
-    @Test("A fetch that is cancelled during the negotiation leaves nothing behind")
+    @Test("A fetch cancelled during the proxy handshake leaks nothing")
     func cancelled() async throws {
         let proxy = try ScriptedOrigin { _ in [.hold] }
         try await withFetcher { fetcher in
@@ -112,7 +112,7 @@ struct FetchProxyHostileTests {
         }
     }
 
-    // MARK: What the proxy is told
+    // MARK: Requests to the proxy
 
     @Test("An HTTP proxy gets the absolute form and its own credentials, and serves many origins")
     func forward() async throws {
@@ -133,7 +133,7 @@ struct FetchProxyHostileTests {
                 #expect(fetched.text == "\(url) for \(credentials)")
             }
             #expect(proxy.counts.accepted == 2)
-            // The limit of an origin is not that of a proxy.
+            // The per-origin connection limit does not apply to a proxy.
             await withTaskGroup(of: Void.self) { group in
                 for number in 0..<8 {
                     group.addTask {
@@ -151,7 +151,7 @@ struct FetchProxyHostileTests {
         #expect(proxy.requests.first?.header("host") == "one.test")
     }
 
-    @Test("A 407 of a forward proxy is an error, of an origin an answer")
+    @Test("A 407 is an error from a forward proxy, but a response from an origin")
     func authenticationRequired() async throws {
         let server = try ScriptedOrigin { _ in .response(407) }
         try await withFetcher { fetcher in
@@ -174,7 +174,7 @@ struct FetchProxyHostileTests {
         }
     }
 
-    @Test("An origin's credentials are for the tunnel's end")
+    @Test("A CONNECT request carries the proxy's credentials, but not the origin's")
     func originCredentials() async throws {
         let proxy = try ScriptedOrigin { request in
             request.method == "CONNECT" ? [.text("HTTP/1.1 200 OK\r\n\r\n")] : .html(request.target)
@@ -182,7 +182,7 @@ struct FetchProxyHostileTests {
         try await withFetcher { configuration in
             configuration.addressPolicy = .publicOnly
         } _: { fetcher in
-            // Untrusted, and an address that may be connected to: the name is not handed on.
+            // An untrusted proxy gets only permitted addresses, never host names.
             var request = FetchRequest(
                 try WebURL("http://8.8.4.4/x"), headers: [HeaderField("Authorization", "s")])
             request.proxy = .through(try FetchProxy("me:pass@127.0.0.1:\(proxy.port)"))
@@ -217,7 +217,7 @@ struct FetchProxyHostileTests {
         }
     }
 
-    @Test("A trusted proxy is given the name")
+    @Test("A trusted proxy receives the host name to resolve")
     func trusted() async throws {
         let proxy = try ScriptedOrigin { request in
             request.method == "CONNECT" ? .response(403) : .html(request.target)

@@ -1,11 +1,11 @@
-// How a proxy is written, what the environment says, and which hosts are excepted. No socket.
+// Proxy URLs, environment variables and no_proxy lists. These tests use no sockets.
 import MocraFastPath
 import Testing
 
 @Suite("Proxy settings")
 struct FetchProxySettingsTests {
     @Test(
-        "URLs",
+        "A proxy URL parses into its address, user name and password",
         arguments: [
             ("http://proxy.test:3128", "http://proxy.test:3128", nil, ""),
             ("proxy.test", "http://proxy.test:1080", nil, ""),
@@ -24,7 +24,7 @@ struct FetchProxySettingsTests {
     }
 
     @Test(
-        "What is no proxy is refused, without its password",
+        "An invalid proxy URL is refused, and the error omits its password",
         arguments: [
             "", "https://h:1", "socks4://h:1", "ftp://h", "http://", "http://h:0", "http://h:99999",
             "http://h:x",
@@ -38,7 +38,7 @@ struct FetchProxySettingsTests {
         #expect(error?.kind == .config && error?.message.contains("secret") == false)
     }
 
-    @Test("The environment")
+    @Test("Proxy rules are read from http_proxy, https_proxy and no_proxy")
     func environment() throws {
         func rules(_ environment: [String: String]) throws -> FetchProxyRules? {
             try FetchProxy.fromEnvironment { environment[$0] }
@@ -48,7 +48,7 @@ struct FetchProxySettingsTests {
         let both = try rules(["HTTP_PROXY": "big:1", "http_proxy": "small:2", "ALL_PROXY": "socks5://all:3"])
         #expect(both?.http?.description == "http://small:2")
         #expect(both?.https?.description == "socks5://all:3")
-        // In a CGI program the variable is a header of the request.
+        // In a CGI program, a request header can set this variable.
         let cgi = try rules(["HTTP_PROXY": "big:1", "REQUEST_METHOD": "GET", "HTTPS_PROXY": "tls:4"])
         #expect(cgi?.http == nil && cgi?.https?.description == "http://tls:4")
         let excepted = try rules(["all_proxy": "p:1", "no_proxy": "one.test", "NO_PROXY": "two.test"])
@@ -59,7 +59,7 @@ struct FetchProxySettingsTests {
     }
 
     @Test(
-        "Exceptions",
+        "A no_proxy list matches hosts by domain, port and address range",
         arguments: [
             ("example.org", "example.org", 80, true), ("example.org", "www.example.org", 80, true),
             (".example.org", "example.org", 80, true), (".example.org", "www.example.org", 443, true),

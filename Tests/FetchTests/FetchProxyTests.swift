@@ -4,7 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
-/// Servers behind the proxies, and who they are.
+/// The origins behind the proxies.
 private final class Behind: Sendable {
     let origin: ScriptedOrigin
     let nginx: NginxServer
@@ -66,7 +66,7 @@ struct FetchProxyTests {
         return (behind, server, try way.proxy(server.port, password: password))
     }
 
-    @Test("carry plain and TLS fetches, over connections that are used again", arguments: all)
+    @Test("real proxies carry plain and TLS fetches, and connections are reused", arguments: all)
     func carry(way: Way) async throws {
         let (behind, server, proxy) = try await start(way)
         try await withFetcher { configuration in
@@ -85,13 +85,13 @@ struct FetchProxyTests {
                 #expect(request.header("proxy-authorization") == nil)
                 #expect(!request.head.contains("c29tZW9uZ"))
             }
-            // No address of the origin is connected to by ourselves.
+            // This process has no direct connection to the origin.
             #expect(try connectionCount(toPort: behind.origin.port) == 0)
         }
         server.stop()
     }
 
-    @Test("refuse a wrong password, and none", arguments: all.filter { $0.username != nil })
+    @Test("a real proxy refuses a wrong or missing password", arguments: all.filter { $0.username != nil })
     func wrongPassword(way: Way) async throws {
         let (behind, server, _) = try await start(way)
         let none = try FetchProxy("\(way.scheme)://127.0.0.1:\(server.port)")
@@ -115,7 +115,7 @@ struct FetchProxyTests {
         }
     }
 
-    @Test("say when the origin cannot be reached", arguments: ways(nil))
+    @Test("a fetch through a proxy reports an unreachable origin", arguments: ways(nil))
     func originDown(way: Way) async throws {
         let (behind, server, proxy) = try await start(way)
         let closed = try RefusedPort()
@@ -129,7 +129,7 @@ struct FetchProxyTests {
         _ = behind
     }
 
-    @Test("that are down are proxy errors", arguments: ["http", "socks5", "socks5h"])
+    @Test("a proxy that is down gives a proxy error", arguments: ["http", "socks5", "socks5h"])
     func down(scheme: String) async throws {
         let closed = try RefusedPort()
         let full = try FullBacklogPort()
@@ -149,7 +149,7 @@ struct FetchProxyTests {
         }
     }
 
-    @Test("are passed by for excepted hosts and for requests that want none")
+    @Test("excluded hosts and direct requests bypass the proxy")
     func exceptions() async throws {
         let origin = try ScriptedOrigin { _ in .html("direct") }
         let proxy = try ScriptedOrigin { _ in .html("by proxy") }

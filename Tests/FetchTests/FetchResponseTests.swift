@@ -1,11 +1,11 @@
-// Whole answers in every framing and coding that HTTP/1.1 has, as the fetcher hands them over.
+// Complete responses as the fetcher delivers them, in every HTTP/1.1 framing and encoding.
 import MocraFastPath
 import TestSupport
 import Testing
 
 @Suite("Fetched responses", .needsRing, .timeLimit(.minutes(10)))
 struct FetchResponseTests {
-    @Test("with a length, in chunks, or up to the end of the connection")
+    @Test("bodies framed by length, chunks or connection close arrive complete")
     func framings() async throws {
         let origin = try ScriptedOrigin([
             "/length": .html("with a length"),
@@ -36,7 +36,7 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("carry their fields in order, names without regard to case")
+    @Test("response headers keep their order, and lookup ignores case")
     func fields() async throws {
         let origin = try ScriptedOrigin([
             "/": .response(
@@ -58,7 +58,7 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("without a body: HEAD, 204, 304; the connection goes on")
+    @Test("HEAD, 204 and 304 responses have no body, and leave the connection reusable")
     func withoutBody() async throws {
         let origin = try ScriptedOrigin { request in
             switch request.target {
@@ -82,7 +82,7 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("after interim responses (RFC 9110, section 15.2)")
+    @Test("the final response is delivered after interim ones (RFC 9110, section 15.2)")
     func interimResponses() async throws {
         let interim =
             "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload\r\n\r\n"
@@ -100,9 +100,9 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("in gzip and deflate, decoded, with either framing")
+    @Test("gzip and deflate responses are decoded, with a length or in chunks")
     func codings() async throws {
-        // Not so even that it shrinks like a bomb.
+        // Varied enough that its compression ratio stays below the bomb limit.
         let plain = Array((0..<20_000).map { "\($0 &* 7_919 % 10_007) " }.joined().utf8)
         let (gzip, zlib, raw) = try await onThread {
             (try Gzip.compress(plain), try Gzip.deflate(plain), try Gzip.rawDeflate(plain))
@@ -136,7 +136,7 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("of every length around the sizes of buffers")
+    @Test("bodies with lengths near the buffer sizes arrive complete")
     func lengths() async throws {
         let bytes = (0..<200_000).map { UInt8(truncatingIfNeeded: $0 &* 31 ^ $0 >> 8) }
         let lengths = [
@@ -154,7 +154,7 @@ struct FetchResponseTests {
     }
 
     @Test(
-        "cut at the body limit are flagged, and the next fetch is whole",
+        "a body is truncated and flagged at the limit, and the next fetch is complete",
         arguments: ["length", "chunked", "gzip"])
     func bodyLimit(framing: String) async throws {
         let body = [UInt8](repeating: UInt8(ascii: "x"), count: 5_000)
@@ -180,7 +180,7 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("to a request with method, fields and body as given")
+    @Test("a request's method, headers and body reach the server unchanged")
     func requests() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { configuration in
@@ -203,7 +203,7 @@ struct FetchResponseTests {
         }
     }
 
-    @Test("are refused for requests that would smuggle a second one")
+    @Test("a request that would smuggle a second one is refused")
     func hostileFields() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { fetcher in

@@ -21,7 +21,7 @@ struct FetchSequenceTests {
         }
     }
 
-    @Test("a body comes in pieces, once, whoever iterates")
+    @Test("a response body's sequence delivers each chunk once, across iterators")
     func pieces() async throws {
         let origin = try origin()
         try await withFetcher { fetcher in
@@ -45,8 +45,8 @@ struct FetchSequenceTests {
         }
     }
 
-    /// Which of the two is first is not decided here; the other one gets an error, and takes nothing from it.
-    @Test("a second reader at the same time gets an error, and the first one reads on")
+    /// Either reader may come first. The other gets an error and consumes no data.
+    @Test("a second concurrent reader of a body gets an error, and the first continues")
     func twoReaders() async throws {
         let isOpen = Locked(false)
         let origin = try ScriptedOrigin { _ in
@@ -61,7 +61,7 @@ struct FetchSequenceTests {
             await withTaskGroup(of: Result<[UInt8]?, FetchError>.self) { group in
                 for _ in 0..<2 { group.addTask { await Self.read(chunks) } }
                 #expect(await Self.isRefused(group.next()))
-                // So the other one waits. A third that is cancelled does not end what it waits for.
+                // The remaining reader is now waiting. A cancelled third reader must not end its fetch.
                 let third = Task {
                     unsafe withUnsafeCurrentTask { unsafe $0?.cancel() }
                     return await Self.read(chunks)
@@ -88,12 +88,12 @@ struct FetchSequenceTests {
         return error.kind == .config && !error.isRetryable && error.message.contains("reader")
     }
 
-    @Test("a body that breaks off throws; one that is dropped ends its fetch")
+    @Test("an aborted body sequence throws, and a dropped one ends its fetch")
     func ends() async throws {
         let origin = try origin()
         try await withFetcher { fetcher in
             let short = FetchRequest(try WebURL(origin.url("/short")))
-            // The end may be known with the head already.
+            // The end of the body may arrive together with the head.
             do throws(FetchError) {
                 for try await _ in try await fetcher.stream(short).chunks() {}
                 Issue.record("the body was whole")
@@ -111,7 +111,7 @@ struct FetchSequenceTests {
         }
     }
 
-    @Test("a body goes out as a sequence gives it, with a length or without, and fails with it")
+    @Test("an AsyncSequence is sent as a request body, with or without a length")
     func upload() async throws {
         let echo = try origin()
         // nginx takes chunks from the fetcher, and hands on a body with a length.
@@ -136,7 +136,7 @@ struct FetchSequenceTests {
         }
     }
 
-    @Test("a sequence that fails ends the fetch with its reason")
+    @Test("a request body's sequence that throws fails the fetch with its reason")
     func failingUpload() async throws {
         let origin = try origin()
         try await withFetcher { fetcher in

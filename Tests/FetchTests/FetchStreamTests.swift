@@ -77,19 +77,21 @@ struct FetchStreamTests {
             #expect(body == Server.content)
             let statistics = try #require(await fetcher.loops[0].statistics())
             #expect(statistics.fetches == 0 && statistics.buffersLeased == 0)
-            // The connection goes on.
+            // The connection is still usable.
             let next = try await fetcher.get(server.url(http2: http2, "/small"))
             #expect(next.text == "small" && next.timing.reusedConnection)
         }
     }
 
-    @Test("a reader that does not read makes the server wait, and nobody else", arguments: [false, true])
+    @Test(
+        "an unread stream applies backpressure to its server, and blocks no other fetch",
+        arguments: [false, true])
     func backpressure(http2: Bool) async throws {
         let server = try await server()
         try await withFetcher {
             $0.caFile = server.caPath
             $0.maxResponseSizeBytes = 100 << 20
-            // A slow reader is not a slow server.
+            // A slow reader must not count as a slow server.
             $0.idleTimeoutMs = 2_000
             $0.minRateBytesPerS = 1_000_000
             $0.timeoutMs = 60_000
@@ -102,7 +104,7 @@ struct FetchStreamTests {
                 total += piece.count
                 kept.append(BodyPieceBox(piece))
             }
-            // What lies with us is bounded while others are served, past the idle time-out.
+            // Buffered data stays bounded past the idle timeout, while other fetches succeed.
             let start = monotonicNanoseconds()
             var most = 0
             while monotonicNanoseconds() - start < 2_500_000_000 {
@@ -111,7 +113,7 @@ struct FetchStreamTests {
                 let statistics = try #require(await fetcher.loops[0].statistics())
                 most = max(most, statistics.streamBytes)
             }
-            // A window of 256 KiB, and what a few receives bring before they stop.
+            // The 256 KiB window, plus the receives that were already in flight.
             #expect(most >= 256 << 10 && most <= 1 << 20, "\(most) bytes were held")
             kept.removeAll()
             let rest = try await read(stream)
@@ -126,7 +128,7 @@ struct FetchStreamTests {
         init(_ piece: consuming BodyPiece) { self.piece = piece }
     }
 
-    @Test("dropped and cancelled streams give everything back", arguments: [false, true])
+    @Test("dropped and cancelled streams release all their resources", arguments: [false, true])
     func ends(http2: Bool) async throws {
         let server = try await server()
         try await withFetcher {
@@ -155,7 +157,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("decoded, chunked, cut and broken bodies")
+    @Test("streams decode and truncate bodies, and report failures")
     func kinds() async throws {
         let server = try await server()
         try await withFetcher {
@@ -188,7 +190,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("answers without a body end at once", arguments: [false, true])
+    @Test("the stream of a response without a body ends at once", arguments: [false, true])
     func withoutBody(http2: Bool) async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let nginx = try await onThread {
@@ -220,7 +222,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("a head that is an error is thrown, a folded field is one line")
+    @Test("a stream throws on an invalid head, and unfolds a folded header")
     func heads() async throws {
         let origin = try ScriptedOrigin([
             "/coding": .response(headers: [("Content-Encoding", "compress")], body: [1]),
@@ -257,7 +259,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("a request's own limit counts before the configuration's")
+    @Test("a request's body size limit overrides the configured one")
     func ownLimit() async throws {
         let server = try await server()
         try await withFetcher { fetcher in
@@ -271,7 +273,7 @@ struct FetchStreamTests {
         }
     }
 
-    @Test("an answer below the minimum rate is given up, a fast one is not")
+    @Test("a response below the minimum transfer rate is aborted, and a fast one is not")
     func minimumRate() async throws {
         let server = try await server()
         try await withFetcher {

@@ -1,5 +1,4 @@
-// What the tests of the fetcher share: a fetcher that is shut down, responses as plain values, a kernel
-// check. It must not know what is tested.
+// Helpers for the fetcher tests: a scoped fetcher, responses as plain values, and an io_uring check.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -66,7 +65,7 @@ extension Fetcher {
         return Fetched(response)
     }
 
-    /// The error that a fetch ends with; a response is an issue.
+    /// The error that a fetch throws. A response fails the test.
     func failure(
         _ url: String, method: String = "GET", timeoutMs: Int? = nil,
         sourceLocation: SourceLocation = #_sourceLocation
@@ -90,7 +89,7 @@ func withFetcher(
 ) async throws {
     var configuration = FetchConfiguration()
     configuration.addressPolicy = .any
-    // A test that is wrong should end before its time limit does.
+    // A failing test should end before its time limit.
     configuration.timeoutMs = 20_000
     change(&configuration)
     let fetcher = try Fetcher(configuration, loops: loops)

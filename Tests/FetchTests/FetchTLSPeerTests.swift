@@ -1,4 +1,4 @@
-// What a TLS server seldom does after the handshake, and what it sees of the client's end: alerts and close.
+// Unusual TLS server behaviour after the handshake, and the alerts that the client sends.
 import CTLSPeer
 import Glibc
 import MocraFastPath
@@ -107,14 +107,14 @@ struct FetchTLSPeerTests {
         #expect(report.answered && report.closed_in_order)
     }
 
-    @Test("a connection that ended together with its answer is not used again", arguments: [false, true])
+    @Test("a TLS connection that closes with its response is not reused", arguments: [false, true])
     func endWithAnswer(notifies: Bool) async throws {
         let peer = try Peer(connections: 40, endsWithAnswer: true, notifies: notifies)
         try await withTrustingFetcher(poolPerHost: 1) { fetcher in
             for number in 0..<20 {
-                // May not be repeated, so that a dead connection would be an error.
+                // The request is not idempotent, so reusing a dead connection would fail it.
                 let (url, body) = (peer.url, [UInt8(number)])
-                // The second waits for the place of the first, and gets it as soon as its answer is there.
+                // The second fetch waits for the pool slot, and gets it when the first response arrives.
                 async let first = fetcher.get(url, method: "POST", body: body)
                 async let second = fetcher.get(url, method: "POST", body: body)
                 for fetched in [try await first, try await second] {
@@ -126,7 +126,7 @@ struct FetchTLSPeerTests {
     }
 
     @Test(
-        "whoever waits for a connection that ended with its answer keeps its turn",
+        "queued fetches keep their order when each TLS connection closes with its response",
         arguments: ["POST", "GET"])
     func endWithAnswerInTurn(method: String) async throws {
         let count: UInt32 = 40
@@ -140,7 +140,7 @@ struct FetchTLSPeerTests {
                 while let done = batch.next() {
                     ended.update { $0.append("\(done.tag) \(done.error?.code ?? "\(done.status)")") }
                 }
-                // One has the connection, four wait; each that is done makes room for another.
+                // One fetch has the connection and four wait. Each completion submits another.
                 while batch.inFlight < 5, submitted.value < count {
                     guard (try? batch.submit(prepared, tag: submitted.value)) != nil else { return }
                     submitted.update { $0 += 1 }
@@ -151,7 +151,7 @@ struct FetchTLSPeerTests {
         #expect(try await peer.report.value.answered)
     }
 
-    @Test("keys that are updated often are kept up with (RFC 8446, section 4.6.3)")
+    @Test("a fetch survives frequent TLS key updates (RFC 8446, section 4.6.3)")
     func keyUpdates() async throws {
         let peer = try Peer(keyUpdates: 100)
         try await withTrustingFetcher { fetcher in
@@ -162,7 +162,7 @@ struct FetchTLSPeerTests {
         #expect(report.done == 100 && report.answered)
     }
 
-    @Test("keys that are updated without end end the connection")
+    @Test("endless TLS key updates close the connection")
     func keyUpdateFlood() async throws {
         let peer = try Peer(keyUpdates: .max)
         try await withTrustingFetcher { fetcher in
@@ -174,9 +174,9 @@ struct FetchTLSPeerTests {
         #expect(report.done > 100 && report.done < .max && !report.answered)
     }
 
-    @Test("a wish to renegotiate is refused and changes nothing (RFC 5246, section 7.4.1.1)")
+    @Test("TLS renegotiation is refused, and the fetch succeeds (RFC 5246, section 7.4.1.1)")
     func renegotiation() async throws {
-        // One: behind it the server does not read before it answers, and so does not take offence.
+        // After a single request, the server responds before it reads the client's refusal.
         let peer = try Peer(renegotiations: 1)
         try await withTrustingFetcher { fetcher in
             let fetched = try await fetcher.get(peer.url)
@@ -187,7 +187,7 @@ struct FetchTLSPeerTests {
         #expect(report.done == 1 && report.answered && report.alert == 100)
     }
 
-    @Test("wishes to renegotiate without end end the connection")
+    @Test("endless TLS renegotiation requests close the connection")
     func renegotiationFlood() async throws {
         let peer = try Peer(renegotiations: .max)
         try await withTrustingFetcher { fetcher in
@@ -199,7 +199,7 @@ struct FetchTLSPeerTests {
         #expect(report.done > 100 && report.done < .max && !report.answered)
     }
 
-    @Test("a certificate that is refused is told why (RFC 8446, section 6.2)")
+    @Test("a server whose certificate is refused gets the matching alert (RFC 8446, section 6.2)")
     func alerts() async throws {
         let certificates = try await onThread { try TestCertificates.shared() }
         let cases: [(certificate: TestCertificate, code: String, alert: Int32)] = try await onThread {

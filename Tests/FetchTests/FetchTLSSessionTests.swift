@@ -36,7 +36,7 @@ struct FetchTLSSessionTests {
         }
     }
 
-    @Test("A server that knows the session no more makes a full handshake")
+    @Test("A server that has lost the TLS session gets a full handshake")
     func forgotten() async throws {
         let certificate = try await onThread { try TestCertificates.shared().certificate() }
         let caPath = try TestCertificates.shared().caPath
@@ -45,7 +45,7 @@ struct FetchTLSSessionTests {
             configuration.caFile = caPath
         } _: { fetcher in
             for _ in 0..<2 {
-                // Another process on the same port has other keys for its tickets.
+                // A new server process on the same port has different ticket keys.
                 let server = try await onThread { try OpenSSLServer(certificate, port: port) }
                 let first = try await fetcher.get(server.url)
                 #expect(first.tls?.isResumed == false)
@@ -56,7 +56,7 @@ struct FetchTLSSessionTests {
         }
     }
 
-    @Test("The oldest version is held to")
+    @Test("A server below the minimum TLS version is refused")
     func versions() async throws {
         let old = try await server(["-tls1_2"])
         let new = try await server(["-tls1_3"])
@@ -83,7 +83,9 @@ struct FetchTLSSessionTests {
         }
     }
 
-    @Test("A server that asks for a certificate gets ours, or the error says so", arguments: ["1_2", "1_3"])
+    @Test(
+        "A required client certificate is sent, or the error says that it is missing",
+        arguments: ["1_2", "1_3"])
     func clientCertificate(version: String) async throws {
         let authority = try await onThread { try TestAuthority() }
         let own = try await onThread { try authority.certificate("client", names: nil) }
@@ -110,7 +112,7 @@ struct FetchTLSSessionTests {
         }
     }
 
-    @Test("Starts that are no handshake end with a typed error, soon")
+    @Test("Invalid bytes in place of a TLS handshake give a typed error")
     func garbage() async throws {
         let hello: [UInt8] = [0x16, 3, 3, 0, 4, 2, 0xff, 0xff, 0xff]
         let warning: [UInt8] = [0x15, 3, 3, 0, 2, 1, 90]

@@ -1,4 +1,4 @@
-// TLS against a real nginx and against servers that only pretend.
+// TLS against a real nginx, and against scripted servers that break the protocol.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -44,7 +44,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("with a trusted certificate: every kind of body, one connection")
+    @Test("every kind of body arrives over one TLS connection with a trusted certificate")
     func trusted() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
@@ -70,7 +70,9 @@ struct FetchTLSTests {
         #expect(Set(log.map(\.connection)).count == 1)
     }
 
-    @Test("needs no more than one receive buffer, whoever else wants it", arguments: [1, 2, 16])
+    @Test(
+        "concurrent TLS and plain fetches succeed with as little as one receive buffer",
+        arguments: [1, 2, 16])
     func fewBuffers(count: Int) async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
@@ -81,7 +83,7 @@ struct FetchTLSTests {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 for number in 0..<24 {
                     group.addTask {
-                        // Plain ones beside them: their buffers are offered to the kernel.
+                        // Plain fetches compete for the buffers, which they hand to the kernel.
                         let origin = number % 3 == 0 ? servers.origin.url() : servers.good + "/"
                         let fetched = try await fetcher.get(origin + (number % 3 == 1 ? "large" : ""))
                         #expect(fetched.body.count == (number % 3 == 1 ? 3 << 20 : "secret page".utf8.count))
@@ -94,7 +96,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("hundreds of servers that never shake hands hold up nobody else for long")
+    @Test("hundreds of stalled TLS handshakes do not block other fetches")
     func silentServers() async throws {
         let servers = try await onThread { try Servers() }
         let silent = try ScriptedOrigin(onConnect: { _ in [.hold] }, answer: { _ in [.close] })
@@ -103,14 +105,14 @@ struct FetchTLSTests {
             configuration.disableDeadlines()
             configuration.poolPerHost = 600
         } _: { fetcher in
-            // More than are under way at once on one loop.
+            // More handshakes than one loop runs at a time.
             let request = FetchRequest(try WebURL("https://127.0.0.1:\(silent.port)/"))
             let stuck = (0..<600).map { _ in Task { try? await fetcher.fetch(request).status } }
             #expect(try await eventually(withinMs: 30_000) { silent.counts.open == 600 })
             let fetched = try await fetcher.get(servers.good + "/")
             #expect(fetched.text == "secret page")
             #expect(silent.counts.open == 600, "the fetch waited for a stuck handshake to end")
-            // Those that wait for their turn are given up like the others.
+            // Queued handshakes can be cancelled like running ones.
             for task in stuck { task.cancel() }
             for task in stuck { #expect(await task.value == nil) }
             #expect(try await eventually(withinMs: 20_000) { silent.counts.open == 0 })
@@ -122,7 +124,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("a server that speaks before its handshake began is refused, waiting or not")
+    @Test("a server that sends data before the TLS handshake gives TLS_PROTOCOL")
     func earlySpeech() async throws {
         let silent = try ScriptedOrigin(onConnect: { _ in [.hold] }, answer: { _ in [.close] })
         let early = try ScriptedOrigin(
@@ -142,7 +144,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("refuses what cannot be verified, and sends no request")
+    @Test("an unverifiable certificate is refused before any request is sent")
     func refused() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
@@ -163,7 +165,7 @@ struct FetchTLSTests {
         #expect(try servers.nginx.accessLog().isEmpty)
     }
 
-    @Test("does not trust the tests' authority without being told to")
+    @Test("the test CA is not trusted by default")
     func systemStore() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { fetcher in
@@ -172,7 +174,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("verifies nothing when it is told to")
+    @Test("invalid certificates are accepted when verification is disabled")
     func withoutVerification() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
@@ -207,7 +209,7 @@ struct FetchTLSTests {
             [.text("HTTP/1.1 400 Bad Request\r\n\r\n"), .close],
             [.pause(ms: 10), .close],
             [.pause(ms: 10), .reset],
-            // A record head that promises a handshake of 16 KiB, then nothing like it.
+            // A record header that declares a 16 KiB handshake, followed by garbage.
             [.send([0x16, 3, 3, 0x40, 0] + [UInt8](repeating: 0xaa, count: 20_000)), .close],
         ]
         let origins = try starts.map { start in
@@ -221,7 +223,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("A body cut short, and deadlines, are what they are without TLS")
+    @Test("Truncated bodies and timeouts give the same errors with TLS as without")
     func failuresInside() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher { configuration in
@@ -237,7 +239,7 @@ struct FetchTLSTests {
         }
     }
 
-    @Test("100 fetches at once, on two loops")
+    @Test("100 concurrent TLS fetches succeed on two loops")
     func manyAtOnce() async throws {
         let servers = try await onThread { try Servers() }
         try await withFetcher(loops: 2) { configuration in

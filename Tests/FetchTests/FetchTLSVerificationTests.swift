@@ -47,13 +47,13 @@ struct FetchTLSVerificationTests {
         ]
     }
 
-    @Test("names, chains and strength")
+    @Test("Certificates are accepted or refused by their names, chain and strength")
     func table() async throws {
         let (authority, rows, nginx) = try await onThread {
             let authority = try TestAuthority()
             let rows = try Self.rows(authority)
             let sites = rows.map {
-                // What the server itself holds to be weak it would not load.
+                // nginx would refuse to load weak certificates at its default security level.
                 NginxSite(
                     .directives("ssl_ciphers DEFAULT:@SECLEVEL=0; location / { return 200 welcome; }"),
                     certificate: $0.certificate)
@@ -77,7 +77,7 @@ struct FetchTLSVerificationTests {
         }
     }
 
-    @Test("Revoked certificates, leaf and intermediate; issuers without a list are not checked")
+    @Test("Revoked certificates are refused, and issuers without a CRL are not checked")
     func revocation() async throws {
         let authority = try await onThread { try TestAuthority() }
         let servers = try await onThread {
@@ -125,7 +125,7 @@ struct FetchTLSVerificationTests {
         }
     }
 
-    @Test("Files that are missing, wrong or do not belong together are refused at the start")
+    @Test("Missing, invalid or mismatched TLS files fail the fetcher's creation")
     func wrongFiles() async throws {
         let directory = try TemporaryDirectory()
         let (authority, one, other) = try await onThread {

@@ -1,5 +1,5 @@
-// A server that breaks the rules of HTTP/2, in each way that there is. Each behaviour has its outcome; beside
-// it a good server is fetched from, and at the end nothing is held any more.
+// A server that violates HTTP/2 in many ways. Each fault must give its expected result, leave fetches from a
+// good server unaffected, and leak nothing.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -8,8 +8,8 @@ import Testing
 struct HostileHTTP2Tests {
     struct Case: Sendable, CustomTestStringConvertible {
         var behaviour: String
-        /// A code of the error table, or several (how many continuations it takes depends on the version of
-        /// nghttp2); nil for a whole answer.
+        /// The acceptable error codes, or nil for success. There can be several, because nghttp2's limit on
+        /// CONTINUATION frames depends on its version.
         var code: String?
         var testDescription: String { behaviour }
 
@@ -22,9 +22,9 @@ struct HostileHTTP2Tests {
     static let cases: [Case] = [
         Case("ok"), Case("trailers"), Case("interim"), Case("drip"), Case("mid-goaway"),
         Case("padded-value"), Case("many-fields"), Case("goaway-protocol", "HTTP2_PROTOCOL"),
-        // Over HTTP/1.1, as the server wants it.
+        // The server requires HTTP/1.1.
         Case("needs-http1"),
-        // No more streams than this one, which it answers.
+        // The server responds to this stream, but allows no further ones.
         Case("zero-streams"),
         Case("settings-flood", "FLOOD"), Case("ping-flood", "FLOOD"), Case("priority-flood", "FLOOD"),
         Case("window-flood", "FLOOD"), Case("unknown-flood", "FLOOD"), Case("empty-data-flood", "FLOOD"),
@@ -64,7 +64,7 @@ struct HostileHTTP2Tests {
         }
     }
 
-    @Test("each behaviour has its outcome and disturbs nobody", arguments: cases)
+    @Test("each HTTP/2 server fault gives its expected result, and affects no other fetch", arguments: cases)
     func outcome(_ one: Case) async throws {
         let (origin, caPath, good) = try await Self.origin.value
         try await withFetcher {
@@ -95,7 +95,7 @@ struct HostileHTTP2Tests {
             }
             let isClean = try await eventually {
                 let statistics = await fetcher.loops[0].statistics()
-                // The good connection is idle, and no other one is left but a hostile one that behaved.
+                // Only idle connections remain: the good server's, and any that saw no protocol error.
                 return statistics?.fetches == 0 && statistics?.buffersLeased == 0
                     && statistics.map { $0.connections == $0.connectionsIdle } ?? false
             }
@@ -170,7 +170,7 @@ struct HostileHTTP2Tests {
         }
     }
 
-    @Test("a server that says goodbye and keeps the connection does not keep its place")
+    @Test("a connection left open after GOAWAY frees its pool slot")
     func goodbye() async throws {
         let (origin, caPath, _) = try await Self.origin.value
         try await withFetcher {

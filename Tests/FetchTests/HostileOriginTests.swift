@@ -1,5 +1,5 @@
-// Every hostile behaviour, alone and all at once: the stated outcome in time, a good host fetched beside it,
-// and nothing left behind. What the behaviours are stands in TestSupport's HostileTables.
+// Runs each behaviour of HostileTables, alone and concurrently. Each must give its expected result in time,
+// leave a good host unaffected, and leak nothing.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -10,7 +10,7 @@ private enum Reading: String, CaseIterable, Sendable {
     case inPieces
 }
 
-/// What came of a fetch.
+/// The result of a fetch.
 private struct Observed: Sendable {
     var kind: String?
     var code: String?
@@ -70,7 +70,7 @@ private struct Observed: Sendable {
 
 @Suite("Hostile origins", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct HostileOriginTests {
-    /// Short for what ends by a deadline, long for what must not.
+    /// Timeouts are short only where one is the expected result.
     private static let shortMs = 1_000
 
     private static func configure(_ configuration: inout FetchConfiguration, isTimed: Bool) {
@@ -78,7 +78,7 @@ struct HostileOriginTests {
         configuration.connectTimeoutMs = deadlineMs
         configuration.firstByteTimeoutMs = deadlineMs
         configuration.idleTimeoutMs = deadlineMs
-        // A late deadline of a phase shows as another kind of error.
+        // If a phase's timeout fires late, the fetch ends with another kind of error.
         configuration.timeoutMs = isTimed ? 20_000 : 40_000
         configuration.maxResponseSizeBytes = HostileBehaviour.bodyBytesMax
         configuration.maxDecompressionRatio = 30
@@ -86,7 +86,7 @@ struct HostileOriginTests {
         configuration.poolPerHost = 4
     }
 
-    /// Fetches a well-behaved host again and again while `hostile` is true; how often it did.
+    /// Fetches from a good host repeatedly while `hostile` is true, and returns the count.
     private static func fetchGood(_ origin: ScriptedOrigin, _ fetcher: Fetcher, while hostile: Locked<Bool>)
         async throws -> Int
     {
@@ -100,8 +100,7 @@ struct HostileOriginTests {
         return count
     }
 
-    /// Nothing is held any more but the pooled connections to the good host, and one to each origin that
-    /// may be asked again.
+    /// Checks that only pooled connections remain: the good host's, and one for each reusable origin.
     private static func expectNothingLeft(
         _ fetcher: Fetcher, _ pairs: [(HostileBehaviour, ScriptedOrigin)], good: ScriptedOrigin
     ) async throws {
@@ -122,27 +121,30 @@ struct HostileOriginTests {
         #expect(good.counts.abandoned == 0)
     }
 
-    @Test("There are more than 100 behaviours, each with a name of its own")
+    @Test("The table of hostile servers has over 100 uniquely named behaviours")
     func table() async throws {
         let names = try await onThread { HostileTables.all.map(\.name) }
         #expect(names.count > 100 && Set(names).count == names.count, "\(names.count)")
     }
 
     @Test(
-        "one by one: the stated outcome, a good host beside it, nothing left",
+        "each hostile server gives its expected result, blocks no good host and leaks nothing",
         arguments: HostileTables.all.filter { !$0.isTimed })
     func alone(_ behaviour: HostileBehaviour) async throws {
         try await Self.run([behaviour], .whole, isTimed: false)
     }
 
     @Test(
-        "those that stop, beside each other, end by the deadline of their phase", arguments: Reading.allCases)
+        "concurrent fetches from stalled servers each end with their phase's timeout",
+        arguments: Reading.allCases)
     fileprivate func stalls(_ reading: Reading) async throws {
         let stalls = HostileTables.all.filter(\.isTimed)
         try await Self.run(stalls, reading, isTimed: true)
     }
 
-    @Test("all that end by themselves at once, on one loop", arguments: Reading.allCases)
+    @Test(
+        "hostile servers that do not stall give their expected results concurrently",
+        arguments: Reading.allCases)
     fileprivate func together(_ reading: Reading) async throws {
         try await Self.run(HostileTables.all.filter { !$0.isTimed }, reading, isTimed: false)
     }
@@ -194,7 +196,7 @@ struct HostileOriginTests {
         #expect(origin.counts.accepted == (isReused ? 1 : 2), "\(behaviour)")
     }
 
-    @Test("Certificates that are expired, not yet valid, self-signed, or for another name, beside a good one")
+    @Test("Expired, not yet valid, self-signed and wrong-name certificates are refused")
     func certificates() async throws {
         let page = NginxSite.Source.directives("location / { return 200 'secret'; }")
         let (nginx, caPath) = try await onThread {
@@ -230,7 +232,7 @@ struct HostileOriginTests {
 }
 
 extension HostileBehaviour {
-    /// Whether the connection may be used again; nil when no answer is taken.
+    /// Whether the connection is reusable; nil if no response is accepted.
     fileprivate var isReused: Bool? {
         switch outcome {
         case .body(_, let reused), .empty(_, let reused): reused

@@ -1,16 +1,18 @@
-// When a loop looks for mail before it sleeps: often where that pays, next to never where it does not.
+// A loop spins on its mailbox before it sleeps, but backs off when spins rarely find mail.
 import MocraFastPath
 import Testing
 
 @Suite struct MailboxSpinTests {
-    @Test func aLoopThatWaitsForItsSocketsNeverLooks() {
+    @Test("a loop woken only by sockets never spins on its mailbox")
+    func aLoopThatWaitsForItsSocketsNeverLooks() {
         var lookout = MailboxSpin()
         #expect(!lookout.isDue)
         for _ in 0..<10 { lookout.woke(byMail: false) }
         #expect(!lookout.isDue)
     }
 
-    @Test func mailThatWokeTheLoopIsLookedForUntilSomethingElseWakesIt() {
+    @Test("a loop woken by mail spins on its mailbox until something else wakes it")
+    func mailThatWokeTheLoopIsLookedForUntilSomethingElseWakesIt() {
         var lookout = MailboxSpin()
         lookout.woke(byMail: true)
         for _ in 0..<100 {
@@ -23,7 +25,8 @@ import Testing
         #expect(lookout.isDue)
     }
 
-    @Test func looksInVainBecomeRare() {
+    @Test("mailbox spins that find nothing back off exponentially")
+    func looksInVainBecomeRare() {
         var lookout = MailboxSpin()
         var looks: [Int] = []
         for wait in 0..<2_000 {
@@ -32,10 +35,10 @@ import Testing
             looks.append(wait)
             lookout.ended(found: false)
         }
-        // The pause doubles from one look to the next, up to its limit.
+        // The pause between spins doubles, up to its limit.
         let pauses = zip(looks.dropFirst(), looks).map { $0 - $1 - 1 }
         #expect(pauses == [2, 4, 8, 16, 32, 64, 128, 256, 256, 256, 256, 256, 256])
-        // Many that find mail begin anew.
+        // Many successful spins reset the backoff.
         while !lookout.isDue { lookout.woke(byMail: true) }
         for _ in 0..<MailboxSpin.creditMax { lookout.ended(found: true) }
         var more = 0
@@ -51,9 +54,10 @@ import Testing
         #expect(lookout.isDue)
     }
 
-    /// Half of the looks in vain is more than they are worth: a task that fetches one page after the other
-    /// gives its response back and asks for the next one right then, and next there is nothing for long.
-    @Test func looksThatPayOnlyNowAndThenBecomeRareAsWell() {
+    /// A 50% hit rate is not worth spinning for. A task that fetches sequentially causes it: the task
+    /// releases a response, sends its next request at once, and is then silent.
+    @Test("mailbox spins back off when only half of them find mail")
+    func looksThatPayOnlyNowAndThenBecomeRareAsWell() {
         var lookout = MailboxSpin()
         var inVain = 0
         for _ in 0..<10_000 {

@@ -1,10 +1,10 @@
-// The mock that services test with, and its clock: it answers as it was told, and says what it was not told.
+// MockFetcher and its manual clock: scripted responses, and errors for unexpected requests.
 import MocraFastPath
 import MocraFastPathTesting
 import TestSupport
 import Testing
 
-/// As a service might be: it knows the protocol alone, and asks again what may be asked again.
+/// A sample service that depends only on the protocol, and retries retryable errors.
 private struct Retrying {
     let fetcher: any HTTPFetching
     var tries = 3
@@ -38,7 +38,7 @@ struct MockFetcherTests {
         }
     }
 
-    @Test("answers in the order of its script, errors among them, and remembers what it was asked")
+    @Test("the mock returns scripted responses and errors in order, and records requests")
     func order() async throws {
         let mock = MockFetcher()
         try mock.on(Self.url, .failure(.reset), .text("one"))
@@ -53,7 +53,7 @@ struct MockFetcherTests {
         #expect(mock.unexpectedRequests.isEmpty)
     }
 
-    @Test("tells methods and URLs apart, and fails with what it does know when it has no answer")
+    @Test("the mock matches method and URL, and lists its routes for an unmatched request")
     func unexpected() async throws {
         let told = Locked<[String]>([])
         let mock = MockFetcher { request in told.update { $0.append(request.url.href) } }
@@ -78,7 +78,7 @@ struct MockFetcherTests {
                 == "MockFetcher has no response left for POST \(Self.url): no responses are registered")
     }
 
-    @Test("has an answer for whatever is left")
+    @Test("the mock repeats its fallback response once the scripted ones are used up")
     func always() async throws {
         let mock = MockFetcher()
         try mock.always(Self.url, .text("later"))
@@ -88,7 +88,7 @@ struct MockFetcherTests {
         #expect(throws: URLError.self) { try mock.on("no URL", .response()) }
     }
 
-    @Test("answers as a fetcher does: HEAD without a body, a body cut at its limit, fields as given")
+    @Test("the mock omits a HEAD body, truncates at the limit, and keeps headers")
     func shape() async throws {
         let mock = MockFetcher()
         let answer = MockAnswer.text("0123456789", status: 404, headers: [HeaderField("Set-Cookie", "a=1")])
@@ -106,7 +106,7 @@ struct MockFetcherTests {
         #expect(try await mock.response(for: request).body.isEmpty)
     }
 
-    @Test("makes an answer of the request, and reads content that is made while it is sent")
+    @Test("the mock can compute a response from the request, and reads streamed bodies")
     func made() async throws {
         let mock = MockFetcher()
         try mock.always(
@@ -123,14 +123,14 @@ struct MockFetcherTests {
         request.content = content
         _ = try await mock.response(for: request)
         #expect(mock.requests.last?.body == [1, 2, 3])
-        // Nothing is left to send, so the length is wrong; and one that fails fails.
+        // The body is already consumed, so its length is wrong. A body that throws fails the same way.
         #expect(await failure(mock, request)?.code == "CONTENT")
         request.content = FetchContent { throw FetchError(scripted: .slow) }
         #expect(await failure(mock, request)?.code == "CONTENT")
         #expect(mock.requests.count == 2)
     }
 
-    @Test("a task that is cancelled while its content is read throws, whatever the content does then")
+    @Test("a task cancelled while the mock reads its request body throws")
     func cancelledContent() async throws {
         for endsQuietly in [true, false] {
             let mock = MockFetcher()
@@ -143,7 +143,7 @@ struct MockFetcherTests {
                     // tidy: allow sleep because being cancelled in it is what is tested.
                     try await Task.sleep(for: .seconds(600))
                 } catch  where endsQuietly {
-                    // As an AsyncStream ends.
+                    // A cancelled AsyncStream also ends this way.
                 }
                 return nil
             }
@@ -156,7 +156,7 @@ struct MockFetcherTests {
         }
     }
 
-    @Test("refuses what a fetcher refuses, with its words", .needsRing)
+    @Test("the mock refuses invalid requests with the real fetcher's messages", .needsRing)
     func refuses() async throws {
         let url = try WebURL("http://127.0.0.1:9/")
         var both = FetchRequest(url, method: "PUT", body: [1])
@@ -184,7 +184,7 @@ struct MockFetcherTests {
         #expect(mock.requests.isEmpty)
     }
 
-    @Test("every kind of error has a code, and the fetcher's answer to whether to try again")
+    @Test("each scripted error kind has a code, and the real fetcher's retryability")
     func scriptedErrors() {
         for kind in FetchErrorKind.allCases {
             let error = FetchError(scripted: kind)
@@ -198,7 +198,7 @@ struct MockFetcherTests {
 struct MockTimeTests {
     private static let url = "https://example.org/"
 
-    @Test("a late answer comes when the clock says so, and no earlier")
+    @Test("a delayed mock response arrives only when the manual clock reaches its time")
     func delay() async throws {
         let clock = ManualClock()
         let mock = MockFetcher(clock: clock)
@@ -212,7 +212,7 @@ struct MockTimeTests {
         }
         try await clock.sleepers(1)
         clock.advance(by: .seconds(3_599))
-        // It still sleeps: had it been woken, there would be no sleeper to find.
+        // The task is still asleep, or the clock would have no sleeper.
         try await clock.sleepers(1)
         #expect(!isDone.value)
         clock.advance(by: .seconds(1))
@@ -220,7 +220,7 @@ struct MockTimeTests {
         #expect(response.text == "late" && response.timing.totalUs == 3_600_000_000)
     }
 
-    @Test("a request's own deadline ends the wait")
+    @Test("a request's timeout ends the wait for a delayed mock response")
     func timeout() async throws {
         let clock = ManualClock()
         let mock = MockFetcher(clock: clock)
@@ -245,7 +245,7 @@ struct MockTimeTests {
         #expect(Set(kinds) == [.timeoutTotal, nil])
     }
 
-    @Test("a cancelled task throws as a fetcher does, before and while it waits")
+    @Test("the mock throws for a task cancelled before or during its delay")
     func cancelled() async throws {
         let clock = ManualClock()
         let mock = MockFetcher(clock: clock)
@@ -265,15 +265,15 @@ struct MockTimeTests {
             task.cancel()
             #expect(await task.value == .cancelled)
         }
-        // The one that never waited was not asked either.
+        // The request that was cancelled in advance is not recorded.
         #expect(mock.requests.count == 1)
     }
 
-    @Test("the clock wakes all whose time has come, and cancelled sleeps leave nothing behind")
+    @Test("the manual clock wakes all due sleepers, and forgets cancelled ones")
     func clock() async throws {
         let clock = ManualClock()
         let woken = Locked<[Int]>([])
-        // One after the other on this actor, in the order in which they are resumed.
+        // The tasks run serially on this actor, in the order in which they resume.
         let tasks = [3, 1, 2].map { seconds in
             Task { @MainActor in
                 // tidy: allow sleep because this clock moves by hand.
@@ -304,7 +304,7 @@ struct MockTimeTests {
         try await clock.sleep(until: ManualClock.Instant(offset: .seconds(3)))
     }
 
-    @Test("a wait for sleepers that never come ends with its task, before it began and later")
+    @Test("cancellation ends a wait for the manual clock's sleepers")
     func noSleepers() async throws {
         let clock = ManualClock()
         for isEarly in [true, false] {
@@ -320,7 +320,7 @@ struct MockTimeTests {
         }
     }
 
-    @Test("many tasks ask at once: every answer is given once")
+    @Test("concurrent requests to the mock get each scripted response exactly once")
     func concurrent() async throws {
         let mock = MockFetcher()
         for index in 0..<500 { try mock.on(Self.url, .text("\(index)")) }

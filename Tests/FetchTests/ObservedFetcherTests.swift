@@ -1,5 +1,4 @@
-// Logs, metrics and traces of fetches: that they say what happened, nothing that is secret, and cost nothing
-// when nobody listens.
+// Logs, metrics and traces of fetches must be accurate, omit secrets, and cost nothing without a backend.
 import CAllocationCount
 import CoreMetrics
 import Glibc
@@ -34,7 +33,7 @@ struct ObservedFetcherTests {
         return mock
     }
 
-    /// Asks three times.
+    /// Sends three requests.
     private func ask(_ fetcher: some HTTPFetching) async throws -> [Int] {
         var statuses: [Int] = []
         for _ in 0..<3 {
@@ -48,7 +47,7 @@ struct ObservedFetcherTests {
         return statuses
     }
 
-    @Test("logs each fetch once at debug, without credentials and query, and nothing above it")
+    @Test("each fetch is logged once at debug level, without credentials or query")
     func logs() async throws {
         let handler = InMemoryLogHandler()
         let observed = ObservedFetcher(try mock(), logger: logger(handler), tracing: .off)
@@ -67,7 +66,7 @@ struct ObservedFetcherTests {
         #expect(quiet.entries.isEmpty)
     }
 
-    @Test("counts by the names of the specification")
+    @Test("requests, errors and bytes are counted under the specified metric names")
     func metrics() async throws {
         let system = TestMetrics()
         let metrics = FetchMetrics(dimensions: [("client", "one")], factory: system)
@@ -89,7 +88,7 @@ struct ObservedFetcherTests {
         #expect(system.counterTotal(label: requests) == 2)
     }
 
-    @Test("observes the head of a body that is read as it arrives", .needsRing)
+    @Test("a streamed fetch is logged and counted when its head arrives", .needsRing)
     func streams() async throws {
         let origin = try ScriptedOrigin { _ in Script.response(body: Array("streamed".utf8)) }
         let (handler, system) = (InMemoryLogHandler(), TestMetrics())
@@ -108,7 +107,7 @@ struct ObservedFetcherTests {
     }
 
     @Test(
-        "puts every status and encoding somewhere, in both protocols",
+        "every status and content encoding gets a metric label, in both HTTP versions",
         arguments: [
             (200, "2xx"), (299, "2xx"), (304, "3xx"), (499, "4xx"), (599, "5xx"), (600, "other"),
             (999, "other"), (199, "other"), (0, "other"),
@@ -143,7 +142,7 @@ struct ObservedFetcherTests {
         #expect(try nanoseconds("tls").isEmpty && nanoseconds("connect").isEmpty)
     }
 
-    @Test("counts every kind of error under its own name")
+    @Test("each kind of fetch error is counted under its own label")
     func everyKind() throws {
         let system = TestMetrics()
         let metrics = FetchMetrics(factory: system)
@@ -156,7 +155,7 @@ struct ObservedFetcherTests {
         }
     }
 
-    @Test("is a client span in the current context, whose fields go with the request")
+    @Test("a fetch creates a client span in the current trace, and sends its trace headers")
     func traces() async throws {
         let tracer = InMemoryTracer()
         let mock = try mock()
@@ -182,7 +181,7 @@ struct ObservedFetcherTests {
         #expect(tracer.activeSpans.isEmpty)
     }
 
-    @Test("replaces a field that the request brought, and leaves it alone when nothing traces")
+    @Test("a request's own trace header is replaced only when a tracer is active")
     func fields() async throws {
         let tracer = InMemoryTracer()
         let mock = MockFetcher()
@@ -200,7 +199,7 @@ struct ObservedFetcherTests {
         #expect(tracer.finishedSpans.count == 1)
     }
 
-    @Test("around a real fetcher, by copy and by lease: traceparent's place reaches the server", .needsRing)
+    @Test("an observed real fetcher sends trace headers for copied and leased fetches", .needsRing)
     func realFetcher() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         let refused = try RefusedPort()
@@ -227,16 +226,16 @@ struct ObservedFetcherTests {
     }
 
     @Test(
-        "costs no allocation a fetch where no system of metrics, logs or traces listens", .needsRing,
+        "recording a fetch allocates nothing without a metrics, log or trace backend", .needsRing,
         .enabled(if: mocra_allocation_count_available(), "a sanitizer owns the allocator"))
     func nothingListens() async throws {
-        // A process of its own: all allocations of a process are counted.
+        // Runs in its own process, because the counter covers all threads.
         await #expect(processExitsWith: .success) {
             let metrics = FetchMetrics(dimensions: [("client", "one")])
             let response = FetchedResponse(
                 url: try WebURL("http://a/"), headers: [HeaderField("Content-Encoding", "GZIP")], body: [1])
             let error = FetchError(scripted: .timeoutFirstByte)
-            /// The least of several rounds: other threads of the process, which has just begun, allocate too.
+            /// Takes the minimum of several rounds, because other threads also allocate at startup.
             func allocations(_ work: () throws -> Void) rethrows -> UInt64 {
                 var least = UInt64.max
                 for _ in 0..<10 {
@@ -251,7 +250,7 @@ struct ObservedFetcherTests {
             let (ofResponse, ofError) = (
                 allocations { metrics.record(response) }, allocations { metrics.record(error) }
             )
-            // What counts nothing would find nothing.
+            // A deliberate allocation proves that the counter works.
             let planted = allocations { _ = [UInt8](repeating: 1, count: Int.random(in: 100...200)) }
             guard ofResponse == 0, ofError == 0, planted >= 1_000 else {
                 print("allocations: \(ofResponse) of responses, \(ofError) of errors, \(planted) planted")
@@ -261,9 +260,9 @@ struct ObservedFetcherTests {
         }
     }
 
-    /// A field's name of 16 bytes would be one allocation too, where the field is there.
+    /// Copying the 16-byte name Content-Encoding would allocate, so one case has that header.
     @Test(
-        "a leased fetch that nothing observes costs what the fetcher's own does", .needsRing,
+        "without a backend, ObservedFetcher adds no allocations to a leased fetch", .needsRing,
         .enabled(if: mocra_allocation_count_available(), "a sanitizer owns the allocator"),
         arguments: [nil, "gzip"])
     func leaseWithoutListeners(encoding: String?) async throws {
@@ -285,7 +284,7 @@ struct ObservedFetcherTests {
                     }
                 )
             }
-            // A few of the loop's own come now and then.
+            // The loop itself allocates occasionally.
             let few = Self.rounds / 10
             #expect(around < bare + few, "\(Self.rounds) fetches: \(bare), observed \(around)")
             #expect(planted >= bare + Self.rounds - few, "what counts nothing would find nothing")
@@ -294,7 +293,7 @@ struct ObservedFetcherTests {
 
     private static let rounds: UInt64 = 500
 
-    /// Of this thread, which is the loop's: so of nothing but what it runs. The first rounds are not counted.
+    /// Counts allocations on the loop's thread only, after some warm-up rounds.
     private static func allocations(_ work: () async throws -> Int) async throws -> UInt64 {
         for _ in 0..<20 { _ = try await work() }
         let before = mocra_allocation_count_thread()

@@ -23,9 +23,9 @@ private final class Site: Sendable {
 
 @Suite("Real servers", .needsRing, .serialized, .timeLimit(.minutes(10)))
 struct RealServerTests {
-    // MARK: - What every server must give
+    // MARK: - Checks for every server
 
-    /// Whole, empty, missing and conditional answers; `posts`: the body comes back from `/echo`.
+    /// Checks full, empty, missing and conditional responses. With `posts`, also checks `/echo`.
     private func expectBasics(_ url: String, _ fetcher: Fetcher, posts: Bool) async throws {
         let front = try await fetcher.get(url + "/")
         #expect(front.status == 200 && front.text == "<title>front</title>")
@@ -51,7 +51,7 @@ struct RealServerTests {
         #expect(after.text == "<title>front</title>")
     }
 
-    /// Ranges and entity tags, of servers that know them.
+    /// Checks ranges and ETags, for servers that support them.
     private func expectConditions(_ url: String, _ fetcher: Fetcher) async throws {
         let part = try await fetcher.get(
             url + "/large.bin", headers: [HeaderField("Range", "bytes=100-199")])
@@ -62,8 +62,8 @@ struct RealServerTests {
         #expect(beyond.status == 416)
         let tag = try #require(part.field("etag"))
         let same = try await fetcher.get(url + "/large.bin", headers: [HeaderField("If-None-Match", tag)])
-        // Apache's tag of a file that changed within the last second is weak, and strong later: the same one
-        // by the comparison that If-None-Match asks for (RFC 9110 §8.8.3.2).
+        // Apache's ETag is weak for a second after a file changes, and then strong. If-None-Match treats both
+        // as equal (RFC 9110 §8.8.3.2).
         let opaque = { (tag: String) in tag.hasPrefix("W/") ? String(tag.dropFirst(2)) : tag }
         #expect(same.status == 304 && same.body.isEmpty && same.field("etag").map(opaque) == opaque(tag))
     }
@@ -90,7 +90,7 @@ struct RealServerTests {
 
     // MARK: - Apache
 
-    @Test("Apache httpd: plain, compressed in chunks, and over TLS")
+    @Test("Plain, compressed and TLS responses from Apache httpd arrive complete")
     func apache() async throws {
         let (site, server, caPath) = try await onThread {
             let made = try TestCertificates.shared()
@@ -115,8 +115,8 @@ struct RealServerTests {
             }
         }
         for port in server.ports {
-            // One connection for all: the answers were read to their ends and no further. Apache's threads
-            // write their lines in any order.
+            // A single connection shows that each response was read exactly to its end. Apache's threads
+            // write their log lines in any order.
             let before = try await settled(11) {
                 try server.accessLog().filter { $0.port == Int(port) }.map(\.requestsBefore)
             }
@@ -148,7 +148,7 @@ struct RealServerTests {
                 #expect(
                     try await fetcher.get(server.url(1) + "/").timing.reusedConnection == false, "\(round)")
                 #expect(try await fetcher.get(server.url(1) + "/").timing.reusedConnection, "\(round)")
-                // The end of the connection is noticed while it rests.
+                // The fetcher notices that the idle connection has closed.
                 #expect(try await eventually { try connectionCount(toPort: server.ports[1]) == 0 })
             }
         }
@@ -162,7 +162,7 @@ struct RealServerTests {
 
     // MARK: - nginx
 
-    @Test("nginx: plain, compressed in chunks, and over TLS; with limits on its connections")
+    @Test("Plain, compressed and TLS responses from nginx arrive despite its connection limits")
     func nginx() async throws {
         let (site, server, caPath) = try await onThread {
             let made = try TestCertificates.shared()
@@ -202,7 +202,9 @@ struct RealServerTests {
 
     // MARK: - Python
 
-    @Test("Python's http.server, by either version of HTTP", arguments: PythonServer.Version.allCases)
+    @Test(
+        "Responses from Python's http.server arrive over HTTP/1.0 and HTTP/1.1",
+        arguments: PythonServer.Version.allCases)
     func python(version: PythonServer.Version) async throws {
         let (site, server) = try await onThread {
             let site = try Site()
@@ -223,7 +225,7 @@ struct RealServerTests {
 
     // MARK: - HAProxy
 
-    @Test("HAProxy in front of nginx: connections to both sides are shared, answers come through whole")
+    @Test("Responses through HAProxy arrive complete, over reused connections")
     func haproxy() async throws {
         let (site, nginx, proxy) = try await onThread {
             let site = try Site()
@@ -248,9 +250,9 @@ struct RealServerTests {
         withExtendedLifetime((site, nginx)) {}
     }
 
-    @Test("HAProxy closes resting connections just when they are used again: no fetch fails")
+    @Test("No fetch fails when HAProxy closes idle connections just as they are reused")
     func staleConnections() async throws {
-        // Both the server behind and the clock: its answers take as long as a connection may rest, or about.
+        // The origin is also a timer: `/clock` takes about as long as HAProxy's idle timeout.
         let origin = try ScriptedOrigin { request in
             request.target == "/clock" ? [.pause(ms: 8 + request.index % 5)] + .html("") : .html("fresh")
         }
@@ -271,7 +273,7 @@ struct RealServerTests {
         }
     }
 
-    @Test("HAProxy's own answers: 503, 400, 408, a close without a word, and silence")
+    @Test("HAProxy's own 503, 400 and 408, its silent close and its stall are reported")
     func haproxyRefuses() async throws {
         let refused = try RefusedPort()
         let server = refused.port
@@ -307,7 +309,7 @@ struct RealServerTests {
         withExtendedLifetime(refused) {}
     }
 
-    @Test("A request with a large body asks for nothing first: no Expect is sent (RFC 9110, section 10.1.1)")
+    @Test("A request with a large body sends no Expect header by default (RFC 9110, section 10.1.1)")
     func expectIsNotSent() async throws {
         let origin = try ScriptedOrigin { .html("\($0.body.count)") }
         try await withFetcher { fetcher in

@@ -1,4 +1,4 @@
-// What may not go out as one request, names and passwords in URLs, and work that comes after the end.
+// Ambiguous requests, credentials in URLs, and work submitted after a shutdown.
 import MocraFastPath
 import TestSupport
 import Testing
@@ -6,7 +6,7 @@ import Testing
 @Suite("Requests", .needsRing)
 struct RequestFramingTests {
     @Test(
-        "that could be read as two, or as another one, are refused",
+        "a request with ambiguous framing is refused",
         arguments: [
             HeaderField("Transfer-Encoding", "chunked"), HeaderField("content-length", "0"),
             HeaderField("Content-Length", "3, 3"), HeaderField("X", "a\r\nB: c"), HeaderField("X Y", "z"),
@@ -21,7 +21,7 @@ struct RequestFramingTests {
         }
     }
 
-    @Test("with two Host fields are refused, with one it is the one that goes out")
+    @Test("a request's own Host header is sent, and two Host headers are refused")
     func host() async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { fetcher in
@@ -35,7 +35,7 @@ struct RequestFramingTests {
         }
     }
 
-    @Test("have a time limit that is brought into its range", arguments: [Int.max, 86_400_001])
+    @Test("an out-of-range request timeout is clamped", arguments: [Int.max, 86_400_001])
     func hugeTimeout(timeoutMs: Int) async throws {
         let origin = try ScriptedOrigin { _ in .html("ok") }
         try await withFetcher { fetcher in
@@ -46,7 +46,7 @@ struct RequestFramingTests {
     }
 
     @Test(
-        "go to a URL without the name and password in it",
+        "withoutCredentials removes a URL's user name and password, and nothing else",
         arguments: [
             ("http://me:secret@a.test:81/p?q#f", "http://a.test:81/p?q#f"),
             ("https://me@a.test/", "https://a.test/"), ("http://a.test/@", "http://a.test/@"),
@@ -62,7 +62,7 @@ struct RequestFramingTests {
         #expect(full.hasCredentials == (text != bare))
     }
 
-    /// Lives on a loop, also when that is gone.
+    /// An actor that uses a loop's executor, even after the loop has shut down.
     private actor Resident {
         private let loop: RingLoop
         private var count = 0
@@ -79,7 +79,7 @@ struct RequestFramingTests {
         }
     }
 
-    @Test("and work that come after the end of their loop are answered, one at a time")
+    @Test("after a shutdown, posted jobs still run serially and fetches fail with CLOSED")
     func afterTheEnd() async throws {
         let fetcher = try Fetcher(anyAddress())
         let loop = fetcher.loops[0]

@@ -11,7 +11,7 @@ struct WebSocketTests {
         try await fetcher.webSocket(FetchRequest(try WebURL(url)), messageBytesMax: messageBytesMax)
     }
 
-    @Test("messages go both ways, in order", arguments: [false, true])
+    @Test("WebSocket messages are sent and received in order", arguments: [false, true])
     func echo(isSecure: Bool) async throws {
         let certificates = try TestCertificates.shared()
         let origin = try await onThread {
@@ -32,7 +32,7 @@ struct WebSocketTests {
         }
     }
 
-    @Test("parts become one message, pings are answered, and an end is an end")
+    @Test("a WebSocket joins fragments, answers pings, and returns nil after a close")
     func feed() async throws {
         let origin = try await onThread { try WebSocketOrigin() }
         try await withFetcher { fetcher in
@@ -46,11 +46,11 @@ struct WebSocketTests {
         }
     }
 
-    @Test("pings keep a silent connection, and what is not whole is an error")
+    @Test("pings keep a silent WebSocket open, and an abort or oversized message throws")
     func silence() async throws {
         let origin = try await onThread { try WebSocketOrigin() }
         try await withFetcher {
-            // Less than the server is silent, more than a busy machine keeps a pong back.
+            // Shorter than the server's silence, but longer than a pong's delay on a busy machine.
             $0.idleTimeoutMs = 10_000
         } _: { fetcher in
             var silent = try await open(fetcher, origin.url("silent"))
@@ -64,14 +64,14 @@ struct WebSocketTests {
         }
     }
 
-    @Test("a server that opens none says with which status")
+    @Test("a refused WebSocket upgrade reports the server's status")
     func refusal() async throws {
         let origin = try await onThread { try WebSocketOrigin() }
         try await withFetcher { fetcher in
             await #expect(
                 performing: { _ = try await open(fetcher, origin.url("no")) },
                 throws: { ($0 as? FetchError)?.code == "WEBSOCKET_REFUSED" && "\($0)".contains("403") })
-            // The next fetch finds nothing of it.
+            // The next fetch is unaffected.
             let isOver = try await eventually { await fetcher.loops[0].statistics()?.fetches == 0 }
             #expect(isOver)
         }

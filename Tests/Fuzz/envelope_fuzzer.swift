@@ -5,7 +5,7 @@
 // libFuzzer entry for envelopes and messages: what is read is written in both codecs and reads back as the
 // same; the route says what the envelope says.
 
-/// What stands in MocraFastPath/IO, which brings all of CMocraIO with it.
+/// A stand-in for the declaration in MocraFastPath/IO, which would pull in all of CMocraIO.
 public struct HeaderField: Sendable, Hashable {
     public var name: String
     public var value: String
@@ -19,7 +19,7 @@ public struct HeaderField: Sendable, Hashable {
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     let input = unsafe Array(UnsafeBufferPointer(start: data, count: size))
-    // An error is as good an outcome as a value: what matters is what comes of values.
+    // Errors are acceptable. Only successfully decoded values are checked.
     if let envelope = try? Envelope(input.span) {
         check(envelope)
         if EnvelopeCodec(of: input.span) == .messagePack { checkRoute(input, envelope) }

@@ -8,7 +8,7 @@ public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     let limits = MessagePackLimits(depthMax: 64)
     var reading = MessagePackReader(input.span, limits: limits)
     var skipping = MessagePackReader(input.span, limits: limits)
-    // An error is as good an outcome as a value, here and below: what matters is what comes of values.
+    // Errors are acceptable. Only successfully decoded values are checked.
     let value = try? reading.readValue()
     let skipped: Void? = try? skipping.skip()
     precondition(reading.offset <= size && skipping.offset <= size)
@@ -39,7 +39,7 @@ private func checkAgain(_ value: MessagePackValue, atMost room: Int) {
     var reader = MessagePackReader(written.span)
     let again = try! reader.readValue()
     precondition(reader.isAtEnd)
-    // Bytes, because a NaN is not equal to itself.
+    // Compares bytes, because a NaN is not equal to itself.
     precondition(write(again, room: written.count) == written)
 }
 

@@ -27,7 +27,7 @@ public func fuzzOne(_ data: UnsafePointer<UInt8>, _ size: Int) -> CInt {
     return 0
 }
 
-/// Both parsers agree in any encoding, and what comes out is final in that encoding and in UTF-8.
+/// Both parsers agree in any encoding, and reparsing in that encoding or in UTF-8 changes nothing.
 private func checkEncoded(_ reference: [UInt8], _ base: WebURL?, _ encoding: URLQueryEncoding) {
     precondition(encoding.isAvailable)
     let url = try? WebURL(utf8: reference.span, base: base, queryEncoding: encoding)
@@ -45,7 +45,7 @@ private func check(_ url: WebURL) {
     precondition(url.href.utf8.count <= WebURL.lengthBytesMax)
     precondition(url.href.utf8.allSatisfy { (0x21...0x7e).contains($0) })
     precondition((try! WebURL(url.href)) == url)
-    // A page is at its own address, whatever it is relative to.
+    // An absolute URL resolves to itself against any base.
     precondition((try! WebURL(url.href, base: try! WebURL("http://other.test/x"))) == url)
     precondition(url.requestTarget.hasPrefix(url.path))
     precondition(url.path.first == "/" && !url.host.isEmpty)

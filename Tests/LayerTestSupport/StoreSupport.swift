@@ -53,12 +53,12 @@ extension [UInt8] {
         self = unsafe span.withUnsafeBytes { unsafe Array($0) }
     }
 
-    /// A number as eight bytes, the high one first.
+    /// Encodes a number as eight big-endian bytes.
     package init(number: Int) {
         self = (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) }
     }
 
-    /// The number of eight bytes.
+    /// Decodes a number from eight bytes.
     package var number: Int { reduce(0) { $0 << 8 | Int($1) } }
 }
 

@@ -5,6 +5,7 @@ import Testing
 @Suite struct CleanTextTests {
     /// The text is validated in pieces, so each sequence is tried at every offset from a piece's start.
     @Test(
+        "UTF-8 validation agrees with the standard library, except that it refuses NUL",
         arguments: [
             [0xC3, 0xA9], [0xF0, 0x9F, 0x98, 0x80], [0xE2, 0x82], [0x80], [0xED, 0xA0, 0x80], [0],
         ] as [[UInt8]])

@@ -1,4 +1,4 @@
-// Text put together as a person reads it, against a slow way to do the same.
+// Compares white space collapsing with a simple reference implementation.
 
 import Testing
 
@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Text as a person reads it")
 struct CollapsedTextTests {
-    /// The same, slowly: scalar by scalar.
+    /// The reference implementation, which works scalar by scalar.
     private func expected(_ parts: [String]) -> String {
         var words: [String] = [""]
         for scalar in parts.joined().unicodeScalars where scalar != "\0" {

@@ -4,6 +4,7 @@ import Testing
 
 @Suite struct ExtractionContentTypeTests {
     @Test(
+        "a Content-Type value parses into its media type and charset",
         arguments: [
             ("text/html", "text/html", nil), ("Text/HTML; Charset=UTF-8", "text/html", "UTF-8"),
             (" text/html ;charset=\"iso-8859-1\" ", "text/html", "iso-8859-1"),
@@ -24,20 +25,25 @@ import Testing
         #expect(type.isHTML == (essence == "text/html" || essence == "application/xhtml+xml"))
     }
 
-    @Test(arguments: [
-        "", " ", ";", "text", "text/", "/html", "text/html/x", "te xt/html", "tëxt/html", "\0", "a/b c",
-    ])
+    @Test(
+        "a malformed Content-Type value is refused",
+        arguments: [
+            "", " ", ";", "text", "text/", "/html", "text/html/x", "te xt/html", "tëxt/html", "\0", "a/b c",
+        ])
     func refuses(_ field: String) {
         #expect(ContentType.parse(field) == nil)
     }
 
-    @Test(arguments: [
-        ("<!DOCTYPE html>", true), ("\r\n\t <!doctype HTML PUBLIC>", true), ("<html lang=en>", true),
-        ("<HTML>", true), ("<!-- c", true), ("\u{FEFF}<html>", true), ("<body\n>", true), ("<p>", true),
-        ("<html", false), ("<htmlx>", false), ("<!doctype htmlx", false), ("<?xml version='1.0'?>", false),
-        ("{\"a\":1}", false), ("text <html>", false), ("", false), ("   ", false), ("<pre>", false),
-        ("%PDF-1.7", false),
-    ])
+    @Test(
+        "a body is sniffed as HTML only if it starts with known HTML markup",
+        arguments: [
+            ("<!DOCTYPE html>", true), ("\r\n\t <!doctype HTML PUBLIC>", true), ("<html lang=en>", true),
+            ("<HTML>", true), ("<!-- c", true), ("\u{FEFF}<html>", true), ("<body\n>", true), ("<p>", true),
+            ("<html", false), ("<htmlx>", false), ("<!doctype htmlx", false),
+            ("<?xml version='1.0'?>", false),
+            ("{\"a\":1}", false), ("text <html>", false), ("", false), ("   ", false), ("<pre>", false),
+            ("%PDF-1.7", false),
+        ])
     func sniffs(_ body: String, _ isHTML: Bool) {
         let bytes = Array(body.utf8)
         unsafe #expect(ContentType.sniffsAsHTML(bytes.span.bytes) == isHTML)

@@ -7,7 +7,7 @@ import TestSupport
 import Testing
 
 @Suite struct ExtractionEncodingTests {
-    /// "é" in the title and in a link, in an encoding's bytes around ASCII markup.
+    /// A page with an encoded "é" in its title and in a link.
     private func page(_ accent: [UInt8], head: String = "") -> [UInt8] {
         Array("\(head)<title>caf".utf8) + accent + Array("</title><a href=caf".utf8) + accent
             + Array(">".utf8)
@@ -21,6 +21,7 @@ import Testing
     }
 
     @Test(
+        "a page is decoded with the charset from its header or its own declaration",
         arguments: [
             ("iso-8859-1", "", [0xE9]), ("Latin1", "", [0xE9]), ("\"", "<meta charset=windows-1252>", [0xE9]),
             (nil, "<meta charset='ISO-8859-1'>", [0xE9]),
@@ -37,7 +38,8 @@ import Testing
         #expect(facts.links.map(\.url.href) == ["https://site.example/dir/\(link)"])
     }
 
-    @Test func byteOrderMarksBeatEverything() throws {
+    @Test("a byte order mark overrides the header's and the page's charset")
+    func byteOrderMarksBeatEverything() throws {
         let html = "<meta charset=koi8-r><title>日本 é 𝄞</title><a href='é'>"
         for bytes in [
             [0xEF, 0xBB, 0xBF] + Array(html.utf8), [0xFF, 0xFE] + utf16(html, bigEndian: false),
@@ -49,7 +51,8 @@ import Testing
         }
     }
 
-    @Test func labelsOfUTF16NeedNoMark() throws {
+    @Test("a page labelled as UTF-16 decodes without a byte order mark")
+    func labelsOfUTF16NeedNoMark() throws {
         let html = "<title>é</title>"
         let little = try Extraction.facts(utf16(html, bigEndian: false), charset: "utf-16")
         let big = try Extraction.facts(utf16(html, bigEndian: true), charset: "UTF-16BE")
@@ -59,6 +62,7 @@ import Testing
     }
 
     @Test(
+        "links and the title are still extracted after invalid bytes",
         arguments: [
             (nil, [0xE9]), (nil, [0xC3]), (nil, [0xED, 0xA0, 0x80]), (nil, [0xFF, 0xFE]), (nil, [0xF5]),
             (nil, [0x00]),
@@ -68,7 +72,7 @@ import Testing
             ("iso-2022-jp", [0x1B, 0x24]), ("windows-1255", [0xFF]), ("utf-8", [0x80, 0x80, 0x80]),
         ] as [(String?, [UInt8])])
     func keepsGoingAfterBadBytes(_ charset: String?, _ bad: [UInt8]) throws {
-        // The bytes stand in the title, in text and in a link; a link follows each time.
+        // The invalid bytes appear in the title, in text and in a link, each followed by a valid link.
         var html: [UInt8] = Array("<title>T".utf8) + bad + Array("</title><a href=1>".utf8)
         html += bad + Array("<a href=2><a href='x".utf8) + bad + Array("'><a href=3>".utf8)
         let facts = try Extraction.facts(html, charset: charset)
@@ -102,8 +106,7 @@ import Testing
         #expect(try Extraction.facts(declared).title == title)
     }
 
-    /// The encodings that a page declares, against html5lib's cases; they assume windows-1252 where a page
-    /// says nothing, which here is nil.
+    /// html5lib expects windows-1252 for a page without a declaration, where the prescan returns nil.
     @Test(.enabled(if: TestData.directory("html/encoding") != nil, "the html5lib test data is not there"))
     func prescanAgreesWithHTML5Lib() throws {
         let directory = try #require(TestData.directory("html/encoding"))
@@ -123,8 +126,7 @@ import Testing
                 #expect(agrees, "\(file): \(String(decoding: data.prefix(300), as: UTF8.self))")
             }
         }
-        // html5lib's own parser looks on after the first bytes; these three declare their encoding after 8
-        // KiB.
+        // Three cases declare their encoding after 8 KiB. html5lib scans that far, but the prescan does not.
         #expect(beyond == 3)
         #expect(cases > 60)
     }
@@ -137,9 +139,9 @@ import Testing
             ("euc-jp", [0xC6, 0xFC, 0xCB, 0xDC], "%C6%FC%CB%DC"),
             ("gbk", [0xC8, 0xD5, 0xB1, 0xBE], "%C8%D5%B1%BE"),
             ("utf-8", Array("日本".utf8), "%E6%97%A5%E6%9C%AC"),
-            // No label that a page may have: it is read as UTF-8.
+            // Pages cannot use this label, so the page is read as UTF-8.
             ("x-user-defined", Array("日本".utf8), "%E6%97%A5%E6%9C%AC"),
-            // It has no such characters, so the page refers to them.
+            // Latin-1 lacks these characters, so the page uses character references.
             ("latin1", Array("&#26085;&#26412;".utf8), "%26%2326085%3B%26%2326412%3B"),
         ] as [(String, [UInt8], String)])
     func queriesAreInThePagesEncoding(charset: String, word: [UInt8], query: String) throws {
@@ -152,7 +154,8 @@ import Testing
         #expect(facts.canonical == "https://h.test/c?\(query)")
     }
 
-    @Test func knowsEveryLabelOfTheTable() {
+    @Test("charset labels ignore case and surrounding space, and unknown ones are refused")
+    func knowsEveryLabelOfTheTable() {
         #expect(CharacterEncoding(label: " UTF8\n") == .utf8)
         #expect(CharacterEncoding(label: "Unicode") == .utf16LittleEndian)
         #expect(CharacterEncoding(label: "unicodeFFFE\t") == .utf16BigEndian)
@@ -166,7 +169,8 @@ import Testing
         }
     }
 
-    @Test func everyEncodingIsThere() throws {
+    @Test("iconv provides every supported character encoding")
+    func everyEncodingIsThere() throws {
         #expect(CharacterEncoding.iconvNames.count == 32)
         for name in CharacterEncoding.iconvNames {
             let descriptor = unsafe iconv_open("UTF-8", name)
@@ -176,7 +180,8 @@ import Testing
         }
     }
 
-    @Test func prescanEndsOnEveryTruncation() {
+    @Test("the charset prescan handles a page truncated at any byte")
+    func prescanEndsOnEveryTruncation() {
         let text =
             "<?xml version=1 encoding='x'?><!-- c --><p a='b' c=d/><meta http-equiv=content-type "
             + "content=\"text/html; charset = 'koi8-r'\" x=y></p>"

@@ -6,7 +6,7 @@ import TestSupport
 import Testing
 
 @Suite struct ExtractionHostileTests {
-    /// What a page may cost here, far above what its limits allow and far below a hang.
+    /// The time allowed for one page: far above the expected cost, but low enough to catch a hang.
     private static let secondsMax = 20.0
 
     private func timed(
@@ -32,13 +32,15 @@ import Testing
         return Array(bytes[..<length])
     }
 
-    @Test func nestedElements() throws {
+    @Test("links are found around two million nested elements")
+    func nestedElements() throws {
         let facts = try timed(
             Array("<a href=x>".utf8) + repeated("<div>", 2 << 20) + Array("<a href=y>".utf8))
         #expect(facts.links.count == 2 && !facts.isTruncated)
     }
 
-    @Test func deepButHonestPagesKeepTheirLinks() throws {
+    @Test("a page with thousands of unclosed elements keeps all its links")
+    func deepButHonestPagesKeepTheirLinks() throws {
         // Unclosed elements in each row of an old table come to thousands of levels.
         let rows = repeated("<b><i><font><a href=x>", 2_000)
         let facts = try timed(rows)
@@ -46,7 +48,8 @@ import Testing
         #expect(!facts.isTruncated)
     }
 
-    @Test func aMillionLinks() throws {
+    @Test("a page with a million links is truncated at the link limit")
+    func aMillionLinks() throws {
         let facts = try timed(repeated("<a href=x>t</a>", 1_000_000))
         #expect(facts.links.count == 100_000)
         #expect(facts.isTruncated)
@@ -56,26 +59,29 @@ import Testing
         #expect(enough.links.count == 10 && !enough.isTruncated)
     }
 
-    @Test func aLongBaseDoesNotMultiply() throws {
+    @Test("links under a very long base URL stop at the limit on link bytes")
+    func aLongBaseDoesNotMultiply() throws {
         let base = "<base href='http://h.example/\(String(repeating: "b", count: 60_000))/'>"
         let limits = ExtractionLimits()
         let facts = try timed(Array(base.utf8) + repeated("<a href=x>", 90_000))
         let bytes = facts.links.reduce(0) { $0 + $1.url.href.utf8.count }
         #expect(bytes <= limits.linkBytesMax && bytes > limits.linkBytesMax - 70_000)
         #expect(facts.isTruncated)
-        // Each walks back over all of the base, and leaves a short URL.
+        // Each link scans the whole base URL, but resolves to a short one.
         let short = try timed(Array(base.utf8) + repeated("<a href=..>", 90_000))
         #expect(short.isTruncated && short.links.count < 1_000)
     }
 
-    @Test func manyAttributesInOneTag() throws {
+    @Test("an href is found after 600,000 other attributes")
+    func manyAttributesInOneTag() throws {
         var tag = "<a "
         for index in 0..<600_000 { tag += "a\(index) " }
         let facts = try timed(Array("\(tag)href=x>".utf8))
         #expect(facts.links.map(\.url.href) == ["https://site.example/dir/x"])
     }
 
-    @Test func hugeValues() throws {
+    @Test("a huge href is skipped, and later links and a huge title are still read")
+    func hugeValues() throws {
         let text = repeated("&amp;x", 4 << 20)
         let page = Array("<a href='".utf8) + text + Array("'><a href=y><title>".utf8) + text
         let facts = try timed(page)
@@ -83,28 +89,33 @@ import Testing
         #expect(facts.title?.hasPrefix("&x&x") == true)
     }
 
-    @Test func endTagsUnderManyOpenElements() throws {
+    @Test("a link is found after 1.5 million stray end tags under many open elements")
+    func endTagsUnderManyOpenElements() throws {
         let facts = try timed(
             repeated("<i>", 9_000) + repeated("</b>", 1_500_000) + Array("<a href=x>".utf8))
         #expect(facts.links.count == 1)
     }
 
-    @Test(arguments: [
-        "<", "</", "<!", "<!-", "<!--", "<!-->", "<?", "<a", "<a ", "<a href='", "<a href=\"&", "&", "&#",
-        "&#x", "&a;",
-        "<![CDATA[", "<script>", "<script", "<title>", "<table><tr><td>", "<p>", "<svg><title>", "<frameset>",
-        "<meta http-equiv=refresh content='0;", "<base href=", "\"", "'", "=", "<a href='x' ", "<form>",
-        "<select>",
-        "<option>", "</p>", "</body>", "<body a=b>", "<html a=b>", "<head>", "</>", "<b/>", "<textarea>",
-        "\0", "\u{FEFF}",
-        "<dd><dt>", "<a\0", "&lt", "<!DOCTYPE ", "<!DOCTYPE a PUBLIC '", "<style>", "]]>", "<plaintext>",
-    ])
+    @Test(
+        "a page that repeats one markup fragment stays within the CPU limit",
+        arguments: [
+            "<", "</", "<!", "<!-", "<!--", "<!-->", "<?", "<a", "<a ", "<a href='", "<a href=\"&", "&", "&#",
+            "&#x", "&a;",
+            "<![CDATA[", "<script>", "<script", "<title>", "<table><tr><td>", "<p>", "<svg><title>",
+            "<frameset>",
+            "<meta http-equiv=refresh content='0;", "<base href=", "\"", "'", "=", "<a href='x' ", "<form>",
+            "<select>",
+            "<option>", "</p>", "</body>", "<body a=b>", "<html a=b>", "<head>", "</>", "<b/>", "<textarea>",
+            "\0", "\u{FEFF}",
+            "<dd><dt>", "<a\0", "&lt", "<!DOCTYPE ", "<!DOCTYPE a PUBLIC '", "<style>", "]]>", "<plaintext>",
+        ])
     func repetition(_ unit: String) throws {
         let count = 1 << 20 / unit.utf8.count
         _ = try timed(repeated(unit, count))
     }
 
-    @Test func everyTruncation() throws {
+    @Test("link extraction handles a page truncated at any byte")
+    func everyTruncation() throws {
         let page = Array(Self.page.utf8)
         #expect(page.count > 2_000)
         var counts: Set<Int> = []
@@ -117,9 +128,9 @@ import Testing
         }
     }
 
-    /// A character, a tag and an attribute value at every place against the blocks that bytes are searched
-    /// in.
-    @Test func blocksEndAnywhere() throws {
+    /// Moves characters, tags and attribute values across the scanner's block boundaries.
+    @Test("links and the title are the same at any byte alignment")
+    func blocksEndAnywhere() throws {
         let tail = "<title>日本語𝄞é</title><a title='日本語𝄞é' href='日本語𝄞é'>日本語𝄞é</a><!-- 𝄞é --><a href=z>"
         let expected = try Extraction.facts(Array(tail.utf8))
         #expect(expected.links.count == 2)
@@ -133,7 +144,9 @@ import Testing
         }
     }
 
-    @Test(arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>))
+    @Test(
+        "random bytes yield only HTTP links, and no crash",
+        arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>))
     func randomBytes(_ seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let tokens = [

@@ -1,5 +1,4 @@
-// Which links, title and base URL an extractor finds, element by element.
-// Must not know the tokenizer behind it, which has tests of its own.
+// The links, title and base URL that the extractor finds. The tokenizer has its own tests.
 import MocraExtraction
 import MocraFastPath
 import Testing
@@ -91,7 +90,7 @@ enum Extraction {
         Row("<textarea><a href=x></textarea><a href=y>", "a https://site.example/dir/y"),
         Row("<xmp><a href=x></xmp><a href=y>", "a https://site.example/dir/y"),
         Row("<noscript><a href=x></noscript>", "a https://site.example/dir/x"),
-        // A tag that the page ends in is none.
+        // A tag that is cut off by the end of the page is ignored.
         Row("<a href=x"),
         Row("<a href=x><a href=y>", "a https://site.example/dir/x", "a https://site.example/dir/y"),
         Row("</a></p></html><a href=x>", "a https://site.example/dir/x"),
@@ -161,14 +160,17 @@ enum Extraction {
         Row("<meta name=refresh content='5;url=x'>"),
     ]
 
-    @Test(arguments: elements + attributes + broken + bases + refreshes)
+    @Test(
+        "links are extracted from elements, broken markup and meta refreshes",
+        arguments: elements + attributes + broken + bases + refreshes)
     func finds(_ row: Row) throws {
         #expect(try Extraction.links(row.html) == row.links)
         let document = "<!DOCTYPE html><html lang=en><head></head><body>" + row.html
         #expect(try Extraction.links(document) == row.links || row.html.contains("frameset"))
     }
 
-    @Test func readsXHTML() throws {
+    @Test("a link after a self-closing script tag is found in XHTML, but not in HTML")
+    func readsXHTML() throws {
         let page = Array("<script src='x.js'/><title/><body><a href='x'/></body>".utf8)
         let url = try WebURL("https://site.example/")
         for isXML in [true, false] {
@@ -179,7 +181,8 @@ enum Extraction {
         }
     }
 
-    @Test func countsWhatItSkips() throws {
+    @Test("invalid and non-HTTP links are counted as skipped")
+    func countsWhatItSkips() throws {
         let facts = try Extraction.facts(
             """
             <a href="mailto:a@b.example"><a href="javascript:void(0)"><a href="ftp://f.example/">
@@ -191,7 +194,8 @@ enum Extraction {
         #expect(!facts.isTruncated)
     }
 
-    @Test func keepsOrderAndRepeats() throws {
+    @Test("extracted links keep their document order and their duplicates")
+    func keepsOrderAndRepeats() throws {
         #expect(
             try Extraction.links("<a href=b><iframe src=a></iframe><a href=b>") == [
                 "a https://site.example/dir/b", "iframe https://site.example/dir/a",
@@ -199,40 +203,44 @@ enum Extraction {
             ])
     }
 
-    @Test(arguments: [
-        ("<link rel=canonical href=/c>", "https://site.example/c"),
-        ("<link rel='Canonical' href='https://c.example'>", "https://c.example/"),
-        ("<link rel=canonical href=1><link rel=canonical href=2>", "https://site.example/dir/1"),
-        ("<link rel=canonical href='mailto:x'><link rel=canonical href=2>", "https://site.example/dir/2"),
-        ("<link rel=canonical href=1><base href=/b/>", "https://site.example/b/1"),
-        ("<link rel=canonical href=''>", nil), ("<link rel=alternate href=1>", nil), ("", nil),
-    ])
+    @Test(
+        "the first valid canonical link is reported, separately from the links",
+        arguments: [
+            ("<link rel=canonical href=/c>", "https://site.example/c"),
+            ("<link rel='Canonical' href='https://c.example'>", "https://c.example/"),
+            ("<link rel=canonical href=1><link rel=canonical href=2>", "https://site.example/dir/1"),
+            ("<link rel=canonical href='mailto:x'><link rel=canonical href=2>", "https://site.example/dir/2"),
+            ("<link rel=canonical href=1><base href=/b/>", "https://site.example/b/1"),
+            ("<link rel=canonical href=''>", nil), ("<link rel=alternate href=1>", nil), ("", nil),
+        ])
     func findsCanonical(_ html: String, _ canonical: String?) throws {
         let facts = try Extraction.facts(html)
         #expect(facts.canonical == canonical)
         #expect(facts.links.isEmpty)
     }
 
-    @Test(arguments: [
-        ("<title>Plain</title>", "Plain"),
-        ("<TITLE> \n Two\t  words \r\n</TITLE>", "Two words"),
-        ("<title>A &amp; B &lt;b&gt; &#233;</title>", "A & B <b> é"),
-        ("<title>1</title><title>2</title>", "1"),
-        ("<svg><title>no</title></svg><title>yes</title>", "yes"),
-        ("<title>a<!-- -->b</title>", "a<!-- -->b"),
-        ("<title>unclosed", "unclosed"),
-        ("<title>a\0b</title>", "a\u{FFFD}b"),
-        ("<title>日本語</title>", "日本語"),
-        ("<title></title>", nil), ("<title> \n </title><p>x", nil), ("<p>x", nil),
-        ("<title>x</title><body>text", "x"), ("<p>text <title>late</title>", "late"),
-        ("<title>\u{A0}x</title>", "\u{A0}x"),
-    ])
+    @Test(
+        "the first HTML title is extracted, with its white space collapsed",
+        arguments: [
+            ("<title>Plain</title>", "Plain"),
+            ("<TITLE> \n Two\t  words \r\n</TITLE>", "Two words"),
+            ("<title>A &amp; B &lt;b&gt; &#233;</title>", "A & B <b> é"),
+            ("<title>1</title><title>2</title>", "1"),
+            ("<svg><title>no</title></svg><title>yes</title>", "yes"),
+            ("<title>a<!-- -->b</title>", "a<!-- -->b"),
+            ("<title>unclosed", "unclosed"),
+            ("<title>a\0b</title>", "a\u{FFFD}b"),
+            ("<title>日本語</title>", "日本語"),
+            ("<title></title>", nil), ("<title> \n </title><p>x", nil), ("<p>x", nil),
+            ("<title>x</title><body>text", "x"), ("<p>text <title>late</title>", "late"),
+            ("<title>\u{A0}x</title>", "\u{A0}x"),
+        ])
     func findsTitle(_ html: String, _ title: String?) throws {
         #expect(try Extraction.facts(html).title == title)
         #expect(try Extraction.facts("<!doctype html><html><head>" + html).title == title)
     }
 
-    @Test(arguments: [0, 1, 2, 3, 4, 5, 6, 7, 1_024])
+    @Test("a long title is truncated at a character boundary", arguments: [0, 1, 2, 3, 4, 5, 6, 7, 1_024])
     func boundsTitle(_ bytesMax: Int) throws {
         let limits = ExtractionLimits(titleBytesMax: bytesMax)
         let text = String(repeating: "日é ", count: 300)
@@ -243,7 +251,8 @@ enum Extraction {
         #expect(text.hasPrefix(title))
     }
 
-    @Test func reportsBase() throws {
+    @Test("the base URL comes from the base element, or else is the page's URL")
+    func reportsBase() throws {
         #expect(try Extraction.facts("<base href='/b/?q#f'>").baseURL.href == "https://site.example/b/?q#f")
         #expect(try Extraction.facts("<a>").baseURL.href == "https://site.example/dir/page.html")
     }

@@ -1,4 +1,4 @@
-// What a module gets when it asks a page for something.
+// The HTMLDocument queries that modules use.
 import MocraExtraction
 import MocraFastPath
 import Testing
@@ -14,7 +14,8 @@ import Testing
         HTMLDocument(html, url: try WebURL("http://a.test/quotes/"))
     }
 
-    @Test func aSelectorWithinWhatAnotherFound() throws {
+    @Test("a chained CSS selector searches within the previous matches")
+    func aSelectorWithinWhatAnotherFound() throws {
         let document = try document(Self.quotes)
         let texts = try document.css(".quote").map { try $0.css(".text::text").first() }
         #expect(texts == ["“One & two”", "“Three”"])
@@ -24,7 +25,8 @@ import Testing
         #expect(document.css("body")[0].text == "“One & two” by A “Three” more")
     }
 
-    @Test func textsAreInTheOrderOfThePage() throws {
+    @Test("selected text nodes and attributes come in document order")
+    func textsAreInTheOrderOfThePage() throws {
         let document = try document("<p>a<b>b</b>c</font>d<!-- --> e\0f</p><p><i title=g>h")
         #expect(document.css("*::text").texts == ["a", "b", "cd", " ef", "h"])
         #expect(document.css("p")[0].css("::text").texts == ["a", "b", "cd", " ef"])
@@ -32,13 +34,15 @@ import Testing
         #expect(document.css("i::attr(title), i::text").texts == ["g", "h"])
     }
 
-    @Test func theTextOfAnElementIsWhatAPersonReads() throws {
+    @Test("an element's text separates blocks with spaces, and omits scripts")
+    func theTextOfAnElementIsWhatAPersonReads() throws {
         let html = "<h1>Big<br>Sale</h1><tr><td>1<td>2</table><ul><li>a<b>b</b>c<li>d</ul>e<img>f<script>g"
         #expect(try document(html).css("body")[0].text == "Big Sale 12 abc d ef")
         #expect(try document("<table><tr><td>1<td>2").css("tr")[0].text == "1 2")
     }
 
-    @Test func fewBytesCannotAskForAnyAmountOfText() throws {
+    @Test("a selection whose text is far larger than its page fails as too costly")
+    func fewBytesCannotAskForAnyAmountOfText() throws {
         let tag = "<p><a href='" + String(repeating: "x", count: 100_000) + "'>"
         let document = try document(tag + String(repeating: "<p>x", count: 10_000))
         #expect(document.css("a::attr(href)").texts.isEmpty)
@@ -46,8 +50,9 @@ import Testing
         #expect(try document.css("a::attr(href)").first().utf8.count == 100_000)
     }
 
-    /// Elements that are opened again have the attributes of the first one, and white space costs as well.
-    @Test(.timeLimit(.minutes(5))) func costlyPagesEndSoon() throws {
+    /// Reopened elements share the original's attributes. White space also counts towards the cost.
+    @Test("attribute and text lookups on a pathological page stop at the cost limit", .timeLimit(.minutes(5)))
+    func costlyPagesEndSoon() throws {
         let reopened = "<p><a" + String(repeating: " x", count: 200_000) + " href=y>"
         let links = try document(reopened + String(repeating: "<p>x", count: 100_000)).css("a")
         #expect(links.count > 90_000 && links.count { $0["href"] == "y" } < 1_000)
@@ -58,7 +63,8 @@ import Testing
         #expect(try document.css("div").first() == "x")
     }
 
-    @Test func attributesAndLinks() throws {
+    @Test("attributes are read in any letter case, and links resolve against the base URL")
+    func attributesAndLinks() throws {
         let document = try document(Self.quotes)
         let link = document.css("li.next a::attr(href)")
         #expect(link.texts == ["page/2#top"])
@@ -69,7 +75,8 @@ import Testing
         #expect(based.resolve("c")?.href == "http://a.test/b/c")
     }
 
-    @Test func whatIsMissingOrWrongIsAnError() throws {
+    @Test("first() throws for a CSS selector that is invalid or matches nothing")
+    func whatIsMissingOrWrongIsAnError() throws {
         let document = try document(Self.quotes)
         #expect(throws: ExtractionError.missing(selector: ".author")) {
             try document.css(".quote")[0].css(".author").first()
@@ -80,7 +87,8 @@ import Testing
         #expect(throws: ExtractionError.self) { try HTMLSelector("a >") }
     }
 
-    @Test func aPageInAnotherEncoding() throws {
+    @Test("text and attributes selected from a Latin-1 page are decoded")
+    func aPageInAnotherEncoding() throws {
         let bytes: [UInt8] = Array("<p title='".utf8) + [0xe9] + Array("'>".utf8) + [0xe8]
         let document = HTMLDocument(
             unsafe bytes.span.bytes, url: try WebURL("http://a.test/"), charset: "latin1")

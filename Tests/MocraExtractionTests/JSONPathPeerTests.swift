@@ -1,14 +1,14 @@
-// JSONPath beside a Python library for RFC 9535: both find the same in random documents.
+// Compares JSONPath with a Python library for RFC 9535, on random documents.
 import Foundation
 import MocraExtraction
 import TestSupport
 import Testing
 
-/// Documents and queries by chance, small enough that queries often find something.
+/// Random documents and queries, small enough that queries often match.
 private struct JSONPathCases {
     var random: SeededRandom
-    /// Whether a query of a condition is being made. The peer then takes the value that is looked at for `$`;
-    /// by RFC 9535 §2.3.5 it is that of the whole query.
+    /// True while generating a query inside a filter. There the Python library reads `$` as the current
+    /// value, although RFC 9535 §2.3.5 makes it the root.
     private var isInCondition = false
 
     init(random: SeededRandom) { self.random = random }
@@ -63,7 +63,7 @@ private struct JSONPathCases {
 
     private mutating func condition(depth: Int) -> String {
         switch Int.random(in: 0..<12, using: &random) {
-        // "@" alone is there whatever it is, but to the peer false, 0 and "" are not.
+        // A bare "@" always exists, but the Python library treats false, 0 and "" as missing.
         case 0: return "!" + query("@.a", depth: 0)
         case 1..<3:
             let root = pick(isInCondition ? ["@.a", "@[0]"] : ["@.a", "@[0]", "$.b"])
@@ -99,7 +99,8 @@ private struct JSONPathCases {
     private static let python = TestData.packageRoot + "/.build/python/bin/python3"
     private static let script = TestData.packageRoot + "/Tests/MocraExtractionTests/support/jsonpath_peer.py"
 
-    @Test func findsWhatThePeerFinds() async throws {
+    @Test("random JSONPath queries match the same values as a Python library")
+    func findsWhatThePeerFinds() async throws {
         let seed = UInt64.random(in: 0...UInt64.max)
         var cases = JSONPathCases(random: SeededRandom(seed: seed))
         var lines: [(document: JSONDocument, queries: [String])] = []

@@ -1,10 +1,10 @@
-// What JSONPath queries find, what they may look like, and what documents cannot make them do.
+// JSONPath results, syntax errors and cost limits.
 import Foundation
 import MocraExtraction
 import TestSupport
 import Testing
 
-/// Where and why an expression is refused; nil when it is taken.
+/// The offset and reason of a syntax error; nil for a valid expression.
 func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
     do {
         try make()
@@ -25,51 +25,58 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
          "bicycle": {"colour": "red", "price": 399}, "a b": null, "é": true}
         """
 
-    @Test(arguments: [
-        ("$.books[0].title", ["Moby Dick"]), ("$['books'][1]['title']", ["Sayings"]),
-        ("$.books[-1].id", ["9007199254740993"]),
-        ("$.books[*].price", ["8.99", "8.95", "22.99"]), ("$..price", ["8.99", "8.95", "22.99", "399"]),
-        ("$.books[::2].id", ["1", "9007199254740993"]), ("$.books[:1].id", ["1"]),
-        ("$.books[::-1].id", ["9007199254740993", "2", "1"]),
-        ("$.books[-2:].id", ["2", "9007199254740993"]), ("$.books[5:1:-2].id", ["9007199254740993"]),
-        ("$.books[::0]", []),
-        ("$['a b', 'é', 'none']", ["null", "true"]), ("$.é", ["true"]), ("$.books[0, 0].id", ["1", "1"]),
-        ("$.books[?@.price < 10].id", ["1", "2"]), ("$.books[?@.tags].id", ["1", "9007199254740993"]),
-        ("$.books[?!@.tags].id", ["2"]), ("$.books[?@.tags[0]].id", ["1"]),
-        ("$.books[?@.id == 9007199254740993].title", ["Ring"]), ("$.books[?@.id == 9007199254740992]", []),
-        ("$.books[?@.price == 8.950e0].id", ["2"]),
-        ("$.books[?@.price >= 8.99 && @.price != 22.99].id", ["1"]),
-        ("$.books[?(@.id == 1 || @.id == 2) && @.price < 8.96].id", ["2"]),
-        ("$.books[?@.tags == $.books[2].tags].id", ["9007199254740993"]),
-        ("$.books[?length(@.title) == 4].id", ["9007199254740993"]), ("$.books[?count(@.*) > 4].id", ["1"]),
-        ("$.books[?match(@.title, 'S.*s')].id", ["2"]), ("$.books[?match(@.title, 'S')].id", []),
-        ("$.books[?search(@.title, '[D-R]i')].id", ["1", "9007199254740993"]),
-        ("$.books[?value(@..tags[1]) == 'whale'].id", ["1"]),
-        ("$..[?@ == 'red']", ["red"]), ("$..*[?@.none == $.none].id", ["1", "2", "9007199254740993"]),
-        ("$.books.title", []), ("$[0]", []),
-        ("$.books[?@.title < 'N'].id", ["1"]), ("$ .books [ 0 ]\n.id", ["1"]), ("$['\\u0061 b']", ["null"]),
-    ])
+    @Test(
+        "each JSONPath query returns the expected values",
+        arguments: [
+            ("$.books[0].title", ["Moby Dick"]), ("$['books'][1]['title']", ["Sayings"]),
+            ("$.books[-1].id", ["9007199254740993"]),
+            ("$.books[*].price", ["8.99", "8.95", "22.99"]), ("$..price", ["8.99", "8.95", "22.99", "399"]),
+            ("$.books[::2].id", ["1", "9007199254740993"]), ("$.books[:1].id", ["1"]),
+            ("$.books[::-1].id", ["9007199254740993", "2", "1"]),
+            ("$.books[-2:].id", ["2", "9007199254740993"]), ("$.books[5:1:-2].id", ["9007199254740993"]),
+            ("$.books[::0]", []),
+            ("$['a b', 'é', 'none']", ["null", "true"]), ("$.é", ["true"]), ("$.books[0, 0].id", ["1", "1"]),
+            ("$.books[?@.price < 10].id", ["1", "2"]), ("$.books[?@.tags].id", ["1", "9007199254740993"]),
+            ("$.books[?!@.tags].id", ["2"]), ("$.books[?@.tags[0]].id", ["1"]),
+            ("$.books[?@.id == 9007199254740993].title", ["Ring"]),
+            ("$.books[?@.id == 9007199254740992]", []),
+            ("$.books[?@.price == 8.950e0].id", ["2"]),
+            ("$.books[?@.price >= 8.99 && @.price != 22.99].id", ["1"]),
+            ("$.books[?(@.id == 1 || @.id == 2) && @.price < 8.96].id", ["2"]),
+            ("$.books[?@.tags == $.books[2].tags].id", ["9007199254740993"]),
+            ("$.books[?length(@.title) == 4].id", ["9007199254740993"]),
+            ("$.books[?count(@.*) > 4].id", ["1"]),
+            ("$.books[?match(@.title, 'S.*s')].id", ["2"]), ("$.books[?match(@.title, 'S')].id", []),
+            ("$.books[?search(@.title, '[D-R]i')].id", ["1", "9007199254740993"]),
+            ("$.books[?value(@..tags[1]) == 'whale'].id", ["1"]),
+            ("$..[?@ == 'red']", ["red"]), ("$..*[?@.none == $.none].id", ["1", "2", "9007199254740993"]),
+            ("$.books.title", []), ("$[0]", []),
+            ("$.books[?@.title < 'N'].id", ["1"]), ("$ .books [ 0 ]\n.id", ["1"]),
+            ("$['\\u0061 b']", ["null"]),
+        ])
     func finds(_ path: String, _ expected: [String]) throws {
         let document = try JSONDocument(Self.shop)
         #expect(document.json(path).texts == expected)
         #expect(document.fault == nil)
     }
 
-    @Test(arguments: [
-        ("", 0, "begin with $"), ("books", 0, "begin with $"), ("$.", 2, "a name, * or ["),
-        ("$.books ", 7, "unexpected"),
-        ("$[", 2, "a selector"), ("$['a]", 2, "unterminated"), ("$[01]", 2, "leading zero"),
-        ("$[-0]", 2, "leading zero"),
-        ("$[9007199254740992]", 2, "too large"), ("$[1", 3, "or ]"),
-        ("$[?@.a==]", 8, "begin with @"),
-        ("$[?1]", 3, "not a condition"), ("$[?@.*==1]", 3, "single value"),
-        ("$[?match(@.a,'b')==true]", 3, "conditions"),
-        ("$[?lenght(@)==1]", 3, "unknown function"), ("$[?count(1)==1]", 9, "expected a query"),
-        ("$[?@.a=='\\x']", 9, "unknown escape"),
-        ("$[?@.a==1.]", 10, "a digit"), ("$.é[?", 5, "begin with @"),
-        ("$[?length(@.a)]", 3, "not a condition"),
-        ("$[?(@.a]", 7, "expected )"), ("$.1a", 2, "a name"), ("$[?@.a = 1]", 7, "or ]"),
-    ])
+    @Test(
+        "an invalid JSONPath query is refused with an offset and a reason",
+        arguments: [
+            ("", 0, "begin with $"), ("books", 0, "begin with $"), ("$.", 2, "a name, * or ["),
+            ("$.books ", 7, "unexpected"),
+            ("$[", 2, "a selector"), ("$['a]", 2, "unterminated"), ("$[01]", 2, "leading zero"),
+            ("$[-0]", 2, "leading zero"),
+            ("$[9007199254740992]", 2, "too large"), ("$[1", 3, "or ]"),
+            ("$[?@.a==]", 8, "begin with @"),
+            ("$[?1]", 3, "not a condition"), ("$[?@.*==1]", 3, "single value"),
+            ("$[?match(@.a,'b')==true]", 3, "conditions"),
+            ("$[?lenght(@)==1]", 3, "unknown function"), ("$[?count(1)==1]", 9, "expected a query"),
+            ("$[?@.a=='\\x']", 9, "unknown escape"),
+            ("$[?@.a==1.]", 10, "a digit"), ("$.é[?", 5, "begin with @"),
+            ("$[?length(@.a)]", 3, "not a condition"),
+            ("$[?(@.a]", 7, "expected )"), ("$.1a", 2, "a name"), ("$[?@.a = 1]", 7, "or ]"),
+        ])
     func refuses(_ path: String, _ offset: Int, _ reason: String) {
         let refusal = refusal { _ = try JSONPath(path) }
         #expect(
@@ -77,7 +84,8 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
             "\(String(describing: refusal))")
     }
 
-    @Test func valuesAreAsTheyWereWritten() throws {
+    @Test("selected JSON values keep their source text, including huge numbers")
+    func valuesAreAsTheyWereWritten() throws {
         let document = try JSONDocument(
             #"{"id": 123456789012345678901234567890, "n": -5, "s": "a\n\u00e9", "o": {"x": [1, 2.50]}}"#)
         let root = document.root
@@ -102,7 +110,8 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
         var tags: [String]?
     }
 
-    @Test func valuesBecomeTypes() throws {
+    @Test("JSONPath matches decode to Decodable types, and an error gives the path")
+    func valuesBecomeTypes() throws {
         let document = try JSONDocument(Self.shop)
         let books = try document.json("$.books[*]").decode(Book.self)
         #expect(books.map(\.id) == [1, 2, 9_007_199_254_740_993] && books[0].tags == ["sea", "whale"])
@@ -115,7 +124,8 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
         }
     }
 
-    @Test func whatIsMissingOrWrongIsAnError() throws {
+    @Test("a missing match, an invalid JSONPath and malformed JSON each give an error")
+    func whatIsMissingOrWrongIsAnError() throws {
         let document = try JSONDocument("[1]")
         #expect(throws: ExtractionError.missing(selector: "$.a")) { try document.json("$.a").first() }
         #expect(document.fault == nil)
@@ -125,8 +135,9 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
         }
     }
 
-    /// Each `..` multiplies what is found by how deep it lies.
-    @Test(.timeLimit(.minutes(5))) func aDocumentCannotMakeAQueryTakeForever() throws {
+    /// Each `..` multiplies the number of matches by the nesting depth.
+    @Test("a JSONPath query on a pathological document fails as too costly", .timeLimit(.minutes(5)))
+    func aDocumentCannotMakeAQueryTakeForever() throws {
         let deep = String(repeating: "[", count: 1_000) + "1" + String(repeating: "]", count: 1_000)
         let document = try JSONDocument(deep)
         #expect(document.json("$..*..*..*..*").isEmpty)
@@ -140,18 +151,20 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
     }
 
     /// Which texts are regular expressions of RFC 9485, and what they match as a whole.
-    @Test(arguments: [
-        ("a.c", "abc", true), ("a.c", "a\nc", false), ("[a-c]+", "abcabc", true), ("[^a]", "b", true),
-        ("a{2,3}", "aaaa", false),
-        ("(a|b)c?", "b", true), ("\\p{Lu}", "Ä", true), ("\\P{Lu}", "Ä", false), ("[-a]", "-", true),
-        ("[a-]", "-", true),
-        ("[a\\-c]", "-", true), ("\\.", ".", true), ("[.]", "a", false), ("", "", true), ("a|", "", true),
-        ("😀?é", "é", true),
-        ("\\d", "1", false), ("a*?", "aa", false), ("(?:a)", "a", false), ("a{,2}", "a", false),
-        ("[a", "a", false), ("\\p{Xx}", "a", false),
-        ("(a", "a", false), ("a)", "a", false), ("[]a]", "a", false), ("[[:alpha:]]", "a", false),
-        ("a\\", "a", false), ("(?i)A", "a", false),
-    ])
+    @Test(
+        "JSONPath's match() follows the regular expressions of RFC 9485",
+        arguments: [
+            ("a.c", "abc", true), ("a.c", "a\nc", false), ("[a-c]+", "abcabc", true), ("[^a]", "b", true),
+            ("a{2,3}", "aaaa", false),
+            ("(a|b)c?", "b", true), ("\\p{Lu}", "Ä", true), ("\\P{Lu}", "Ä", false), ("[-a]", "-", true),
+            ("[a-]", "-", true),
+            ("[a\\-c]", "-", true), ("\\.", ".", true), ("[.]", "a", false), ("", "", true), ("a|", "", true),
+            ("😀?é", "é", true),
+            ("\\d", "1", false), ("a*?", "aa", false), ("(?:a)", "a", false), ("a{,2}", "a", false),
+            ("[a", "a", false), ("\\p{Xx}", "a", false),
+            ("(a", "a", false), ("a)", "a", false), ("[]a]", "a", false), ("[[:alpha:]]", "a", false),
+            ("a\\", "a", false), ("(?i)A", "a", false),
+        ])
     func interoperablePatterns(_ pattern: String, _ text: String, _ matches: Bool) throws {
         var writer = JSONWriter()
         writer.value([text, pattern])
@@ -164,7 +177,10 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
 @Suite struct JSONPathSuiteTests {
     private static let file = TestData.directory("jsonpath").map { $0 + "/cts.json" }
 
-    @Test(.enabled(if: file != nil, "there is no third-party data called jsonpath")) func suite() throws {
+    @Test(
+        "JSONPath passes the public compliance suite",
+        .enabled(if: file != nil, "there is no third-party data called jsonpath"))
+    func suite() throws {
         let data = try Data(contentsOf: URL(fileURLWithPath: #require(Self.file)))
         let suite = try JSONDocument(String(decoding: data, as: UTF8.self))
         let tests = suite.json("$.tests[*]")

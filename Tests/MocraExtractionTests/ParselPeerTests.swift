@@ -1,5 +1,5 @@
-// CSS selectors beside parsel (PyPI), which Scrapy asks pages with: the same elements, but for what is listed
-// here with its reason. `MOCRA_PARSEL_PAGES` says how many pages are asked; all are some 900.
+// Compares CSS selectors with parsel, Scrapy's selector library. Known differences are listed with their
+// reasons. `MOCRA_PARSEL_PAGES` sets the number of pages, out of about 900.
 import Foundation
 import MocraExtraction
 import MocraFastPath
@@ -13,9 +13,10 @@ struct ParselPeerTests {
     private static let pagesWanted =
         ProcessInfo.processInfo.environment["MOCRA_PARSEL_PAGES"].flatMap { Int($0) } ?? 30
 
-    @Test func findTheSame() async throws {
+    @Test("CSS selectors match the same elements as parsel, except for known differences")
+    func findTheSame() async throws {
         let files = try DocumentationPages.files()
-        // The first ones tell whether the trees have the same elements in the same places.
+        // The first selectors check that both trees have the same structure.
         let depths = (1...8).map { Array(repeating: "*", count: $0).joined(separator: " > ") }
         let structure = depths + [":nth-child(2n+1)", ":nth-last-child(2n+1)"]
         let selectors = structure + SelectorPairs.make(200, seed: 1).map(\.css)
@@ -61,7 +62,7 @@ struct ParselPeerTests {
             differences.isEmpty, "\(differences.count): \(differences.prefix(40).joined(separator: "\n"))")
     }
 
-    /// As the peer has it: its file says what counts.
+    /// Formats the matches as the Python script does.
     private static func answer(_ document: HTMLDocument, _ selector: String) -> String {
         let found = document.css(selector).compactMap { node -> String? in
             guard selector.contains("::") else {
@@ -76,7 +77,7 @@ struct ParselPeerTests {
 
     /// Why the two may differ.
     private static func reason(_ selector: String) -> String? {
-        // HTML Standard, "Case-sensitivity of selectors": of these the values are compared without.
+        // These attributes' values ignore case (HTML Standard, "Case-sensitivity of selectors").
         let ignoresCase = ["[lang", "[rel", "[type"].contains { selector.contains($0) }
         return ignoresCase ? "cssselect heeds the case of all values" : nil
     }

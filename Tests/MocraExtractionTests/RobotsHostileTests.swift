@@ -1,4 +1,4 @@
-// robots.txt files that are none: empty, binary, HTML, huge, in another encoding, or made to cost.
+// Unusual robots.txt files: empty, binary, HTML, huge, in other encodings, or costly to parse.
 
 import MocraFastPath
 import TestSupport
@@ -16,18 +16,20 @@ struct RobotsHostileTests {
         rules(Array(text.utf8), for: token)
     }
 
-    // MARK: RFC 9309's examples that stand in its text
+    // MARK: Inline examples of RFC 9309
 
     /// §2.2.3: rule, target, whether it matches.
-    @Test(arguments: [
-        ("/this/path/exactly$", "/this/path/exactly", true),
-        ("/this/path/exactly$", "/this/path/exactly/", false),
-        ("/this/path/exactly$", "/this/path/exactly?x", false),
-        ("/this/*/exactly", "/this/path/exactly", true), ("/this/*/exactly", "/this/a/b/exactly/x", true),
-        ("/this/*/exactly", "/this/exactly", false),
-        ("/path/file-with-a-%2A.html", "/path/file-with-a-*.html", true),
-        ("/path/foo-%24", "/path/foo-$", true),
-    ])
+    @Test(
+        "robots.txt rules treat *, $ and # as RFC 9309 specifies",
+        arguments: [
+            ("/this/path/exactly$", "/this/path/exactly", true),
+            ("/this/path/exactly$", "/this/path/exactly/", false),
+            ("/this/path/exactly$", "/this/path/exactly?x", false),
+            ("/this/*/exactly", "/this/path/exactly", true), ("/this/*/exactly", "/this/a/b/exactly/x", true),
+            ("/this/*/exactly", "/this/exactly", false),
+            ("/path/file-with-a-%2A.html", "/path/file-with-a-*.html", true),
+            ("/path/foo-%24", "/path/foo-$", true),
+        ])
     func specialCharacters(_ pattern: String, _ target: String, _ matches: Bool) {
         #expect(rules("user-agent: *\ndisallow: \(pattern)").allows(target) == !matches)
         let comment = "# a comment on a line\nuser-agent: * # and one behind\ndisallow: \(pattern) # here"
@@ -35,7 +37,8 @@ struct RobotsHostileTests {
     }
 
     /// §2.2.4: other records do not end a group, wherever they stand.
-    @Test func sitemapsBelongToNobody() {
+    @Test("Sitemap lines apply to all user agents, and do not end a group")
+    func sitemapsBelongToNobody() {
         let parsed = rules(
             "sitemap: /a.xml\nuser-agent: other\nsitemap: /b.xml\nuser-agent: mybot\nsitemap: /c.xml\n"
                 + "disallow: /x\nsitemap: /d.xml\ndisallow: /y")
@@ -47,7 +50,8 @@ struct RobotsHostileTests {
 
     private static let text = "User-agent: *\nDisallow: /no\nSitemap: /s.xml\n"
 
-    @Test func aMarkIsNoPartOfTheFirstLine() {
+    @Test("a byte order mark at the start of robots.txt is skipped")
+    func aMarkIsNoPartOfTheFirstLine() {
         let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
         #expect(!rules(mark + Self.text.utf8).allows("/no"))
         #expect(rules(mark) == .allowAll)
@@ -55,29 +59,32 @@ struct RobotsHostileTests {
         #expect(!rules(Array(Self.text.utf8) + mark).allows("/no"))
     }
 
-    @Test func utf16IsReadByItsMarkAndMeansNothingWithout() {
+    @Test("a UTF-16 robots.txt is read only if it has a byte order mark")
+    func utf16IsReadByItsMarkAndMeansNothingWithout() {
         let units = Array(Self.text.utf16)
         let little: [UInt8] = units.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
         let big: [UInt8] = units.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
         let marked: [[UInt8]] = [[0xFF, 0xFE] + little, [0xFE, 0xFF] + big]
         for bytes in marked {
             #expect(!rules(bytes).allows("/no") && rules(bytes).sitemaps == ["/s.xml"])
-            // An odd byte at the end and a file that ends behind its mark.
+            // An odd trailing byte, and a file that ends after its byte order mark.
             #expect(!rules(bytes + [0x41]).allows("/no"))
             #expect(rules(Array(bytes.prefix(2))) == .allowAll && rules(Array(bytes.prefix(3))) == .allowAll)
         }
         #expect(rules(little) == .allowAll && rules(big) == .allowAll)
     }
 
-    // MARK: Something else
+    // MARK: Other content
 
-    @Test func emptyAndBlankFilesAllow() {
+    @Test("an empty or blank robots.txt allows everything")
+    func emptyAndBlankFilesAllow() {
         for text in ["", "\n", "\r\n\r\n", "   \t", "#", "# only\n# comments", ":", ": /", "\0", "\0\0\n\0"] {
             #expect(rules(text) == .allowAll, "\(text.debugDescription)")
         }
     }
 
-    @Test func htmlInItsPlaceMeansNothing() {
+    @Test("an HTML page served as robots.txt allows everything, unless it has rule lines")
+    func htmlInItsPlaceMeansNothing() {
         let page = """
             <!DOCTYPE html>
             <html><head><title>Not found: disallow: /</title>
@@ -90,7 +97,8 @@ struct RobotsHostileTests {
         #expect(!rules(quoted).allows("/no"), "lines that are rules are rules, whatever stands around them")
     }
 
-    @Test func binaryBetweenTheLinesChangesNothing() {
+    @Test("binary data in robots.txt comments does not affect the rules")
+    func binaryBetweenTheLinesChangesNothing() {
         var random = SeededRandom(seed: 9)
         for _ in 0..<200 {
             func noise() -> [UInt8] {
@@ -104,7 +112,8 @@ struct RobotsHostileTests {
         }
     }
 
-    @Test func ofAHundredMegabytesTheFirstPartCounts() {
+    @Test("a 100 MB robots.txt is read only up to the size limit")
+    func ofAHundredMegabytesTheFirstPartCounts() {
         let line = Array("Disallow: /early\n".utf8)
         var bytes = Array("User-agent: *\n".utf8)
         bytes.reserveCapacity(100 << 20)
@@ -119,7 +128,8 @@ struct RobotsHostileTests {
 
     // MARK: Sitemap lines
 
-    @Test func sitemapsAreBounded() {
+    @Test("Sitemap lines in robots.txt are limited in number and length")
+    func sitemapsAreBounded() {
         let many = (0..<2_000).map { "Sitemap: /\($0).xml" }.joined(separator: "\n")
         #expect(rules(many).sitemaps.count == RobotsParser.sitemapsMax)
         let long = "/" + String(repeating: "x", count: RobotsParser.sitemapBytesMax)
@@ -127,7 +137,8 @@ struct RobotsHostileTests {
         #expect(rules("Sitemap: \(long.dropLast())").sitemaps.count == 1)
     }
 
-    @Test func sitemapsAreResolvedOnce() throws {
+    @Test("sitemap URLs in robots.txt are resolved and deduplicated")
+    func sitemapsAreResolvedOnce() throws {
         let parsed = rules(
             """
             Sitemap: /a.xml
@@ -148,10 +159,11 @@ struct RobotsHostileTests {
             ])
     }
 
-    // MARK: Chance
+    // MARK: Random input
 
     /// A cut anywhere gives rules, and never more of them than the whole file has.
-    @Test func everyTruncationIsRead() {
+    @Test("a robots.txt truncated at any byte parses without gaining rules")
+    func everyTruncationIsRead() {
         let text = Array(
             "User-agent: mybot\r\nDisallow: /a%2Fb*c$\r\nAllow: /ツ\r\nCrawl-delay: 1.5\r\nSitemap: /s\r\n"
                 .utf8)
@@ -161,14 +173,17 @@ struct RobotsHostileTests {
         }
     }
 
-    @Test(arguments: TestSize.first(2, of: 1...8 as ClosedRange<UInt64>)) func randomBytesGiveBoundedRules(
+    @Test(
+        "random bytes as robots.txt give deterministic rules of bounded size",
+        arguments: TestSize.first(2, of: 1...8 as ClosedRange<UInt64>))
+    func randomBytesGiveBoundedRules(
         round: UInt64
     ) {
         let seed = round == 1 ? 1 : UInt64.random(in: .min ... .max)
         var random = SeededRandom(seed: seed)
         for _ in 0..<400 {
             let count = Int.random(in: 0...400, using: &random)
-            // Few letters, so that line ends, colons and stars meet.
+            // A small alphabet makes line ends, colons and stars occur together often.
             let letters = Array("\n\r:*$%/ 2AuU#\u{0}\u{FF}é".utf8)
             var bytes = Array("user-agent:*\n".utf8)
             for _ in 0..<count {
@@ -182,7 +197,7 @@ struct RobotsHostileTests {
             #expect(parsed.patterns.count <= 3 * bytes.count, "seed \(seed)")
             #expect(parsed.allows("/robots.txt"), "seed \(seed)")
             _ = parsed.allows(bytes.span)
-            // Reading is a function of the bytes alone.
+            // Parsing is deterministic.
             #expect(rules(bytes) == parsed, "seed \(seed)")
         }
     }

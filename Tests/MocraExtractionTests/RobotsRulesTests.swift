@@ -1,4 +1,4 @@
-// RobotsRules against RFC 9309: its examples, its matching rules, and files that mean harm.
+// RobotsRules against RFC 9309: its examples, its matching rules, and hostile files.
 
 import MocraExtraction
 import Testing
@@ -29,28 +29,33 @@ struct RobotsRulesTests {
         User-Agent: quxbot
         """
 
-    @Test(arguments: [
-        ("foobot", "/example/page.html", true), ("foobot", "/example/allowed.gif", true),
-        ("foobot", "/", false),
-        ("foobot", "/publications/", false), ("barbot", "/example/page.html", false),
-        ("bazbot", "/x.gif", true),
-        ("BAZBOT", "/example/page.html", false), ("quxbot", "/example/page.html", true),
-        ("quxbot", "/a.gif", true),
-        ("other", "/example/page.html", false), ("other", "/a/b.gif", false), ("other", "/a/b.gif?x", true),
-        ("other", "/publications/b.gif", true), ("other", "/publications/", true),
-        ("foobot/2.1 (+http://x/)", "/", false), ("foobo", "/example/page.html", false),
-    ])
+    @Test(
+        "RFC 9309's simple example allows the expected paths for each crawler",
+        arguments: [
+            ("foobot", "/example/page.html", true), ("foobot", "/example/allowed.gif", true),
+            ("foobot", "/", false),
+            ("foobot", "/publications/", false), ("barbot", "/example/page.html", false),
+            ("bazbot", "/x.gif", true),
+            ("BAZBOT", "/example/page.html", false), ("quxbot", "/example/page.html", true),
+            ("quxbot", "/a.gif", true),
+            ("other", "/example/page.html", false), ("other", "/a/b.gif", false),
+            ("other", "/a/b.gif?x", true),
+            ("other", "/publications/b.gif", true), ("other", "/publications/", true),
+            ("foobot/2.1 (+http://x/)", "/", false), ("foobo", "/example/page.html", false),
+        ])
     func simpleExample(_ token: String, _ target: String, _ expected: Bool) {
         #expect(rules(Self.simple, for: token).allows(target) == expected)
     }
 
-    @Test func longestMatchExample() {
+    @Test("the longest matching robots.txt rule wins, as in RFC 9309's example")
+    func longestMatchExample() {
         let parsed = rules("User-Agent: mybot\nAllow: /example/page/\nDisallow: /example/page/disallowed.gif")
         #expect(!parsed.allows("/example/page/disallowed.gif"))
         #expect(parsed.allows("/example/page/allowed.gif"))
     }
 
-    @Test func groupsOfOneNameAreMerged() {
+    @Test("robots.txt groups for the same user agent are merged")
+    func groupsOfOneNameAreMerged() {
         let text =
             "user-agent: mybot\ndisallow: /foo\ndisallow: /bar\n\nuser-agent: other\ndisallow: /baz\n\n"
             + "user-agent: MyBot\ndisallow: /qux"
@@ -62,63 +67,72 @@ struct RobotsRulesTests {
 
     // MARK: §2.2.2, matching
 
-    @Test(arguments: [
-        // Rule, target, whether the rule matches. The first six are the RFC's table.
-        ("/foo/bar?baz=quz", "/foo/bar?baz=quz", true),
-        ("/foo/bar?baz=https://foo.bar", "/foo/bar?baz=https%3A%2F%2Ffoo.bar", true),
-        ("/foo/bar?baz=https%3a%2f%2ffoo.bar", "/foo/bar?baz=https://foo.bar", true),
-        ("/foo/bar/ツ", "/foo/bar/%E3%83%84", true),
-        ("/foo/bar/%e3%83%84", "/foo/bar/%E3%83%84", true),
-        ("/foo/bar/%62%61%7A", "/foo/bar/baz", true),
-        ("/foo/bar/baz", "/foo/bar/%62%61%7a", true),
-        ("/a%2Fb", "/a/b", false), ("/a/b", "/a%2fb", false), ("/a%2fb", "/a%2Fb", true),
-        ("/a%7Eb", "/a~b", true), ("/a b", "/a%20b", true),
-        ("/a\"<>^`{|}", "/a%22%3C%3E%5E%60%7B%7C%7D", true),
-        ("/it's", "/it's", true), ("/?it's", "/?it%27s", true), ("/a%", "/a%25", true),
-        ("/a%zz", "/a%zz", true),
-        // Special characters that mean themselves.
-        ("/path/file-with-a-%2A.html", "/path/file-with-a-*.html", true),
-        ("/path/file-with-a-%2A.html", "/path/file-with-a-x.html", false),
-        ("/path/foo-%24", "/path/foo-$", true), ("/path/foo-%24", "/path/foo-", false),
-        ("/a$b", "/a$b", true), ("/a$b", "/a", false), ("/a$b$", "/a$b", true), ("/a$b$", "/a$bc", false),
-        // Wildcards and anchors.
-        ("/", "/anything?at=all", true), ("/fish", "/fish", true), ("/fish", "/fishheads/yummy.html", true),
-        ("/fish", "/Fish.asp", false), ("/fish", "/catfish", false), ("/fish*", "/fish.html", true),
-        ("/fish/", "/fish", false), ("/fish/", "/fish/?id=1", true), ("/*.php", "/folder/any.php.file", true),
-        ("/*.php", "/", false), ("/*.php", "/windows.PHP", false), ("/*.php$", "/a.php", true),
-        ("/*.php$", "/a.php?x", false), ("/*.php$", "/a.php5.php", true),
-        ("/fish*.php", "/fishheads/x.php?y", true),
-        ("/*/b/*/d", "/a/b/c/d/e", true), ("/*/b/*/d", "/a/b/d", false), ("/a*a$", "/a", false),
-        ("/a*a$", "/aa", true),
-        ("/*ab*abc$", "/abababc", true), ("/$", "/", true), ("/$", "/a", false), ("*", "/x", true),
-        ("*$", "/x", true),
-        ("*/x", "/a/x", true), ("/**/x", "/a/x", true), ("/*$", "/abc", true), ("/a*", "/a", true),
-        ("/aab", "/aaab", false), ("*aab", "/aaab", true),
-        (
-            "*0123456789012345678901234567890123456789x",
-            "/01234567890123456789012345678901234567890123456789x", true
-        ),
-        (
-            "*0123456789012345678901234567890123456789x",
-            "/01234567890123456789012345678901234567890123456789", false
-        ),
-        ("*abababababababababababababababababababab!", "/ababababababababababababababababababababab!", true),
-        // What starts with neither a slash nor a star is no path.
-        ("fish", "/fish", false), ("http://h/fish", "/fish", false),
-    ])
+    @Test(
+        "robots.txt patterns match with wildcards, anchors and percent-encoding",
+        arguments: [
+            // Rule, target, whether the rule matches. The first six are the RFC's table.
+            ("/foo/bar?baz=quz", "/foo/bar?baz=quz", true),
+            ("/foo/bar?baz=https://foo.bar", "/foo/bar?baz=https%3A%2F%2Ffoo.bar", true),
+            ("/foo/bar?baz=https%3a%2f%2ffoo.bar", "/foo/bar?baz=https://foo.bar", true),
+            ("/foo/bar/ツ", "/foo/bar/%E3%83%84", true),
+            ("/foo/bar/%e3%83%84", "/foo/bar/%E3%83%84", true),
+            ("/foo/bar/%62%61%7A", "/foo/bar/baz", true),
+            ("/foo/bar/baz", "/foo/bar/%62%61%7a", true),
+            ("/a%2Fb", "/a/b", false), ("/a/b", "/a%2fb", false), ("/a%2fb", "/a%2Fb", true),
+            ("/a%7Eb", "/a~b", true), ("/a b", "/a%20b", true),
+            ("/a\"<>^`{|}", "/a%22%3C%3E%5E%60%7B%7C%7D", true),
+            ("/it's", "/it's", true), ("/?it's", "/?it%27s", true), ("/a%", "/a%25", true),
+            ("/a%zz", "/a%zz", true),
+            // Percent-encoded special characters match literally.
+            ("/path/file-with-a-%2A.html", "/path/file-with-a-*.html", true),
+            ("/path/file-with-a-%2A.html", "/path/file-with-a-x.html", false),
+            ("/path/foo-%24", "/path/foo-$", true), ("/path/foo-%24", "/path/foo-", false),
+            ("/a$b", "/a$b", true), ("/a$b", "/a", false), ("/a$b$", "/a$b", true), ("/a$b$", "/a$bc", false),
+            // Wildcards and anchors.
+            ("/", "/anything?at=all", true), ("/fish", "/fish", true),
+            ("/fish", "/fishheads/yummy.html", true),
+            ("/fish", "/Fish.asp", false), ("/fish", "/catfish", false), ("/fish*", "/fish.html", true),
+            ("/fish/", "/fish", false), ("/fish/", "/fish/?id=1", true),
+            ("/*.php", "/folder/any.php.file", true),
+            ("/*.php", "/", false), ("/*.php", "/windows.PHP", false), ("/*.php$", "/a.php", true),
+            ("/*.php$", "/a.php?x", false), ("/*.php$", "/a.php5.php", true),
+            ("/fish*.php", "/fishheads/x.php?y", true),
+            ("/*/b/*/d", "/a/b/c/d/e", true), ("/*/b/*/d", "/a/b/d", false), ("/a*a$", "/a", false),
+            ("/a*a$", "/aa", true),
+            ("/*ab*abc$", "/abababc", true), ("/$", "/", true), ("/$", "/a", false), ("*", "/x", true),
+            ("*$", "/x", true),
+            ("*/x", "/a/x", true), ("/**/x", "/a/x", true), ("/*$", "/abc", true), ("/a*", "/a", true),
+            ("/aab", "/aaab", false), ("*aab", "/aaab", true),
+            (
+                "*0123456789012345678901234567890123456789x",
+                "/01234567890123456789012345678901234567890123456789x", true
+            ),
+            (
+                "*0123456789012345678901234567890123456789x",
+                "/01234567890123456789012345678901234567890123456789", false
+            ),
+            (
+                "*abababababababababababababababababababab!", "/ababababababababababababababababababababab!",
+                true
+            ),
+            // A pattern must start with a slash or a star.
+            ("fish", "/fish", false), ("http://h/fish", "/fish", false),
+        ])
     func matching(_ pattern: String, _ target: String, _ matches: Bool) {
         #expect(rules("User-agent: *\nDisallow: \(pattern)").allows(target) == !matches)
     }
 
-    @Test(arguments: [
-        ("Allow: /p\nDisallow: /", "/page", true),
-        ("Allow: /folder\nDisallow: /folder", "/folder/page", true),
-        ("Disallow: /folder\nAllow: /folder", "/folder/page", true),
-        ("Allow: /page\nDisallow: /*.htm", "/page.htm", false),
-        ("Allow: /page\nDisallow: /*.ph", "/page.php5", true), ("Allow: /$\nDisallow: /", "/", true),
-        ("Allow: /$\nDisallow: /", "/page.htm", false), ("Disallow:\nDisallow: /x", "/y", true),
-        ("Allow:\nDisallow: /x", "/x", false), ("Disallow: /\nAllow: /%E3%83%84", "/ツ", true),
-    ])
+    @Test(
+        "the longer robots.txt rule wins, and Allow wins a tie",
+        arguments: [
+            ("Allow: /p\nDisallow: /", "/page", true),
+            ("Allow: /folder\nDisallow: /folder", "/folder/page", true),
+            ("Disallow: /folder\nAllow: /folder", "/folder/page", true),
+            ("Allow: /page\nDisallow: /*.htm", "/page.htm", false),
+            ("Allow: /page\nDisallow: /*.ph", "/page.php5", true), ("Allow: /$\nDisallow: /", "/", true),
+            ("Allow: /$\nDisallow: /", "/page.htm", false), ("Disallow:\nDisallow: /x", "/y", true),
+            ("Allow:\nDisallow: /x", "/x", false), ("Disallow: /\nAllow: /%E3%83%84", "/ツ", true),
+        ])
     func precedence(_ lines: String, _ target: String, _ expected: Bool) {
         #expect(rules("User-agent: mybot\n" + lines).allows(target) == expected)
     }
@@ -137,7 +151,8 @@ struct RobotsRulesTests {
 
     // MARK: Lines and groups
 
-    @Test(arguments: ["\n", "\r\n", "\r", "\n\n", "\n\t \n"]) func lineEnds(_ end: String) {
+    @Test("robots.txt lines may end in LF, CRLF or CR", arguments: ["\n", "\r\n", "\r", "\n\n", "\n\t \n"])
+    func lineEnds(_ end: String) {
         let lines = [
             "User-agent: mybot  # us", " \tDISALLOW :\t/a # not b", "Sitemap: https://h/s.xml", "Allow: /a/b",
         ]
@@ -146,7 +161,8 @@ struct RobotsRulesTests {
         #expect(parsed.sitemaps == ["https://h/s.xml"])
     }
 
-    @Test func otherRecordsDoNotEndAGroup() {
+    @Test("Sitemap, Crawl-delay and unknown lines do not end a robots.txt group")
+    func otherRecordsDoNotEndAGroup() {
         let text =
             "User-agent: mybot\nSitemap: /s.xml\nFoo: bar\n\nCrawl-delay: 2\nUser-agent: yourbot\nnonsense\n"
             + "Disallow: /x\nHost: h\nDisallow: /y\nUser-agent: third\nDisallow: /z"
@@ -160,16 +176,20 @@ struct RobotsRulesTests {
         )
     }
 
-    @Test(arguments: [
-        ("mybot", true), ("MyBot", true), ("mybot/1.0", true), ("mybot 1.0", true), ("mybot-news", false),
-        ("mybots", false), ("mybo", false), ("", false), ("my bot", false), ("*", true), ("* # all", true),
-        ("*mybot", false),
-    ])
+    @Test(
+        "a User-agent line matches the whole product token, in any letter case",
+        arguments: [
+            ("mybot", true), ("MyBot", true), ("mybot/1.0", true), ("mybot 1.0", true), ("mybot-news", false),
+            ("mybots", false), ("mybo", false), ("", false), ("my bot", false), ("*", true),
+            ("* # all", true),
+            ("*mybot", false),
+        ])
     func productTokens(_ name: String, _ isAddressed: Bool) {
         #expect(rules("User-agent: \(name)\nDisallow: /").allows("/x") == !isAddressed)
     }
 
-    @Test func theNamedGroupReplacesTheOneForAll() {
+    @Test("a robots.txt group that names the crawler replaces the * group")
+    func theNamedGroupReplacesTheOneForAll() {
         let text = "User-agent: *\nDisallow: /\nCrawl-delay: 9\nUser-agent: mybot\nAllow: /x\n"
         #expect(rules(text).allows("/y"))
         #expect(rules(text).crawlDelay == nil)
@@ -180,6 +200,7 @@ struct RobotsRulesTests {
     }
 
     @Test(
+        "Crawl-delay accepts decimal seconds, and ignores invalid values",
         arguments: [
             ("10", .seconds(10)), ("0", .zero), ("0.5", .milliseconds(500)), ("1.2345", .milliseconds(1234)),
             ("-1", nil),
@@ -191,7 +212,8 @@ struct RobotsRulesTests {
         #expect(rules("User-agent: mybot\nCrawl-delay: \(value)").crawlDelay == expected)
     }
 
-    @Test func theLongestOfSeveralDelaysHolds() {
+    @Test("the longest of several Crawl-delay values applies")
+    func theLongestOfSeveralDelaysHolds() {
         #expect(
             rules("User-agent: mybot\nCrawl-delay: 3\nCrawl-delay: 7\nCrawl-delay: 1").crawlDelay
                 == .seconds(7))
@@ -199,7 +221,8 @@ struct RobotsRulesTests {
 
     // MARK: Hostile files
 
-    @Test func whatLiesBeyondTheLimitIsNotRead() {
+    @Test("robots.txt rules beyond 500 KiB are ignored")
+    func whatLiesBeyondTheLimitIsNotRead() {
         let limit = 500 * 1024
         let head = "User-agent: mybot\nDisallow: /early\n#"
         let filler = String(repeating: "x", count: limit - head.utf8.count - 1) + "\n"
@@ -215,7 +238,8 @@ struct RobotsRulesTests {
         #expect(!whole.allows("/secret"))
     }
 
-    @Test(.timeLimit(.minutes(10))) func starsByTheMegabyteEnd() {
+    @Test("matching terminates for a robots.txt with huge numbers of wildcards", .timeLimit(.minutes(10)))
+    func starsByTheMegabyteEnd() {
         let stars = String(repeating: "*", count: 1 << 20)
         let target = "/" + String(repeating: "a", count: 60_000)
         #expect(rules(stars).allows(target))
@@ -231,7 +255,8 @@ struct RobotsRulesTests {
         #expect(rules("User-agent: *\n" + many).allows("/" + String(repeating: "abc", count: 600)))
     }
 
-    @Test func randomBytesNeverTrap() {
+    @Test("random bytes do not crash the robots.txt parser")
+    func randomBytesNeverTrap() {
         var state: UInt64 = 42
         func next() -> UInt64 {
             state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407

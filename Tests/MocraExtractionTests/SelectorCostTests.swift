@@ -13,21 +13,27 @@ struct SelectorCostTests {
         HTMLDocument(Self.table, url: try WebURL("http://a.test/"))
     }
 
-    @Test(arguments: [
-        "//tr//a/@href", "//td/..", "//td[1] | //tr/td[not(a)]", "//tr/following-sibling::tr",
-        "//tr/following-sibling::tr[td][1]", "//tr/preceding-sibling::tr", "//tr[preceding::th[1] = 'Id']",
-        "//tr[count(preceding-sibling::tr) > 0]", "//a[count(//a) > 1]", "//tr[following-sibling::tr/td]",
-        "//a[ancestor::table[contains(., 'Id')]]", "//th/following::a", "//a[ancestor::table//th = 'Id']",
-    ])
+    @Test(
+        "XPath queries on a table of 20,000 rows stay within the step limit",
+        arguments: [
+            "//tr//a/@href", "//td/..", "//td[1] | //tr/td[not(a)]", "//tr/following-sibling::tr",
+            "//tr/following-sibling::tr[td][1]", "//tr/preceding-sibling::tr",
+            "//tr[preceding::th[1] = 'Id']",
+            "//tr[count(preceding-sibling::tr) > 0]", "//a[count(//a) > 1]", "//tr[following-sibling::tr/td]",
+            "//a[ancestor::table[contains(., 'Id')]]", "//th/following::a", "//a[ancestor::table//th = 'Id']",
+        ])
     func xpath(_ expression: String) throws { #expect(try document().xpath(expression).count == Self.rows) }
 
-    @Test(arguments: [
-        "tr:first-child ~ tr", "tr:has(th) ~ tr ~ tr a, tr:nth-child(2) a", "tr:has(~ tr:last-child)",
-        "tr:not(:has(~ .none)):has(a)", "table:has(tr:last-child) td:has(a)",
-    ])
+    @Test(
+        "CSS selectors on a table of 20,000 rows stay within the step limit",
+        arguments: [
+            "tr:first-child ~ tr", "tr:has(th) ~ tr ~ tr a, tr:nth-child(2) a", "tr:has(~ tr:last-child)",
+            "tr:not(:has(~ .none)):has(a)", "table:has(tr:last-child) td:has(a)",
+        ])
     func css(_ selector: String) throws { #expect(try document().css(selector).count == Self.rows) }
 
-    @Test func searchesFromEachRow() throws {
+    @Test("searches repeated from each of 20,000 rows stay within the step limit")
+    func searchesFromEachRow() throws {
         let document = try document()
         let complete = document.css("tr:has(a)").count { row in
             row.xpath("//h1 | preceding-sibling::tr[th]").count == 2 && document.css("th").count == 1
@@ -41,7 +47,8 @@ struct SelectorCostTests {
         #expect(document.json("$[?@ < $[-1] && count($[*]) > 1]").count == Self.rows)
     }
 
-    @Test func quadraticWorkAcrossRowsFailsThePage() throws {
+    @Test("an XPath query with quadratic cost across rows fails as too costly")
+    func quadraticWorkAcrossRowsFailsThePage() throws {
         let document = try document()
         let expression = "following-sibling::tr[last()]"
         #expect(document.css("tr").xpath(expression).count == 1)

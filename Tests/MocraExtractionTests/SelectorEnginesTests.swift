@@ -1,6 +1,5 @@
-// CSS beside the same questions in XPath, which another engine answers on a copy of the tree: each difference
-// is a fault of one of the two. MOCRA_SELECTOR_PAGES=10000 asks so many pages, whole ones but for the few
-// over 200 kB.
+// Compares CSS selectors with equivalent XPath expressions, which a separate engine evaluates. Any difference
+// is a bug in one of them. MOCRA_SELECTOR_PAGES=10000 tests that many pages, each up to 200 kB.
 import Foundation
 import MocraExtraction
 import MocraFastPath
@@ -12,11 +11,11 @@ import Testing
         Int($0)
     }
 
-    /// Every file as it is, then pieces of them that are damaged, each in its own way.
+    /// The unchanged files come first, then randomly corrupted excerpts.
     private static func page(_ index: Int, of files: [String], seed: UInt64) throws -> [UInt8] {
         let bytes = Array(try Data(contentsOf: URL(fileURLWithPath: files[index % files.count])))
         guard index >= files.count else {
-            // Without the wish for more this is a part of a test run of minutes.
+            // Pages are shortened by default, to keep the test quick.
             return Array(bytes.prefix(pagesWanted == nil ? 8_000 : 200_000))
         }
         var random = SeededRandom(seed: seed &+ UInt64(index))
@@ -27,7 +26,7 @@ import Testing
     struct Findings: Sendable {
         var found = 0
         var differences: [String] = []
-        /// Questions on which libxml2 gave up, so that there is nothing to compare.
+        /// Queries that libxml2 aborted, which cannot be compared.
         var undecided: [String] = []
     }
 
@@ -55,7 +54,7 @@ import Testing
         return findings
     }
 
-    /// Why a selection has nothing; nil where that is an answer.
+    /// The error that made a selection empty; nil if it simply has no match.
     private static func fault(_ selection: HTMLSelection) -> ExtractionError? {
         do throws(ExtractionError) {
             _ = selection.isEmpty ? try selection.first() : ""
@@ -71,7 +70,7 @@ import Testing
         let count = Self.pagesWanted ?? 200
         let seed = Self.pagesWanted == nil ? UInt64.random(in: 0...UInt64.max) : 9_535
         let pairs = SelectorPairs.make(200, seed: seed)
-        // In a short run some whole ones and as many damaged ones.
+        // A short run samples equal numbers of unchanged and corrupted pages.
         let step = Self.pagesWanted == nil ? 2 * files.count / count : 1
         let workers = 4
         let all = try await withThrowingTaskGroup(of: Findings.self) { group in
@@ -97,7 +96,7 @@ import Testing
         #expect(
             all.differences.isEmpty,
             "\(all.differences.count): \(all.differences.prefix(5).joined(separator: "\n"))")
-        // One in a hundred thousand.
+        // At most one query in 100,000 may be aborted.
         #expect(all.undecided.count <= count * pairs.count / 100_000, "\(all.undecided)")
         #expect(all.found > 100 * count, "seed \(seed): the selectors find next to nothing")
         if Self.pagesWanted != nil {

@@ -1,21 +1,20 @@
-// CSS selectors with XPath expressions that mean the same, and pages that are damaged on purpose. Must not
-// know who evaluates them.
+// Generates equivalent CSS selectors and XPath expressions, and corrupted pages.
 import Foundation
 import TestSupport
 
-/// The same question in two languages.
+/// The same query in CSS and in XPath.
 struct SelectorPair: Hashable {
     var css: String
     var xpath: String
 }
 
-/// Makes pairs by chance, out of what documentation has.
+/// Generates random pairs from the markup that documentation pages use.
 struct SelectorPairs {
     private var random: SeededRandom
 
     init(seed: UInt64) { random = SeededRandom(seed: seed) }
 
-    /// Different ones.
+    /// Returns `count` distinct pairs.
     static func make(_ count: Int, seed: UInt64) -> [SelectorPair] {
         var pairs = SelectorPairs(seed: seed)
         var found: Set<SelectorPair> = []
@@ -60,7 +59,7 @@ struct SelectorPairs {
             xpath: parts.map { $0.path + step }.joined(separator: " | "))
     }
 
-    /// Compounds with combinators; `condition` asks an element whether it is the last of them.
+    /// Compound selectors joined by combinators. `condition` tests whether an element matches.
     private mutating func complex(depth: Int) -> (css: String, path: String, condition: String) {
         var (css, condition) = compound(depth: depth)
         var path = "//*[\(condition)]"
@@ -127,7 +126,7 @@ struct SelectorPairs {
         if ignoresCase { value = value.lowercased() }
         return switch operation {
         case "=": (written, "@\(name) and \(found) = '\(value)'")
-        // A word has no white space in it.
+        // `~=` never matches a value that contains white space.
         case "~=" where value.contains(" "): (written, "false()")
         case "~=": (written, "contains(concat(' ', normalize-space(\(found)), ' '), ' \(value) ')")
         case "|=": (written, "@\(name) and (\(found) = '\(value)' or starts-with(\(found), '\(value)-'))")
@@ -138,7 +137,7 @@ struct SelectorPairs {
         }
     }
 
-    /// Of a type only where there is one: XPath cannot ask for the name of the element at hand.
+    /// Uses `-of-type` only with a tag name, because XPath cannot refer to the current element's name.
     private mutating func place(_ name: String?) -> (css: String, condition: String) {
         let isOfType = name != nil && pick([true, false])
         let isFromEnd = pick([true, false])
@@ -156,7 +155,7 @@ struct SelectorPairs {
     }
 }
 
-/// Damages pages as networks, editors and careless hands do.
+/// Corrupts pages, to imitate transfer and editing errors.
 struct PageDamage {
     private static let insertions = [
         "<p>", "</p>", "<table>", "</table>", "<tr>", "<td>", "<b>", "</b>", "<a href=x>", "</a>", "<li>",
@@ -194,7 +193,7 @@ enum DocumentationPages {
 
     static func files() throws -> [String] {
         let files = folders.flatMap { link in
-            // One of them is a link, which is not gone through.
+            // One folder is a symbolic link, which the enumerator would not follow.
             let folder = URL(fileURLWithPath: link).resolvingSymlinksInPath().path
             return
                 (FileManager.default.enumerator(atPath: folder)?.compactMap { $0 as? String } ?? [])

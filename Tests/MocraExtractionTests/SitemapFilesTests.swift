@@ -1,4 +1,4 @@
-// Real and made-up sitemaps: each gives what it lists, in one piece and byte by byte.
+// Real and synthetic sitemaps, parsed whole and byte by byte.
 
 import Foundation
 import TestSupport
@@ -83,13 +83,14 @@ struct SitemapFilesTests {
         ),
     ]
 
-    @Test func everyFileHasAnOutcome() throws {
+    @Test("every sample sitemap has an expected result in the test table")
+    func everyFileHasAnOutcome() throws {
         let directory = try #require(TestData.directory("sitemaps"))
         let files = try FileManager.default.subpathsOfDirectory(atPath: directory).filter { $0.contains(".") }
         #expect(Set(files) == Set(Self.outcomes.map(\.0)))
     }
 
-    @Test(arguments: outcomes)
+    @Test("each sample sitemap yields its URLs, however the input is split", arguments: outcomes)
     func lists(_ file: String, _ format: SitemapFormat, _ first: [String], _ count: Int) throws {
         let bytes = try bytes(file)
         let read = ReadSitemap(bytes)
@@ -104,7 +105,8 @@ struct SitemapFilesTests {
         #expect(ReadSitemap(bytes, pieces: random.splits(of: bytes.count, most: 700)) == read)
     }
 
-    @Test func datesAndPriorities() throws {
+    @Test("sample sitemaps yield their modification dates and priorities")
+    func datesAndPriorities() throws {
         let entries = ReadSitemap(try bytes("xmlSitemap.gz")).entries
         #expect(
             entries.map { $0.lastModified?.description } == [
@@ -119,8 +121,10 @@ struct SitemapFilesTests {
         #expect(articles.allSatisfy { $0.lastModified != nil })
     }
 
-    /// Cut anywhere, a file lists a beginning of what it lists whole; a last location of text may be cut too.
-    @Test(arguments: outcomes.map(\.0).filter { !$0.contains("hebden") })
+    /// In a text sitemap, the last URL may itself be truncated.
+    @Test(
+        "a truncated sitemap yields a prefix of its URLs",
+        arguments: outcomes.map(\.0).filter { !$0.contains("hebden") })
     func everyTruncation(_ file: String) throws {
         let bytes = try bytes(file)
         let whole = ReadSitemap(bytes)

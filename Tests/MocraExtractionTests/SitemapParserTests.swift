@@ -1,4 +1,4 @@
-// Sitemaps as they are written by people and by enemies: formats, encodings, errors, bombs, chance.
+// Ordinary and hostile sitemaps: formats, encodings, errors, bombs and random input.
 
 import MocraFastPath
 import TestSupport
@@ -81,31 +81,43 @@ struct SitemapParserTests {
         #expect(ReadSitemap(bytes, pieces: Array(repeating: 1, count: bytes.count)) == read)
     }
 
-    @Test(arguments: [
-        ("<sitemapindex><sitemap><loc>http://h/s</loc></sitemap></sitemapindex>", SitemapEntry.Kind.sitemap),
-        ("<urlset><url><loc>http://h/s</loc></url></urlset>", .page),
-        ("<sitemapindex><url><loc>http://h/s</loc></url></sitemapindex>", .page),
-        ("<sitemap><loc>http://h/s</loc></sitemap>", .sitemap), ("<url><loc>http://h/s</loc></url>", .page),
-        ("<!DOCTYPE urlset [<!ENTITY a \"]>\">]><urlset><url><loc>http://h/s</loc></url></urlset>", .page),
-        (
-            "<!DOCTYPE urlset [<!ENTITY a ']><urlset><url><loc>http://h/no</loc></url>'>]>"
-                + "<urlset><url><loc>http://h/s</loc></url></urlset>", .page
-        ),
-        ("\u{FEFF}\n <urlset><url><loc>http://h/s</loc></url></urlset>", .page),
-        ("Warning: mysql\n<?xml?><urlset><url><loc>http://h/s</loc></url></urlset>", .page),
-    ])
+    @Test(
+        "a sitemap entry's own element decides its kind, whatever the root element",
+        arguments: [
+            (
+                "<sitemapindex><sitemap><loc>http://h/s</loc></sitemap></sitemapindex>",
+                SitemapEntry.Kind.sitemap
+            ),
+            ("<urlset><url><loc>http://h/s</loc></url></urlset>", .page),
+            ("<sitemapindex><url><loc>http://h/s</loc></url></sitemapindex>", .page),
+            ("<sitemap><loc>http://h/s</loc></sitemap>", .sitemap),
+            ("<url><loc>http://h/s</loc></url>", .page),
+            (
+                "<!DOCTYPE urlset [<!ENTITY a \"]>\">]><urlset><url><loc>http://h/s</loc></url></urlset>",
+                .page
+            ),
+            (
+                "<!DOCTYPE urlset [<!ENTITY a ']><urlset><url><loc>http://h/no</loc></url>'>]>"
+                    + "<urlset><url><loc>http://h/s</loc></url></urlset>", .page
+            ),
+            ("\u{FEFF}\n <urlset><url><loc>http://h/s</loc></url></urlset>", .page),
+            ("Warning: mysql\n<?xml?><urlset><url><loc>http://h/s</loc></url></urlset>", .page),
+        ])
     func roots(_ text: String, _ kind: SitemapEntry.Kind) {
         let read = ReadSitemap(text)
         #expect(read.locations == ["http://h/s"] && read.entries.map(\.kind) == [kind])
         #expect(read.report?.format == .sitemap)
     }
 
-    @Test(arguments: [
-        ("<html><body><url><loc>http://h/1</loc></url></body></html>", SitemapFormat.unknown, 0),
-        ("<!DOCTYPE html><a href='http://h/'>x</a>", .unknown, 0), ("", .unknown, 0), (" \n ", .unknown, 0),
-        ("<", .unknown, 0), ("<!", .unknown, 0), ("x", .text, 1), ("\0\u{1}\0", .text, 1),
-        ("User-agent: *\nDisallow: /\n", .text, 2),
-    ])
+    @Test(
+        "a file that is not a sitemap yields no entries and no error",
+        arguments: [
+            ("<html><body><url><loc>http://h/1</loc></url></body></html>", SitemapFormat.unknown, 0),
+            ("<!DOCTYPE html><a href='http://h/'>x</a>", .unknown, 0), ("", .unknown, 0),
+            (" \n ", .unknown, 0),
+            ("<", .unknown, 0), ("<!", .unknown, 0), ("x", .text, 1), ("\0\u{1}\0", .text, 1),
+            ("User-agent: *\nDisallow: /\n", .text, 2),
+        ])
     func whatIsNone(_ text: String, _ format: SitemapFormat, _ skipped: Int) {
         let read = ReadSitemap(text)
         #expect(read.entries.isEmpty && read.error == nil)
@@ -113,6 +125,7 @@ struct SitemapParserTests {
     }
 
     @Test(
+        "a sitemap's lastmod and priority are parsed, and invalid values are ignored",
         arguments: [
             ("<lastmod>2005-01-01</lastmod>", 1_104_537_600_000, nil),
             ("<lastmod> 2005-01-01T00:00:01Z\n</lastmod>", 1_104_537_601_000, nil),
@@ -175,14 +188,16 @@ struct SitemapParserTests {
 
     // MARK: Lists
 
-    @Test func linesOfText() {
+    @Test("a text sitemap yields its absolute HTTP URLs, and skips other lines")
+    func linesOfText() {
         let text = "\u{FEFF}http://h/1\r\n\r\n  HTTPS://h/2  \nftp://h/3\n/4\nhttp://h/5 6\nh/7\nhttp://h/8"
         let read = ReadSitemap(text)
         #expect(read.locations == ["http://h/1", "HTTPS://h/2", "http://h/5 6", "http://h/8"])
         #expect(read.report == SitemapReport(format: .text, entries: 4, skipped: 3))
     }
 
-    @Test func theLastLineOfACutListIsNotTaken() throws {
+    @Test("the last line of a truncated text sitemap is dropped")
+    func theLastLineOfACutListIsNotTaken() throws {
         let text = Array("http://h/1\nhttp://h/2".utf8)
         var parser = SitemapParser()
         var found: [String] = []
@@ -196,7 +211,8 @@ struct SitemapParserTests {
 
     // MARK: Encodings
 
-    @Test func encodingsAreThoseOfMarkOrDeclaration() {
+    @Test("a sitemap is decoded by its byte order mark or XML declaration")
+    func encodingsAreThoseOfMarkOrDeclaration() {
         let text = "<?xml version='1.0' encoding='X'?><urlset><url><loc>http://h/é</loc></url></urlset>"
         let units = Array(text.utf16)
         let little: [UInt8] = units.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
@@ -213,8 +229,9 @@ struct SitemapParserTests {
         }
     }
 
-    @Test func anEncodingOfSeveralBytesIsCutNowhere() {
-        // "日本" in Shift_JIS and GBK, whose second bytes may look like ASCII, beside a long tail.
+    @Test("a sitemap in a multibyte encoding reads the same wherever it is split")
+    func anEncodingOfSeveralBytesIsCutNowhere() {
+        // Shift_JIS and GBK characters whose second bytes look like ASCII.
         let words: [(String, [UInt8], String)] = [
             ("Shift_JIS", [0x83, 0x5C, 0x8B, 0x40], "ソ機"), ("GBK", [0x81, 0x5C, 0x90, 0x5B], "乗怺"),
         ]
@@ -235,7 +252,8 @@ struct SitemapParserTests {
 
     // MARK: gzip
 
-    @Test func gzipIsKnownByItsFirstBytes() throws {
+    @Test("a gzipped sitemap is recognized by its first bytes")
+    func gzipIsKnownByItsFirstBytes() throws {
         let text = urlset((0..<300).map { "<url><loc>http://h/\($0)</loc></url>" }.joined())
         let packed = try Gzip.compress(Array(text.utf8))
         let read = ReadSitemap(packed)
@@ -259,7 +277,8 @@ struct SitemapParserTests {
 
     // MARK: Bombs
 
-    @Test func entriesOfADTDAreNeverExpanded() {
+    @Test("entities from a sitemap's DTD are never expanded")
+    func entriesOfADTDAreNeverExpanded() {
         let laughs = (1...9).map { level in
             "<!ENTITY lol\(level) \"\(String(repeating: "&lol\(level - 1);", count: 10))\">"
         }.joined()
@@ -280,7 +299,8 @@ struct SitemapParserTests {
         #expect(cut.error == nil && cut.report?.isTruncated == true)
     }
 
-    @Test func boundsCutAndAreTold() {
+    @Test("a sitemap beyond its limits reports truncation or skipped entries")
+    func boundsCutAndAreTold() {
         var limits = SitemapLimits()
         limits.entriesMax = 3
         let five = urlset((0..<5).map { "<url><loc>http://h/\($0)</loc></url>" }.joined())
@@ -300,7 +320,8 @@ struct SitemapParserTests {
         #expect(ReadSitemap("http://h/1\nhttp://h/\n", limits).locations == ["http://h/"])
     }
 
-    @Test func depthAndLengthCostNothing() {
+    @Test("a sitemap entry is still found after deep nesting and very long values")
+    func depthAndLengthCostNothing() {
         let deep = urlset(String(repeating: "<a>", count: 200_000) + "<url><loc>http://h/1</loc></url>")
         #expect(ReadSitemap(deep).locations == ["http://h/1"])
         let long = String(repeating: "x", count: 300_000)
@@ -311,9 +332,11 @@ struct SitemapParserTests {
         #expect(read.locations == ["http://h/1"] && read.report?.skipped == 1)
     }
 
-    // MARK: Chance
+    // MARK: Random input
 
-    @Test(arguments: TestSize.first(2, of: 1...6 as ClosedRange<UInt64>))
+    @Test(
+        "random bytes as a sitemap stay within the limits, however they are split",
+        arguments: TestSize.first(2, of: 1...6 as ClosedRange<UInt64>))
     func randomBytesEndWithinTheirBounds(round: UInt64) throws {
         let seed = round == 1 ? 1 : UInt64.random(in: .min ... .max)
         var random = SeededRandom(seed: seed)
@@ -341,7 +364,8 @@ struct SitemapParserTests {
         }
     }
 
-    @Test func flippedBytesOfAPackedFileEndInEntriesOrAnError() throws {
+    @Test("a flipped bit in a gzipped sitemap gives entries or an error")
+    func flippedBytesOfAPackedFileEndInEntriesOrAnError() throws {
         let packed = try Gzip.compress(Array(urlset("<url><loc>http://h/1</loc></url>").utf8))
         for index in packed.indices {
             for bit in 0..<8 {
@@ -357,6 +381,7 @@ struct SitemapParserTests {
     // MARK: Priority and URLs
 
     @Test(
+        "a sitemap entry's priority and age determine its request's priority",
         arguments: [
             (nil, nil, 0), (0.5, nil, 0), (1, nil, 10), (0, nil, -10), (0.8, nil, 6), (nil, 0, 5),
             (nil, 1, 5), (nil, 2, 3), (nil, 7, 3), (nil, 8, 1), (nil, 30, 1), (nil, 31, 0), (nil, 9_999, 0),
@@ -369,7 +394,8 @@ struct SitemapParserTests {
         #expect(SitemapPriority.request(entry, now: now) == expected)
     }
 
-    @Test func extremeDatesHaveAPriority() {
+    @Test("an extreme lastmod date gives the default priority, without overflow")
+    func extremeDatesHaveAPriority() {
         for milliseconds in [Int64.min, .max] {
             let entry = SitemapEntry(
                 kind: .page, location: "", lastModified: WallClockInstant(milliseconds: milliseconds))
@@ -379,6 +405,7 @@ struct SitemapParserTests {
     }
 
     @Test(
+        "sitemap locations resolve against the sitemap's URL, and must be HTTP",
         arguments: [
             ("http://h.test/a#b", "http://h.test/a"), ("/a", "http://s.test/a"), ("a", "http://s.test/d/a"),
             ("//o.test/a", "http://o.test/a"), ("HTTP://U:P@H.test:80/ü", "http://h.test/%C3%BC"),

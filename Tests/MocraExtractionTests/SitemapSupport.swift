@@ -1,8 +1,8 @@
-// Drives the sitemap parser with a body in pieces. Must not know what a test expects.
+// Feeds a body to the sitemap parser in pieces.
 
 @testable import MocraExtraction
 
-/// What came of a sitemap.
+/// The result of parsing a sitemap.
 struct ReadSitemap: Equatable {
     var entries: [SitemapEntry] = []
     var report: SitemapReport?

@@ -1,4 +1,4 @@
-// XPath on the tree that CSS sees too.
+// XPath queries, on the same tree that CSS selectors use.
 import MocraExtraction
 import MocraFastPath
 import TestSupport
@@ -16,26 +16,30 @@ import Testing
         HTMLDocument(html, url: try WebURL("http://a.test/"))
     }
 
-    @Test(arguments: [
-        ("//li/a/@href", ["/1?a&b", "/2"]), ("//li[@class='a']/a", ["One"]), ("//li[2]/text()", [" <new>"]),
-        ("//title", ["Shop"]), ("//table/tbody/tr/td[last()]", ["2"]), ("//svg/path/@d", ["M0"]),
-        ("//li", ["One", "Two <new>"]),
-        ("count(//li)", ["2"]), ("string(//li/a/@href)", ["/1?a&b"]), ("//li[1]/a = 'One'", ["true"]),
-        ("1 div 4", ["0.25"]),
-        ("//a[contains(., 'Tw')]/../@class", []), ("//td | //title", ["Shop", "1", "2"]),
-        ("id('list')/li[1]", ["One"]),
-        ("//p/text()", ["x", "y", "z"]), ("//p/@title", [""]), ("/html/body/ul/@id", ["list"]),
-        ("//none", []),
-        ("//a[@href='/2']/ancestor::ul/@id", ["list"]), ("//td/following-sibling::td", ["2"]),
-        ("normalize-space(//li[2])", ["Two <new>"]),
-    ])
+    @Test(
+        "each XPath expression returns the expected result",
+        arguments: [
+            ("//li/a/@href", ["/1?a&b", "/2"]), ("//li[@class='a']/a", ["One"]),
+            ("//li[2]/text()", [" <new>"]),
+            ("//title", ["Shop"]), ("//table/tbody/tr/td[last()]", ["2"]), ("//svg/path/@d", ["M0"]),
+            ("//li", ["One", "Two <new>"]),
+            ("count(//li)", ["2"]), ("string(//li/a/@href)", ["/1?a&b"]), ("//li[1]/a = 'One'", ["true"]),
+            ("1 div 4", ["0.25"]),
+            ("//a[contains(., 'Tw')]/../@class", []), ("//td | //title", ["Shop", "1", "2"]),
+            ("id('list')/li[1]", ["One"]),
+            ("//p/text()", ["x", "y", "z"]), ("//p/@title", [""]), ("/html/body/ul/@id", ["list"]),
+            ("//none", []),
+            ("//a[@href='/2']/ancestor::ul/@id", ["list"]), ("//td/following-sibling::td", ["2"]),
+            ("normalize-space(//li[2])", ["Two <new>"]),
+        ])
     func finds(_ expression: String, _ expected: [String]) throws {
         let document = try document()
         #expect(document.xpath(expression).texts == expected)
         #expect(document.fault == nil)
     }
 
-    @Test func cssAndXPathGoOnFromEachOther() throws {
+    @Test("CSS and XPath selections can be chained in either order")
+    func cssAndXPathGoOnFromEachOther() throws {
         let document = try document()
         #expect(document.css("li").xpath("./a/@href").texts == ["/1?a&b", "/2"])
         #expect(document.xpath("//ul").css("a::attr(href)").texts == ["/1?a&b", "/2"])
@@ -52,12 +56,14 @@ import Testing
         #expect(document.xpath("//a")[0]["href"] == "/1?a&b" && document.xpath("//a")[0].name == "a")
     }
 
-    @Test(arguments: [
-        ("//li[", 5, "invalid"), ("//li/@", 6, ""), ("//é[@class=]", 11, "invalid expression"),
-        ("//a[lenght(.)]", 4, "unknown function lenght"),
-        ("//a[$x]", 4, "variables"), ("//a[re:test(.)]", 4, "unknown function re:test"), ("", 0, ""),
-        ("//a[contains(.)]", 4, ""),
-    ])
+    @Test(
+        "an invalid XPath expression is refused",
+        arguments: [
+            ("//li[", 5, "invalid"), ("//li/@", 6, ""), ("//é[@class=]", 11, "invalid expression"),
+            ("//a[lenght(.)]", 4, "unknown function lenght"),
+            ("//a[$x]", 4, "variables"), ("//a[re:test(.)]", 4, "unknown function re:test"), ("", 0, ""),
+            ("//a[contains(.)]", 4, ""),
+        ])
     func refuses(_ expression: String, _ offset: Int, _ reason: String) throws {
         let refusal = refusal { _ = try XPathExpression(expression) }
         #expect(
@@ -77,6 +83,7 @@ import Testing
     }
 
     @Test(
+        "an XPath search on a pathological page still terminates",
         .timeLimit(.minutes(5)),
         arguments: TestSize.first(
             2, of: ["//a[count(preceding::a) = 1]", "//@*", "//a[following::a = 'y']", "//b", "//text()"]))
@@ -86,7 +93,8 @@ import Testing
         #expect(document.fault == .tooCostly(selector: expression))
     }
 
-    @Test func anyPageCanBeAsked() throws {
+    @Test("XPath and CSS find as many elements in malformed HTML truncated at any byte")
+    func anyPageCanBeAsked() throws {
         let page =
             "<table><b>x\0<tr><td><select><option a='1' A=2 =x ''>&amp;<svg><desc><p></svg></table><x-y><é>"
         for end in 0...page.utf8.count {

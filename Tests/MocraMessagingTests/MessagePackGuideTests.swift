@@ -6,7 +6,8 @@ import Testing
 
 @Suite("Guides: MessagePack")
 struct MessagePackGuideTests {
-    @Test func theExamplesWork() throws {
+    @Test("the MessagePack guide's examples give the expected results")
+    func theExamplesWork() throws {
         struct Order: Codable, Equatable {
             var id: UUID
             var placed: Date
@@ -23,7 +24,8 @@ struct MessagePackGuideTests {
         #expect(compact.starts(with: [0x93, 0xc4, 16]))
     }
 
-    @Test func theExamplesMatchTheCodeAbove() throws {
+    @Test("the MessagePack guide's examples match the code that is tested")
+    func theExamplesMatchTheCodeAbove() throws {
         let code = try String(contentsOfFile: #filePath, encoding: .utf8).replacing("\n        ", with: "\n")
         let page = try String(contentsOfFile: TestData.packageRoot + "/docs/messagepack.md", encoding: .utf8)
         let blocks = page.components(separatedBy: "```swift\n").dropFirst()

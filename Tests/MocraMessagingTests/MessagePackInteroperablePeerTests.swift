@@ -45,7 +45,7 @@ struct MessagePackInteroperablePeerTests {
     private let peer = PythonPeer("Tests/MocraMessagingTests/support/interoperable_peer.py")
     private let decoder = MessagePackDecoder(.interoperable)
 
-    @Test(arguments: ["map", "array"])
+    @Test("MessagePack records written by Python decode correctly", arguments: ["map", "array"])
     func weReadWhatPythonWrites(form: String) async throws {
         let records = try await peer.exchange(["make", form, "5", "200"])
         #expect(records.count == 200)
@@ -55,7 +55,7 @@ struct MessagePackInteroperablePeerTests {
         }
     }
 
-    @Test(arguments: ["map", "array"])
+    @Test("Python decodes our MessagePack records correctly", arguments: ["map", "array"])
     func pythonReadsWhatWeWrite(form: String) async throws {
         var random = SeededRandom(seed: 7)
         var encoder = MessagePackEncoder(.interoperable)

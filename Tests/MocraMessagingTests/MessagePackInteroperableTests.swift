@@ -22,9 +22,11 @@ struct MessagePackInteroperableTests {
         #expect(try MessagePackDecoder().decode(Date.self, from: [5]).timeIntervalSinceReferenceDate == 5)
     }
 
-    @Test(arguments: [
-        (1_700_000_000, 0), (1_700_000_000, 123_000_000), (1_700_000_000, 999_999_000), (-2, 500_000_000),
-    ])
+    @Test(
+        "a Date is encoded as a MessagePack timestamp",
+        arguments: [
+            (1_700_000_000, 0), (1_700_000_000, 123_000_000), (1_700_000_000, 999_999_000), (-2, 500_000_000),
+        ])
     func aDateIsATimestamp(seconds: Int64, nanoseconds: UInt32) throws {
         let moment = MessagePackValue.timestamp(.init(seconds: seconds, nanoseconds: nanoseconds))
         let date = try read(Date.self, moment)
@@ -32,7 +34,8 @@ struct MessagePackInteroperableTests {
         #expect(try written(date) == moment)
     }
 
-    @Test func datesSurviveExactly() throws {
+    @Test("a Date survives a MessagePack round trip exactly")
+    func datesSurviveExactly() throws {
         var random = SeededRandom(seed: 1)
         for _ in 0..<1_000 {
             let seconds =
@@ -66,7 +69,7 @@ struct MessagePackInteroperableTests {
         #expect(context.codingPath.map(\.stringValue) == ["at", "0"])
     }
 
-    @Test(arguments: [0, 1, 14, 255, 256, 70_000])
+    @Test("Data is encoded as MessagePack binary", arguments: [0, 1, 14, 255, 256, 70_000])
     func dataIsABinary(count: Int) throws {
         let slice = Data((0...count).map { UInt8(truncatingIfNeeded: $0) }).dropFirst()
         let binary = MessagePackValue.binary([UInt8](slice))
@@ -74,12 +77,14 @@ struct MessagePackInteroperableTests {
         #expect(try read(Data.self, binary) == slice)
     }
 
-    @Test func dataMayBeAnArrayOfNumbers() throws {
+    @Test("Data can be decoded from an array of numbers")
+    func dataMayBeAnArrayOfNumbers() throws {
         #expect(try read(Data.self, .array([.integer(1), .integer(255)])) == Data([1, 255]))
         #expect(try MessagePackDecoder(.interoperable).decode([Int].self, from: Data([0x91, 1])) == [1])
     }
 
-    @Test func aURLIsItsAbsoluteString() throws {
+    @Test("a URL is encoded as its absolute string")
+    func aURLIsItsAbsoluteString() throws {
         let url = try #require(URL(string: "b?c=1", relativeTo: URL(string: "https://example.org/a/")))
         #expect(try written(url) == .string("https://example.org/a/b?c=1"))
         #expect(try read(URL.self, written(url)) == url.absoluteURL)
@@ -101,13 +106,16 @@ struct MessagePackInteroperableTests {
         for value in invalid { #expect(throws: DecodingError.self) { try read(UUID.self, value) } }
     }
 
-    @Test(arguments: [
-        ("0.10", "0.1"), ("-1.25", "-1.25"), ("+1E+3", "1000"), ("-0", "0"), (".5e-1", "0.05"),
-        ("NaN", "NaN"),
-        ("340282366920938463463374607431768211455", "340282366920938463463374607431768211455"),
-        ("1." + String(repeating: "0", count: 200), "1"), ("1e130", "1" + String(repeating: "0", count: 130)),
-        ("1e-128", "0." + String(repeating: "0", count: 127) + "1"),
-    ])
+    @Test(
+        "a Decimal is encoded as a string",
+        arguments: [
+            ("0.10", "0.1"), ("-1.25", "-1.25"), ("+1E+3", "1000"), ("-0", "0"), (".5e-1", "0.05"),
+            ("NaN", "NaN"),
+            ("340282366920938463463374607431768211455", "340282366920938463463374607431768211455"),
+            ("1." + String(repeating: "0", count: 200), "1"),
+            ("1e130", "1" + String(repeating: "0", count: 130)),
+            ("1e-128", "0." + String(repeating: "0", count: 127) + "1"),
+        ])
     func aDecimalIsAString(text: String, canonical: String) throws {
         #expect(try written(read(Decimal.self, .string(text))) == .string(canonical))
     }
@@ -120,13 +128,15 @@ struct MessagePackInteroperableTests {
         #expect(throws: DecodingError.self) { try read(Decimal.self, .string(text)) }
     }
 
-    @Test func aDecimalMayBeANumber() throws {
+    @Test("a Decimal can be decoded from a number")
+    func aDecimalMayBeANumber() throws {
         let numbers = MessagePackValue.array([.integer(.min), .unsigned(.max), .double(0.1), .float(0.1)])
         let expected = ["-9223372036854775808", "18446744073709551615", "0.1", "0.1"]
         #expect(try read([Decimal].self, numbers).map(\.description) == expected)
     }
 
-    @Test func wideIntegersAreSixteenBytes() throws {
+    @Test("128-bit integers are encoded as 16 bytes")
+    func wideIntegersAreSixteenBytes() throws {
         #expect(try written(Int128(-2)) == .binary([UInt8](repeating: 255, count: 15) + [254]))
         #expect(try read([Int128].self, written([Int128.min, .max])) == [.min, .max])
         #expect(try read(UInt128.self, written(UInt128.max)) == .max)

@@ -3,7 +3,8 @@ import Testing
 
 @Suite("A bounded queue as an AsyncSequence", .timeLimit(.minutes(10)))
 struct QueueSequenceTests {
-    @Test func eachElementGoesToOneLoop() async throws {
+    @Test("each queued element reaches exactly one of several for-await loops")
+    func eachElementGoesToOneLoop() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         let loops = (0..<3).map { _ in Task { await queue.reduce(into: [Int]()) { $0.append($1) } } }
         for number in 0..<2_000 { try await queue.send(number) }
@@ -17,7 +18,8 @@ struct QueueSequenceTests {
         #expect(all.sorted() == Array(0..<2_000))
     }
 
-    @Test func leavingALoopKeepsTheRest() async throws {
+    @Test("leaving a for-await loop leaves the remaining elements in the queue")
+    func leavingALoopKeepsTheRest() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         for number in 1...3 { try await queue.send(number) }
         for await number in queue where number == 1 { break }
@@ -41,7 +43,8 @@ struct QueueSequenceTests {
         #expect(await loop.value == nil)
     }
 
-    @Test func aLoopStaysOnItsActor() async throws {
+    @Test("a for-await loop over a queue stays on its actor")
+    func aLoopStaysOnItsActor() async throws {
         actor Adder {
             var sum = 0
 

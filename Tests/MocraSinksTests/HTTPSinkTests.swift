@@ -1,5 +1,5 @@
-// The webhook sink against servers that fail in every way: each item arrives, and none twice for a receiver
-// that knows keys.
+// The webhook sink against failing servers. Each item arrives, exactly once if the receiver deduplicates
+// batches by key.
 
 import Foundation
 import MocraFastPath
@@ -9,7 +9,7 @@ import Testing
 
 @testable import MocraSinks
 
-/// Batches by key, as a receiver has them that drops repeats.
+/// The batches that remain after deduplication by key.
 private func taken(_ requests: [RecordedRequest]) throws -> [String: [String]] {
     var batches: [String: [String]] = [:]
     for request in requests {
@@ -56,7 +56,9 @@ private func quick() -> ItemSenderOptions {
 @Suite("HTTP sink", .timeLimit(.minutes(5)))
 struct HTTPSinkTests {
     /// Half of the requests fail: before, while and after the server has read them.
-    @Test(arguments: 0..<4 as Range<UInt64>)
+    @Test(
+        "the webhook sink delivers every item when half of its requests fail",
+        arguments: 0..<4 as Range<UInt64>)
     func aServerThatFailsHalfOfTheTime(_ seed: UInt64) async throws {
         let random = Locked(SeededRandom(seed: seed))
         let origin = try ScriptedOrigin { request in
@@ -88,8 +90,9 @@ struct HTTPSinkTests {
         #expect(origin.requests.allSatisfy { $0.method == "POST" && $0.target == "/hook" })
     }
 
-    /// Large requests are not taken, and one item never is.
-    @Test func itemsThatNobodyTakesHoldUpNoOther() async throws {
+    /// The server refuses large batches, and always refuses one item.
+    @Test("items that a webhook refuses are set aside, and do not block the others")
+    func itemsThatNobodyTakesHoldUpNoOther() async throws {
         let origin = try ScriptedOrigin { request in
             let lines = String(decoding: request.body, as: UTF8.self).split(separator: "\n")
             if lines.count > 3 { return .response(413) }
@@ -116,7 +119,7 @@ struct HTTPSinkTests {
         #expect(refused == "{\"n\":17,\"_mocra_id\":\"run-3-2\"}\n")
         #expect(told.value.count == 1 && told.value[0].contains("refused.jsonl"))
 
-        // Where no item is taken, the items are not to blame.
+        // If the server refuses every item, the sink fails.
         let closed = try ScriptedOrigin { _ in .response(400) }
         let other = try HTTPSink(try WebURL(closed.url()), options: options, sending: quick()) { _ in }
         try await other.write(items(100..<140, of: 50))
@@ -125,8 +128,9 @@ struct HTTPSinkTests {
         #expect(try readText(folder.file("refused.jsonl")).split(separator: "\n").count == 21)
     }
 
-    /// Killed before the answer came, the sink gets its items again with more behind them.
-    @Test func aBatchThatComesAgainIsTheSame() async throws {
+    /// The sink is killed before the response, and then gets the same items again, followed by new ones.
+    @Test("after a restart, the webhook sink resends the same batches")
+    func aBatchThatComesAgainIsTheSame() async throws {
         let isUp = Locked(false)
         let origin = try ScriptedOrigin { _ in isUp.value ? .response(200) : [.hold] }
         let folder = try TemporaryDirectory()
@@ -148,14 +152,15 @@ struct HTTPSinkTests {
         let batches = try taken(origin.requests)
         #expect(origin.requests.filter { $0.header("idempotency-key") == "run-1-0+3" }.count == 2)
         #expect(try numbers(batches) == Array(0..<24))
-        // What was committed is forgotten with the next batch.
+        // The next batch removes the committed ones from the file.
         try await second.write(items(24..<25, of: 9))
         _ = try await second.commit()
         #expect(try readText(folder.file("batches")) == "run-9-0 1\n")
         try await second.close()
     }
 
-    @Test func secretsAndAnswersThatAreFinal() async throws {
+    @Test("the webhook sink rereads its header file, and does not retry a permanent error")
+    func secretsAndAnswersThatAreFinal() async throws {
         let origin = try ScriptedOrigin { request in
             request.header("authorization") == "Bearer two"
                 ? .response(200) : .response(401, body: Array("who are you?".utf8))
@@ -187,7 +192,8 @@ struct HTTPSinkTests {
     }
 
     /// The server recovers after far more attempts than fit into `closeMs`, but within the default limit.
-    @Test func closeGivesUpAtItsLimit() async throws {
+    @Test("closing the webhook sink throws at its time limit if the server keeps failing")
+    func closeGivesUpAtItsLimit() async throws {
         let attempts = Locked(0)
         let origin = try ScriptedOrigin { _ in
             attempts.update { $0 += 1 }
@@ -199,8 +205,9 @@ struct HTTPSinkTests {
         await #expect(throws: SinkError.self) { try await sink.close() }
     }
 
-    /// A server that is down is somebody's trouble, holds writers up, and does not hold up an end.
-    @Test func aServerThatIsDown() async throws {
+    /// The sink reports the outage through its callback.
+    @Test("an unreachable webhook is reported and blocks writers, but not close()")
+    func aServerThatIsDown() async throws {
         let port = try FreePort.next(address: "127.0.0.1")
         let troubles = Locked<[String?]>([])
         var options = HTTPSink.Options()

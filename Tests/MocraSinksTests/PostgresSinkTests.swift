@@ -45,13 +45,14 @@ struct PostgresSinkTests {
         return (server, folder, options)
     }
 
-    @Test func eachItemOnce() async throws {
+    @Test("items written twice to Postgres are stored once")
+    func eachItemOnce() async throws {
         var (server, folder, options) = try await server()
         _ = folder
         options.table = "public.Odd \"name\""
         for round in 0..<2 {
             let sink = try PostgresSink(options: options, sending: quick()) { _ in }
-            // The second round has all of the first one again, and more.
+            // The second round repeats the first one's items, and adds more.
             for row in 0..<(20 + round * 10) { try await sink.write(items(row * 3..<row * 3 + 3, of: row)) }
             #expect(try await sink.commit() == nil)
             try await sink.close()
@@ -59,7 +60,7 @@ struct PostgresSinkTests {
         let table = #""Odd ""name""""#
         let found = try server.query("SELECT count(*), count(DISTINCT item->'n'), max(id) FROM \(table)")
         #expect(found == "90|90|run-9-2")
-        // Characters that jsonb does not take, or that end a text.
+        // Characters that jsonb refuses, or that terminate a string.
         let sink = try PostgresSink(options: options, sending: quick()) { _ in }
         try await sink.write(items(100..<101, of: 100, "a\0b\\u0000 \"é漢🍺\n"))
         _ = try await sink.commit()
@@ -70,8 +71,9 @@ struct PostgresSinkTests {
         #expect(text == wanted.joined())
     }
 
-    /// Half a character, and a number that is too large for the server, beside items that are not.
-    @Test func valuesWithoutAPlace() async throws {
+    /// A lone surrogate and a number too large for Postgres, next to a valid item.
+    @Test("values that jsonb refuses are repaired or stored as text")
+    func valuesWithoutAPlace() async throws {
         struct Raw: JSONRepresentable {
             var json: String
             func writeJSON(to writer: inout JSONWriter) { writer.raw(Array(json.utf8).span) }
@@ -92,8 +94,9 @@ struct PostgresSinkTests {
         #expect(lines[1].hasPrefix(#"{"a":1e200000"#))
     }
 
-    /// Killed again and again while items come, and away for a while.
-    @Test func aServerThatDies() async throws {
+    /// The server is killed repeatedly during the writes, and stays down for a while.
+    @Test("each item is stored once although Postgres is killed repeatedly")
+    func aServerThatDies() async throws {
         let (server, folder, options) = try await server()
         _ = folder
         let troubles = Locked<[String?]>([])
@@ -121,7 +124,8 @@ struct PostgresSinkTests {
         #expect(troubles.value.last == .some(nil))
     }
 
-    @Test func whatNoTryMends() async throws {
+    @Test("an incompatible table or invalid options fail the Postgres sink")
+    func whatNoTryMends() async throws {
         var (server, folder, options) = try await server()
         _ = folder
         _ = try server.query("CREATE TABLE other (id int PRIMARY KEY, item jsonb)")
@@ -139,8 +143,9 @@ struct PostgresSinkTests {
         #expect(throws: SinkError.self) { try PostgresSink(options: options) }
     }
 
-    /// Passwords that are changed while a crawl runs; an end that does not wait for a server that hangs.
-    @Test func passwordsAndEnds() async throws {
+    /// The password changes while the sink is open.
+    @Test("the Postgres sink follows a password change, and close() times out on a hung server")
+    func passwordsAndEnds() async throws {
         let (server, folder, options) = try await server()
         let isRetrying = Locked(false)
         let sink = try PostgresSink(options: options, sending: quick()) { _ in isRetrying.set(true) }

@@ -1,4 +1,4 @@
-// Items as rows: which columns, what a cell looks like, and that nothing is left out unasked.
+// Items as CSV rows: the choice of columns, cell formats, and fields that have no column.
 import TestSupport
 import Testing
 
@@ -14,15 +14,17 @@ struct SinksCSVTableTests {
             .replacingOccurrences("\r\n", "|")
     }
 
-    @Test(arguments: [
-        (#"{"a":"x"}"#, "x"), (#"{"a":""}"#, "\"\""), (#"{"a":null}"#, ""), ("{}", ""),
-        (#"{"a":12.50}"#, "12.50"), (#"{"a":true}"#, "true"), (#"{"a" : -1e5 }"#, "-1e5"),
-        (#"{"a":"1,5"}"#, "\"1,5\""), (#"{"a":"say \"x\""}"#, "\"say \"\"x\"\"\""),
-        (#"{"a":"x\ny"}"#, "\"x\ny\""), (#"{"a":" x"}"#, "\" x\""), (#"{"a":"=1+1"}"#, "'=1+1"),
-        (#"{"a":"\u00fc\ud83d\ude00\ud83d"}"#, "ü\u{1F600}\u{FFFD}"), (#"{"a":"\\\/\t"}"#, "\"\\/\t\""),
-        (#"{"a":[1,"]",{"b":"}"}]}"#, "\"[1,\"\"]\"\",{\"\"b\"\":\"\"}\"\"}]\""),
-        (#"{"\u0061":"x"}"#, "x"),
-    ])
+    @Test(
+        "each JSON value becomes a correctly quoted CSV cell",
+        arguments: [
+            (#"{"a":"x"}"#, "x"), (#"{"a":""}"#, "\"\""), (#"{"a":null}"#, ""), ("{}", ""),
+            (#"{"a":12.50}"#, "12.50"), (#"{"a":true}"#, "true"), (#"{"a" : -1e5 }"#, "-1e5"),
+            (#"{"a":"1,5"}"#, "\"1,5\""), (#"{"a":"say \"x\""}"#, "\"say \"\"x\"\"\""),
+            (#"{"a":"x\ny"}"#, "\"x\ny\""), (#"{"a":" x"}"#, "\" x\""), (#"{"a":"=1+1"}"#, "'=1+1"),
+            (#"{"a":"\u00fc\ud83d\ude00\ud83d"}"#, "ü\u{1F600}\u{FFFD}"), (#"{"a":"\\\/\t"}"#, "\"\\/\t\""),
+            (#"{"a":[1,"]",{"b":"}"}]}"#, "\"[1,\"\"]\"\",{\"\"b\"\":\"\"}\"\"}]\""),
+            (#"{"\u0061":"x"}"#, "x"),
+        ])
     func cell(line: String, cell: String) throws {
         #expect(try table(.only(["a", "b"]), line) == "a,b|\(cell),|")
         #expect(try table(.atLeast(["a"]), line) == "a,_other|\(cell),|")

@@ -1,5 +1,5 @@
-// Outputs in all their forms, written by processes that die: what is there in the end is each item once, and
-// the tools of others read it.
+// Output files in every format, with simulated crashes. Each item must appear once, and standard tools must
+// be able to read the result.
 import Foundation
 import Glibc
 import TestSupport
@@ -31,7 +31,7 @@ struct OutputForm: Sendable, CustomTestStringConvertible {
 
 @Suite("Sinks: files that go on", .timeLimit(.minutes(5)))
 struct SinksItemFileTests {
-    /// As a sink gets them, with everything that a row has to put in quotes.
+    /// An item as a sink receives it, with all the characters that CSV must quote.
     private static func line(_ number: Int) -> [UInt8] {
         let texts = ["plain", "a,b", "say \"so\"", "two\nlines\r\n", "", " space ", "ü\u{1F600}"]
         var writer = JSONWriter()
@@ -47,7 +47,7 @@ struct SinksItemFileTests {
         try FileManager.default.contentsOfDirectory(atPath: directory.path).sorted().map(directory.file)
     }
 
-    /// What the system's own tools make of the files, one after the other.
+    /// The files' concatenated contents, as the system's tools decode them.
     private func read(_ paths: [String]) async throws -> String {
         var text = ""
         for path in paths {
@@ -80,14 +80,14 @@ struct SinksItemFileTests {
     }
 
     @Test(
-        "hold each item once, however often the process dies", arguments: OutputForm.all,
+        "an output file holds each item once, however often its writer crashes", arguments: OutputForm.all,
         [1, 2, 3] as [UInt64])
     func survivesDeaths(form: OutputForm, seed: UInt64) async throws {
         var random = SeededRandom(seed: seed)
         let directory = try TemporaryDirectory()
         let path = directory.file(form.name)
         var committed: (position: UInt64, count: Int)?
-        /// Files that have a next one, as they were seen first.
+        /// The contents of rotated files when they were first seen.
         var finished: [String: [UInt8]] = [:]
         for life in 0..<12 {
             let file = try ItemFile(path: path, appending: life > 0, form.options)
@@ -114,7 +114,7 @@ struct SinksItemFileTests {
             } else if Bool.random(using: &random), let last = try files(in: directory).last,
                 last == file.files.path(Int((committed?.position ?? 0) >> 40))
             {
-                // A write of which a part reached the disk.
+                // Simulates a torn write.
                 let handle = try #require(FileHandle(forWritingAtPath: last))
                 try handle.seekToEnd()
                 try handle.write(
@@ -140,7 +140,9 @@ struct SinksItemFileTests {
         }
     }
 
-    @Test("can be cut at every commit", arguments: ["a.jsonl.gz", "a.jsonl.zst"])
+    @Test(
+        "a compressed output file truncated at any commit is still readable",
+        arguments: ["a.jsonl.gz", "a.jsonl.zst"])
     func commitsAreCutPlaces(name: String) async throws {
         let directory = try TemporaryDirectory()
         let form = OutputForm(name: name)
@@ -158,7 +160,7 @@ struct SinksItemFileTests {
         }
     }
 
-    @Test("without items can be read too", arguments: OutputForm.all)
+    @Test("an output file without items is still readable", arguments: OutputForm.all)
     func emptyOutput(form: OutputForm) async throws {
         let directory = try TemporaryDirectory()
         try ItemFile(path: directory.file(form.name), appending: false, form.options).close()
@@ -167,7 +169,7 @@ struct SinksItemFileTests {
         #expect(try await read(try files(in: directory)) == header ?? (isTable ? "text,n,_other\r\n" : ""))
     }
 
-    @Test("replace what an earlier crawl left, with the first item and not before")
+    @Test("an earlier crawl's output is replaced only when the first item is written")
     func replacesNumberedFiles() throws {
         let directory = try TemporaryDirectory()
         let options = ItemFile.Options(rotateBytes: 100)
@@ -185,7 +187,7 @@ struct SinksItemFileTests {
         #expect(try readBytes(directory.file("a-00001.jsonl")) == Self.line(1))
     }
 
-    @Test("that lost what was committed are refused")
+    @Test("a resume refuses an output file that has lost committed data")
     func missingFiles() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("a.jsonl")
@@ -199,7 +201,7 @@ struct SinksItemFileTests {
         let position = try #require(try file.commit())
         let last = try #require(try files(in: directory).last)
         try file.close()
-        // Whoever takes finished files away does no harm.
+        // A consumer may remove finished files.
         #expect(unsafe unlink(directory.file("a-00001.jsonl")) == 0)
         try ItemFile(path: path, appending: true, options).rewind(to: position)
         #expect(unsafe unlink(last) == 0)
@@ -216,7 +218,7 @@ struct SinksItemFileTests {
         }
     }
 
-    @Test("with other columns are not gone on with")
+    @Test("a resume refuses a CSV file with different columns")
     func otherColumns() throws {
         let directory = try TemporaryDirectory()
         for name in ["a.csv", "a.csv.gz", "a.csv.zst"] {

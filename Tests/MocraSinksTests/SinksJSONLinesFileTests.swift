@@ -29,7 +29,8 @@ import Testing
         Array(numbers.map { "{\"n\":\($0)}\n" }.joined().utf8)
     }
 
-    @Test func writesAppendsAndEmpties() throws {
+    @Test("a reopened JSON Lines file is appended to or emptied, as requested")
+    func writesAppendsAndEmpties() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("items.jsonl")
         let file = try JSONLinesFile(path: path)
@@ -51,7 +52,8 @@ import Testing
         #expect(try contents(path) == "")
     }
 
-    @Test func flushesAtItsSize() throws {
+    @Test("a JSON Lines file flushes whole lines when its buffer fills")
+    func flushesAtItsSize() throws {
         let directory = try TemporaryDirectory()
         let path = directory.file("items.jsonl")
         let file = try JSONLinesFile(path: path, bufferBytes: 64)
@@ -62,7 +64,8 @@ import Testing
         #expect(try contents(path) == String(decoding: lines(0..<100), as: UTF8.self))
     }
 
-    @Test func fullDisk() throws {
+    @Test("on a full disk, a flush and all later calls throw diskFull")
+    func fullDisk() throws {
         let file = try JSONLinesFile(path: "/dev/full")
         try file.write(lines(0..<10))
         #expect(throws: SinkError.diskFull(path: "/dev/full")) { try file.flush() }
@@ -76,7 +79,8 @@ import Testing
         #expect(throws: SinkError.diskFull(path: "/dev/full")) { try file.close() }
     }
 
-    @Test func closedPipe() throws {
+    @Test("writing to a pipe whose reader has closed throws closedPipe")
+    func closedPipe() throws {
         let (reader, path, directory) = try pipe()
         let file = try JSONLinesFile(path: path, bufferBytes: 16)
         try file.write(lines(1...1))
@@ -86,7 +90,7 @@ import Testing
         withExtendedLifetime(directory) {}
     }
 
-    @Test(arguments: [nil, 60_000])
+    @Test("a slow reader of a full pipe receives every line", arguments: [nil, 60_000])
     func slowReaderOfAFullPipe(_ stallTimeoutMs: Int?) async throws {
         let (reader, path, directory) = try pipe()
         let file = try JSONLinesFile(path: path, bufferBytes: 1_000, stallTimeoutMs: stallTimeoutMs)
@@ -140,7 +144,8 @@ import Testing
         #expect(changed == 1)
     }
 
-    @Test func stalledReader() throws {
+    @Test("writing to a pipe that nobody reads throws after the stall timeout")
+    func stalledReader() throws {
         let (reader, path, directory) = try pipe()
         defer { close(reader) }
         let file = try JSONLinesFile(path: path, bufferBytes: 1_000, stallTimeoutMs: 50)
@@ -153,7 +158,8 @@ import Testing
         withExtendedLifetime(directory) {}
     }
 
-    @Test func cutsAPartOfALineFromAFullFile() throws {
+    @Test("a partly written line is removed when the disk fills up")
+    func cutsAPartOfALineFromAFullFile() throws {
         // A limit on the size of files stands for a full disk: the write stops in the middle of a line, and
         // the next one fails. The limit holds for the whole process for that moment, so it is a large one.
         let directory = try TemporaryDirectory()
@@ -180,11 +186,13 @@ import Testing
         #expect(size % 100 == 0 && size <= limitBytes && size > limitBytes - 100)
     }
 
-    @Test(arguments: [
-        ("/no/such/directory/x.jsonl", "its directory does not exist"), ("/", "it is a directory"),
-        ("/usr", "it is a directory"), ("/dev/null/x.jsonl", ""),
-        ("a\0b", "a path cannot contain a NUL byte"), ("", ""),
-    ])
+    @Test(
+        "an output path that cannot be opened gives an error with the reason",
+        arguments: [
+            ("/no/such/directory/x.jsonl", "its directory does not exist"), ("/", "it is a directory"),
+            ("/usr", "it is a directory"), ("/dev/null/x.jsonl", ""),
+            ("a\0b", "a path cannot contain a NUL byte"), ("", ""),
+        ])
     func cannotOpen(_ path: String, _ reason: String) throws {
         let error = try #require(throws: SinkError.self) { try JSONLinesFile(path: path) }
         guard case .cannotOpen(path, let found) = error else {
@@ -195,7 +203,8 @@ import Testing
         #expect(!found.isEmpty)
     }
 
-    @Test func writersNeverInterleave() async throws {
+    @Test("lines from concurrent writers are never interleaved")
+    func writersNeverInterleave() async throws {
         let (reader, path, directory) = try pipe()
         let file = try JSONLinesFile(path: path, bufferBytes: 300)
         async let received = onThread { Self.readToEnd(reader, blockBytes: 65_536) }
@@ -222,7 +231,7 @@ import Testing
             let words = line.split(separator: " ", omittingEmptySubsequences: false)
             let writer = try #require(Int(words[0])), batch = try #require(Int(words[1]))
             #expect(words[2] == String(repeating: "\(writer)", count: batch % 97))
-            // Both lines of a call stand together, and a writer's calls in their order.
+            // The two lines of a call stay adjacent, and each writer's calls stay in order.
             if index % 2 == 0 {
                 #expect(batch == next[writer])
                 next[writer] += 1
@@ -241,7 +250,8 @@ import Testing
         }
     }
 
-    @Test func everyErrorIsOneLine() {
+    @Test("a sink error is one line, even if its path has control characters")
+    func everyErrorIsOneLine() {
         let path = "/data/a\nb\u{1B}[2J.jsonl"
         let errors: [SinkError] = [
             .cannotOpen(path: path, reason: "r"), .closedPipe(path: path), .diskFull(path: path),

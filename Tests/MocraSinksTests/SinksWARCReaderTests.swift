@@ -1,4 +1,4 @@
-// Archives of every kind, whole, cut and hostile: records come out, or an error that says where.
+// Complete, truncated and hostile WARC files must give records, or an error with a position.
 import Foundation
 import MocraFastPath
 import TestSupport
@@ -91,7 +91,7 @@ struct SinksWARCReaderTests {
         #expect(sizes == [0, 9, 30_000, 20_000, 20_000, 0])
     }
 
-    /// Around the sizes of pieces and fields.
+    /// Sizes near the boundaries of chunks and fields.
     private static let sizes = [0, 1, 700, 65_000, 65_535, 65_536, 65_537, 200_000, 3]
 
     @Test(arguments: ["plain", "member", "whole"])
@@ -161,7 +161,7 @@ struct SinksWARCReaderTests {
                 continue
             }
         }
-        // Nothing but line ends is no record and no end either.
+        // A file of only newlines gives no records and no error.
         let (entries, error) = try read(try packed([UInt8](repeating: 10, count: 50 << 20)))
         #expect(entries.isEmpty && error == nil)
     }

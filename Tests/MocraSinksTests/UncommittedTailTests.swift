@@ -9,7 +9,7 @@ struct UncommittedTailTests {
     private static let lines = (0..<4).map { Array("{\"n\":\($0),\"text\":\"a,\\n\($0)\"}\n".utf8) }
 
     @Test(
-        "the run's own bytes pass wherever a kill cuts them, and other bytes are refused",
+        "an output's uncommitted tail is accepted only if the run itself wrote it",
         arguments: ["a.jsonl", "a.json", "a.csv", "a.jsonl.gz", "a.csv.zst"], [0, 2])
     func everyCut(name: String, committed: Int) throws {
         let directory = try TemporaryDirectory()

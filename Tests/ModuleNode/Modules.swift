@@ -122,7 +122,7 @@ struct Uploads: Spider {
     }
 }
 
-/// A single request has that many.
+/// A single request exceeds that size.
 struct HugeUploads: Spider {
     static let name = "huge-uploads"
     let start: [Request]

@@ -12,13 +12,13 @@ guard arguments.count == 3 else {
 if ["crawl", "loop", "rest"].contains(arguments[1]) { Supervisor.begin() }
 let directory = arguments[2]
 
-/// One line, in one piece and at once.
+/// Prints a line with one unbuffered write.
 @Sendable func say(_ what: some CustomStringConvertible) {
     let line = Array("\(what)\n".utf8)
     guard unsafe write(STDOUT_FILENO, line, line.count) == line.count else { exit(1) }
 }
 
-/// The key of a number: eight bytes, the high one first.
+/// A number's key: eight big-endian bytes.
 @Sendable func key(_ number: Int) -> [UInt8] {
     (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) }
 }
@@ -27,13 +27,13 @@ let directory = arguments[2]
     (0..<8).reduce(0) { $0 << 8 | Int(unsafe key.unsafeLoad(fromByteOffset: $1, as: UInt8.self)) }
 }
 
-/// Two rows a number, which have to be there together.
+/// Each number has two rows, which must be written atomically.
 @Sendable func add(_ number: Int, bytes: Int, to batch: inout StoreBatch) {
     batch.put(.frontier, key(number), [UInt8](repeating: UInt8(truncatingIfNeeded: number), count: bytes))
     batch.put(.seen, key(number), key(number))
 }
 
-/// Commits one number after the other through a writer, several on their way; says each that is committed.
+/// Commits consecutive numbers, with several in flight, and prints each one once it is committed.
 func commit(_ store: RocksDBStore) async throws {
     let writer = StoreWriter(store, syncMode: .fsync)
     var first = 0
@@ -58,7 +58,7 @@ func commit(_ store: RocksDBStore) async throws {
     }
 }
 
-/// Writes until the disk refuses, then says why, and whether a later write is refused alike.
+/// Writes until the disk refuses, then prints the error, and whether a later write gets the same one.
 func fill(_ store: RocksDBStore) {
     for number in 0... {
         var batch = StoreBatch()
@@ -81,7 +81,7 @@ func fill(_ store: RocksDBStore) {
     }
 }
 
-/// Two of its pages end the process, or one takes its thread for good.
+/// A spider that crashes on two of its pages, or loops forever on one.
 struct Fatal: Spider {
     static let name = "fatal"
     let loops: Bool
@@ -96,7 +96,7 @@ struct Fatal: Spider {
     }
 }
 
-/// Crawls a site in memory; the run is kept in the directory, with its items beside it.
+/// Crawls an in-memory site, with persistent state in the directory and the items next to it.
 func crawl(_ directory: String, loops: Bool) async throws {
     var configuration = EngineConfiguration()
     configuration.politeness.delayMs = 0
@@ -113,7 +113,7 @@ func crawl(_ directory: String, loops: Bool) async throws {
     say("\(summary.outcome) dead \(summary.ledger.dead) poison \(summary.errors[.poison] ?? 0)")
 }
 
-/// Prints the numbers that are there.
+/// Prints the stored numbers.
 func list(_ store: RocksDBStore) throws {
     try store.scan(.frontier, from: [], below: nil, reversed: false) { row, _ in
         say(number(row))

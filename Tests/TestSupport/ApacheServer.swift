@@ -1,11 +1,10 @@
-// A real Apache httpd with a configuration, folders, ports and an access log of its own.
-// It must not know what is crawled or why.
+// A real Apache httpd with its own configuration, folders, ports and access log.
 import Foundation
 import Glibc
 
 /// One port of Apache and what it serves: files, and below `/echo` the body of the request.
 public struct ApacheSite: Sendable {
-    /// Files below this folder; readable for everybody from then on, since Apache gives up root's rights.
+    /// The document root. It is made world-readable, because Apache drops root privileges.
     public var folder: String
     /// The certificate for https; nil means http.
     public var certificate: TestCertificate?
@@ -13,7 +12,7 @@ public struct ApacheSite: Sendable {
     public var deflate: Bool
     /// Requests that a connection may carry after its first one; 0 means any number.
     public var keepAliveRequestsMax: Int
-    /// Seconds that a connection may rest.
+    /// The keep-alive timeout, in seconds.
     public var keepAliveSeconds: Int
 
     /// Describes a site; its port is chosen when the server starts.

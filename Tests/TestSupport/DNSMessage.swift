@@ -1,8 +1,7 @@
-// Messages of DNS (RFC 1035) as a server of the tests writes them, right or wrong.
-// It must not know sockets.
+// Builds valid and invalid DNS messages (RFC 1035) for the test server.
 import Glibc
 
-/// A resource record: who has it, its type, its lifetime and its bytes as they stand in the message.
+/// A resource record: its owner name, type, TTL and raw data.
 public struct DNSRecord: Sendable {
     public var owner: String
     public var type: UInt16
@@ -16,7 +15,7 @@ public struct DNSRecord: Sendable {
         self.data = data
     }
 
-    /// An address record of the family of the text.
+    /// An A or AAAA record, depending on the address.
     public static func address(_ owner: String, _ text: String, ttl: UInt32 = 60) -> DNSRecord {
         var bytes = [UInt8](repeating: 0, count: 16)
         if unsafe inet_pton(AF_INET, text, &bytes) == 1 {
@@ -30,7 +29,7 @@ public struct DNSRecord: Sendable {
         DNSRecord(owner: owner, type: 5, ttl: ttl, data: DNSMessage.name(target))
     }
 
-    /// The record that says how long a negative answer lives.
+    /// The SOA record, which sets the TTL of a negative response.
     public static func authority(_ zone: String, ttl: UInt32, minimum: UInt32) -> DNSRecord {
         var data = DNSMessage.name("ns." + zone) + DNSMessage.name("admin." + zone)
         for number in [1, 7_200, 3_600, 86_400, minimum] { data += DNSMessage.bytes(number) }
@@ -69,7 +68,7 @@ public struct DNSMessage: Sendable {
         return out
     }
 
-    /// A name as labels, each behind its length.
+    /// Encodes a name as length-prefixed labels.
     public static func name(_ text: String) -> [UInt8] {
         text.split(separator: ".").flatMap { [UInt8($0.utf8.count)] + Array($0.utf8) } + [0]
     }
@@ -79,7 +78,7 @@ public struct DNSMessage: Sendable {
     }
 }
 
-/// A question that a server was asked.
+/// A query that the server received.
 public struct DNSQuestion: Sendable {
     public var id: UInt16
     public var name: String

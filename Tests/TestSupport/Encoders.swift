@@ -1,5 +1,4 @@
-// Bodies in br and zstd for scripted answers and decoders, made by the brotli and zstd commands, so that no
-// code of ours decodes what code of ours encoded. It must not know HTTP.
+// Compresses test bodies with the brotli and zstd commands, so that the encoder is independent of mocra.
 
 public enum Brotli {
     /// The bytes in Brotli's format (RFC 7932). Blocks.

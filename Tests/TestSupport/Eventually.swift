@@ -1,11 +1,10 @@
-// Waiting for conditions, and blocking work kept off the cooperative thread pool.
-// It must not know what is waited for.
+// Waits for conditions, and runs blocking work outside the cooperative thread pool.
 import Foundation
 import Glibc
 
-/// What went wrong in a helper of the tests, in words that name the cause and the way out.
+/// A test helper's error, with its cause and a remedy.
 public struct TestSupportError: Error, Sendable, CustomStringConvertible {
-    /// One or more lines for a person.
+    /// A human-readable message.
     public var description: String
 
     /// Wraps a message.
@@ -27,7 +26,7 @@ public func waitUntil(withinMs deadlineMs: Int = 10_000, _ condition: () throws 
     while true {
         if try condition() { return true }
         if monotonicNanoseconds() >= end { return false }
-        // No descriptor: poll is only the interval between two looks at the condition.
+        // Without descriptors, poll only pauses between two checks.
         _ = poll(nil, 0, 2)
     }
 }
@@ -63,8 +62,8 @@ public func onThread<Value: Sendable>(
     }
 }
 
-/// What `read` gives once that has `count` elements, or at the deadline whatever there is. A server writes
-/// the line of a request when its answer is on its way already.
+/// Returns the result of `read` once it has `count` elements, or at the deadline. A server logs a request
+/// only after it has sent the response.
 public func settled<Entry: Sendable>(
     _ count: Int, _ read: @escaping @Sendable () throws -> [Entry]
 ) async throws -> [Entry] {

@@ -1,5 +1,4 @@
-// Memory between two pages that may not be touched, so that a C function that reads one byte too far or too
-// early ends the test at once. It must not know what reads the bytes.
+// Memory between two guard pages, so that an out-of-bounds read in C crashes the test at once.
 import Glibc
 
 /// Room for one input at a time between two `PROT_NONE` pages.
@@ -21,7 +20,7 @@ import Glibc
     /// The longest input. Units: bytes.
     public let capacity: Int
 
-    /// Room for an input of this size at least.
+    /// Allocates space for an input of at least this size.
     public init(capacity wanted: Int = 16384) {
         pageBytes = Int(sysconf(Int32(_SC_PAGESIZE)))
         capacity = (wanted + pageBytes - 1) / pageBytes * pageBytes
@@ -53,12 +52,12 @@ import Glibc
         return unsafe body(start, count)
     }
 
-    /// Puts some pages of the room out of reach as well, counted from its start.
+    /// Also protects some pages of the buffer, counted from its start.
     public func protectPages(_ pages: Range<Int>) {
         protect(pages, PROT_NONE)
     }
 
-    /// Makes the whole room readable and writable again.
+    /// Makes the whole buffer readable and writable again.
     public func unprotectPages() {
         protect(0..<capacity / pageBytes, PROT_READ | PROT_WRITE)
     }

@@ -1,5 +1,4 @@
-// Compressed bodies for scripted answers, made by the gzip command, so that no code of ours decodes what code
-// of ours encoded. It must not know HTTP.
+// Compresses test bodies with the gzip command, so that the encoder is independent of mocra.
 
 /// Makes compressed data.
 public enum Gzip {
@@ -29,7 +28,7 @@ public enum Gzip {
 
     /// The compressed blocks alone (RFC 1951), which some servers send as `deflate`. Blocks.
     public static func rawDeflate(_ bytes: [UInt8]) throws -> [UInt8] {
-        // Without a name gzip's head has 10 bytes; its tail is a checksum and a length.
+        // Without a file name, the gzip header has 10 bytes. The trailer is a checksum and a length.
         Array(try compress(bytes).dropFirst(10).dropLast(8))
     }
 }

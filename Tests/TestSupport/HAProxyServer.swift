@@ -1,5 +1,4 @@
-// A real HAProxy between a client and servers on loopback, in http mode.
-// It must not know what is crawled or why.
+// A real HAProxy in http mode, between a client and servers on loopback.
 import Foundation
 
 /// One port of HAProxy and where its requests go.

@@ -1,5 +1,5 @@
-// A TLS server that speaks HTTP/2 in frames written by hand, well or badly. What it does is the first label
-// of the host that it is asked for, such as `ping-flood.localhost`; the list is in http2_origin.py.
+// A TLS server that writes raw HTTP/2 frames, valid or not. The first label of the requested host selects its
+// behaviour, as in `ping-flood.localhost`. The list is in http2_origin.py.
 import Foundation
 
 /// The server; ends with the last reference to it.
@@ -26,6 +26,6 @@ public final class HTTP2Origin: Sendable {
 
     deinit { process.terminate(graceMs: 100) }
 
-    /// The URL at which it behaves so.
+    /// The URL that selects this behaviour.
     public func url(_ behaviour: String) -> String { "https://\(behaviour).localhost:\(port)/" }
 }

@@ -1,13 +1,13 @@
-// What a hostile or broken server does, as a script, and what must come of a fetch from it.
-// It must not know any client: errors are named by kind and code, as in mocra_error.h.
+// A hostile or broken server's script, and the expected result of a fetch from it. Errors are named by kind
+// and code, as in mocra_error.h, so any client can use them.
 
 /// One behaviour of an origin, and its outcome.
 public struct HostileBehaviour: Sendable, CustomStringConvertible {
-    /// What a fetch must come to.
+    /// The expected result of a fetch.
     public enum Outcome: Sendable, Equatable {
-        /// An error of this kind, and of this code unless the system decides between two.
+        /// An error of this kind. The code is omitted if it depends on the system.
         case error(kind: String, code: String?)
-        /// An error of one of these kinds: what the origin does races with the connecting.
+        /// An error of one of these kinds, because the origin's action races with the connect.
         case errorOfKinds([String])
         /// Status 200 with this body; whether the connection is used again.
         case body(String, reused: Bool)
@@ -15,7 +15,7 @@ public struct HostileBehaviour: Sendable, CustomStringConvertible {
         case empty(Int, reused: Bool)
         /// A body cut at the limit of ``HostileBehaviour/bodyBytesMax``.
         case cut
-        /// This body or an error of this kind: the answer races with the request that it came before.
+        /// This body or an error of this kind, because an early response races with the request.
         case bodyOrError(String, kind: String)
     }
 
@@ -28,49 +28,49 @@ public struct HostileBehaviour: Sendable, CustomStringConvertible {
     public var method = "GET"
     /// The size of the request's body.
     public var requestBytes = 0
-    /// Whether the client comes by https.
+    /// Whether the client uses HTTPS.
     public var isSecure = false
     /// What is done on a new connection before a request is read.
     public var start: Script?
-    /// What is answered.
+    /// The response's script.
     public var answer: Script
-    /// What must come of it.
+    /// The expected result of a fetch.
     public var outcome: Outcome
-    /// What must come of it when the body is read in pieces; nil: the same.
+    /// The expected result for a streamed body, if it differs.
     public var outcomeInPieces: Outcome?
-    /// Whether it ends by a deadline only: the client should set short ones.
+    /// Whether only a timeout ends the fetch. If so, the client should use short timeouts.
     public var isTimed = false
-    /// The deadline for the whole fetch, where that is what ends it.
+    /// The total timeout, if that is what ends the fetch.
     public var totalMs: Int?
 
-    /// Whether another fetch from the same origin may get what was meant for nobody.
+    /// Whether the next fetch from this origin may receive unsolicited bytes.
     public var poisonsNext = false
 
     /// The name.
     public var description: String { name }
 
-    /// An origin that behaves so.
+    /// Starts an origin with this behaviour.
     public func origin(address: String = "127.0.0.1") throws -> ScriptedOrigin {
         try ScriptedOrigin(address: address, onConnect: { _ in start }, answer: { _ in answer })
     }
 
-    /// Answers that end in an error.
+    /// Responses that cause an error.
     static func fails(_ name: String, _ kind: String, _ code: String?, _ answer: Script) -> HostileBehaviour {
         HostileBehaviour(name: name, answer: answer, outcome: .error(kind: kind, code: code))
     }
 
-    /// Answers that never end by themselves.
+    /// Responses that never end.
     static func stalls(_ name: String, _ kind: String, _ code: String, _ answer: Script) -> HostileBehaviour {
         HostileBehaviour(
             name: name, answer: answer + [.hold], outcome: .error(kind: kind, code: code), isTimed: true)
     }
 
-    /// A text that is sent as it is, and the error that it is; the connection stays open.
+    /// Raw response text and its expected error. The connection stays open.
     static func refused(_ name: String, _ code: String, _ text: String) -> HostileBehaviour {
         .fails(name, "protocol", code, [.text(text), .hold])
     }
 
-    /// Answers that are taken.
+    /// Responses that are accepted.
     static func taken(_ name: String, _ body: String, reused: Bool, _ answer: Script) -> HostileBehaviour {
         HostileBehaviour(name: name, answer: answer, outcome: .body(body, reused: reused))
     }

@@ -1,7 +1,7 @@
-// The table of hostile and broken servers: time, endings, heads, framing, chunks, codings, other protocols.
-// It must not know any client.
+// The table of hostile and broken servers: stalls, closes, heads, framing, chunks, encodings and other
+// protocols.
 
-/// Every behaviour, by what is wrong.
+/// The behaviours, grouped by fault.
 public enum HostileTables {
     private static let head = "HTTP/1.1 200 OK\r\n"
     private static let chunked = head + "Transfer-Encoding: chunked\r\n\r\n"
@@ -71,7 +71,7 @@ public enum HostileTables {
             outcome: outcome, isTimed: isTimed)
     }
 
-    /// Connections that are broken off, in every phase.
+    /// Connections that are reset, in every phase.
     public static let resets: [HostileBehaviour] =
         [
             HostileBehaviour(
@@ -90,7 +90,7 @@ public enum HostileTables {
         .fails("resets " + phase, "reset", "RESET", [.text(text), .pause(ms: 20), .reset])
     }
 
-    /// Connections that end in good order, but too early.
+    /// Connections that close cleanly, but too early.
     public static let closes: [HostileBehaviour] =
         [
             HostileBehaviour(
@@ -176,7 +176,7 @@ public enum HostileTables {
         .fails("binary", "protocol", "NOT_HTTP", [.send([0, 0xff, 0xfe, 0x80, 13, 10, 13, 10]), .hold]),
     ]
 
-    /// Bodies whose end is a matter of opinion.
+    /// Bodies with ambiguous framing.
     public static let framing: [HostileBehaviour] = [
         .taken("length and chunks", "ok", reused: false, [.text(both)]),
         .refused("two lengths", "FRAMING_AMBIGUOUS", two),
@@ -203,7 +203,7 @@ public enum HostileTables {
         head + "Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n"
     private static let two = head + "Content-Length: 2\r\nContent-Length: 3\r\n\r\nok!"
 
-    /// Chunks that are none.
+    /// Malformed chunks.
     public static let chunks: [HostileBehaviour] = [
         .refused("a chunk size that is no number", "CHUNK_SYNTAX", chunked + "zz\r\nhello\r\n0\r\n\r\n"),
         .refused("a negative chunk size", "CHUNK_SYNTAX", chunked + "-2\r\nok\r\n0\r\n\r\n"),
@@ -223,7 +223,7 @@ public enum HostileTables {
             [.text(chunked + "2\r\nok\r\n0\r\nContent-Length: 9\r\n\r\n")]),
     ]
 
-    /// More than was asked for.
+    /// Unsolicited data.
     public static let behind: [HostileBehaviour] = [
         .taken("two answers", "ok", reused: false, [.text(ok + evil)]),
         .taken(
@@ -291,8 +291,8 @@ public enum HostileTables {
         let text = String(decoding: plain, as: UTF8.self)
         return [
             .fails("a bomb", "bomb", "BOMB", coded("gzip", bomb)),
-            // What came of it up to the limit of a body is not yet above the ratio. Pieces are measured one
-            // by one, and one of them is.
+            // A buffered body reaches the size limit before it exceeds the ratio. A streamed body is measured
+            // by piece, and one piece exceeds it.
             HostileBehaviour(
                 name: "bombs without end",
                 answer: [
@@ -314,10 +314,10 @@ public enum HostileTables {
         .response(headers: [("Content-Encoding", name)], body: body)
     }
 
-    /// Nil without the gzip command; then the table is short, which its tests notice.
+    /// Nil without the gzip command. The table then lacks entries, which its tests detect.
     private static func compressed(_ bytes: [UInt8]) -> [UInt8]? { try? Gzip.compress(bytes) }
 
-    /// What is no TLS.
+    /// Servers that do not speak valid TLS.
     public static let secure: [HostileBehaviour] = [
         .secure(
             "HTTP on an https port", "tls", "TLS_PROTOCOL",

@@ -1,26 +1,25 @@
-// A real nginx with a configuration, folders, ports and an access log of its own.
-// It must not know what is crawled or why.
+// A real nginx with its own configuration, folders, ports and access log.
 import Foundation
 
 /// One port of nginx and what it serves.
 public struct NginxSite: Sendable {
-    /// Where the answers come from.
+    /// The source of the responses.
     public enum Source: Sendable {
         /// Files below this folder.
         case folder(String)
-        /// Another server on loopback, passed through as it sends.
+        /// Proxies to another server on loopback, without buffering.
         case proxy(port: UInt16)
         /// Directives of a `server` block, such as a `location` with `return`.
         case directives(String)
     }
 
-    /// Where the answers come from.
+    /// The source of the responses.
     public var source: Source
     /// The certificate for https; nil means http.
     public var certificate: TestCertificate?
     /// Whether text is sent compressed.
     public var gzip: Bool
-    /// Whether HTTP/2 is spoken with those who offer it.
+    /// Whether HTTP/2 is enabled.
     public var http2: Bool
     /// The IPv4 address that is listened on.
     public var address: String
@@ -109,7 +108,7 @@ public final class NginxServer: Sendable {
                 self.process = process
                 return
             }
-            // Somebody else may have taken a port in between; other errors come again and end the attempts.
+            // Another process may have taken the port, so retry. Other errors use up the attempts.
             if attempt == 3 {
                 throw TestSupportError("nginx does not answer:\n\(process.standardError)")
             }
@@ -132,7 +131,7 @@ public final class NginxServer: Sendable {
         }
     }
 
-    /// What nginx complained about.
+    /// The error log.
     public func errorLog() throws -> String {
         try readText(directory.file("error.log"))
     }
@@ -147,7 +146,7 @@ private func configuration(
     _ sites: [NginxSite], _ ports: [UInt16], _ directory: TemporaryDirectory, workerConnections: Int
 ) -> String {
     let servers = zip(sites, ports).map(serverBlock).joined(separator: "\n")
-    // Folders made by root for root: a worker with another user could not read them.
+    // The folders are private to root, so a worker running as another user could not read them.
     let user = getuid() == 0 ? "user root;" : ""
     return """
         \(user)

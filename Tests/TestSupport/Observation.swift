@@ -1,5 +1,4 @@
-// What the system says about a process: open descriptors, threads, sockets by their peer.
-// It must not know who opened them.
+// Lists a process's open descriptors, threads and sockets.
 import Foundation
 public import Glibc
 
@@ -15,7 +14,7 @@ public func openFiles() throws -> [String] {
         do {
             return try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/\(descriptor)")
         } catch {
-            // It was closed between the two looks: the listing itself is one.
+            // The descriptor was closed after the listing, as the listing's own always is.
             return nil
         }
     }.sorted()
@@ -27,7 +26,7 @@ public func threadNames() throws -> [String] {
         do {
             return try readText("/proc/self/task/\(identifier)/comm").trimmingCharacters(in: .newlines)
         } catch {
-            // It ended between the two looks.
+            // The thread ended after the listing.
             return nil
         }
     }.sorted()
@@ -43,10 +42,8 @@ public func descriptorCount(of pid: Int32 = getpid()) throws -> Int {
     try FileManager.default.contentsOfDirectory(atPath: "/proc/\(pid)/fd").count
 }
 
-/// The number of this process's TCP sockets that are connected to a port on an IPv4 address.
-///
-/// Other tests run beside this one in the same process, so the count of all descriptors says nothing; the
-/// count of those towards one test's own origin does.
+/// The number of this process's TCP sockets that are connected to a port on an IPv4 address. Unlike a count
+/// of all descriptors, it is unaffected by concurrent tests.
 public func connectionCount(toPort port: UInt16) throws -> Int {
     try openDescriptors().count { descriptor in
         var address = sockaddr_in()

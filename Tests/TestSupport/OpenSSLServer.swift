@@ -1,5 +1,5 @@
-// The openssl command as a TLS server: for versions, tickets, client certificates and alerts that nginx does
-// not offer. It must not know what is fetched.
+// The openssl command as a TLS server, for versions, tickets, client certificates and alerts that nginx does
+// not offer.
 import Foundation
 
 /// `openssl s_server -www`: answers each connection's request with a page and closes it. Ends with the last

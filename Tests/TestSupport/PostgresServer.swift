@@ -1,5 +1,4 @@
-// A Postgres server with a cluster of its own, from Debian's package.
-// It must not know what is stored in it.
+// A Postgres server from Debian's package, with its own cluster.
 import Foundation
 import Glibc
 
@@ -32,7 +31,7 @@ public final class PostgresServer: Sendable {
                 throw TestSupportError("\(directory.path) cannot be given away: \(errorText(errno))")
             }
         }
-        // No sync: what is tested is this server's clients.
+        // Skips fsync, because only the clients are under test.
         let made = try started(
             "initdb",
             [
@@ -49,7 +48,7 @@ public final class PostgresServer: Sendable {
 
     private var data: String { directory.file("data") }
 
-    /// Where and as whom to connect.
+    /// The connection string.
     public var dsn: String { "postgresql://tester:secret@127.0.0.1:\(port)/postgres" }
 
     /// Starts it again after `stop`. Blocks until it answers.
@@ -94,12 +93,12 @@ public final class PostgresServer: Sendable {
 
     private func passwordFile() throws -> String {
         let path = try directory.write("password", "secret\n")
-        // Of this process, and read by another user.
+        // This process owns the file, but another user reads it.
         guard unsafe chmod(path, 0o644) == 0 else { throw TestSupportError(errorText(errno)) }
         return path
     }
 
-    /// Starts a program, as another user where this is root.
+    /// Starts a program, as another user if this process is root.
     private func started(_ program: String, _ arguments: [String]) throws -> RunningProcess {
         let path = programs + "/" + program
         try requireProgram(path)

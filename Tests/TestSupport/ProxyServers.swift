@@ -1,5 +1,5 @@
-// Real proxies from Debian's packages: tinyproxy, squid and microsocks, each with a configuration, a folder
-// and a port of its own. It must not know what goes through them.
+// Real proxies from Debian's packages: tinyproxy, squid and microsocks. Each has its own configuration,
+// folder and port.
 import Foundation
 import Glibc
 
@@ -60,7 +60,7 @@ public final class ProxyServer: Sendable {
                 self.process = process
                 return
             }
-            // Somebody else may have taken the port in between; other errors come again.
+            // Another process may have taken the port, so retry. Other errors use up the attempts.
             if attempt == 3 {
                 throw TestSupportError(
                     "\(program.rawValue) does not answer:\n\(process.standardError)\(process.standardOutput)")
@@ -94,7 +94,7 @@ public final class ProxyServer: Sendable {
                 """)
             return ["-d", "-c", path]
         case .squid:
-            // The name keeps the shared memory of several apart.
+            // A unique name keeps concurrent instances' shared memory separate.
             return try [
                 "-N", "-n", "mocra\(port)", "-f",
                 directory.write("squid.conf", squid(port, credentials, directory)),
@@ -121,7 +121,7 @@ public final class ProxyServer: Sendable {
                 http_access deny all
                 """
         }
-        // Squid refuses to stay root, so that its helper must be able to read as somebody else.
+        // Squid drops root privileges, so its helper needs read access as another user.
         let user = getuid() == 0 ? "cache_effective_user proxy" : ""
         try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: directory.path)
         return """

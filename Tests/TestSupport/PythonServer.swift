@@ -1,14 +1,13 @@
-// Python's http.server with files of a folder, as many small sites and developers run it.
-// It must not know what is crawled or why.
+// Serves a folder with Python's http.server, as many small sites and developers do.
 import Foundation
 
 /// Python's http.server; ends with the last reference to it.
 public final class PythonServer: Sendable {
     /// The version of HTTP that it answers with.
     public enum Version: String, Sendable, CaseIterable {
-        /// Every answer ends its connection.
+        /// Every response closes its connection.
         case http10 = "HTTP/1.0"
-        /// Connections are kept.
+        /// Connections are persistent.
         case http11 = "HTTP/1.1"
     }
 
@@ -18,8 +17,8 @@ public final class PythonServer: Sendable {
     public let port: UInt16
     private let process: RunningProcess
 
-    /// Serves the files of a folder, to POST the body of the request, and `/unbounded` without a length.
-    /// Returns when the port answers. Blocks.
+    /// Serves a folder's files, echoes POST bodies, and serves `/unbounded` without a length. Blocks until
+    /// the port accepts connections.
     public init(_ folder: String, version: Version = .http10) throws {
         try requireProgram(Self.program)
         let (process, ports) = try startServer("http.server", addresses: ["127.0.0.1"]) { ports in

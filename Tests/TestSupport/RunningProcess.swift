@@ -1,5 +1,5 @@
-// Child processes: started with posix_spawn, output kept in files so that no pipe can fill up and block,
-// waited for with a deadline, ended by their own process identifier. It must not know which programs it runs.
+// Child processes, started with posix_spawn and signalled by process ID. Their output goes to files, so that
+// no pipe can fill up and block them.
 import Foundation
 public import Glibc
 
@@ -35,7 +35,7 @@ public final class RunningProcess: Sendable {
         case signalled(Int32)
     }
 
-    /// The child's identifier; another process may get it after the end of this one.
+    /// The child's process ID, which may be reused after it exits.
     public let pid: pid_t
     /// The program and its arguments, for messages.
     public let commandLine: String
@@ -120,7 +120,7 @@ public final class RunningProcess: Sendable {
         return wait(withinMs: 5_000)
     }
 
-    /// The ending, when there is one: asks the system without blocking.
+    /// The exit status, if the process has ended. Does not block.
     private func reap() -> Ending? {
         ending.withLock { ending in
             guard ending == nil else { return ending }
@@ -146,7 +146,7 @@ public final class RunningProcess: Sendable {
     }
 }
 
-/// What a program that ran to its end left behind.
+/// The exit status and output of a finished program.
 public struct ProcessResult: Sendable {
     /// How it ended.
     public var ending: RunningProcess.Ending
@@ -208,7 +208,7 @@ private func result(
 }
 
 private func mergedEnvironment(_ changes: [String: String?]) -> [String] {
-    // What tests are told by variables is nothing to mocra, which refuses what it does not know.
+    // Removes the tests' own variables, because mocra refuses unknown MOCRA_ variables.
     var environment = ProcessInfo.processInfo.environment.filter { name, _ in
         let kept = ["MOCRA_RING_DISABLE", "MOCRA_TEST_", "MOCRA_THREAD_", "MOCRA_LEAVE_"]
         return !name.hasPrefix("MOCRA_") || name.contains("__") || kept.contains(where: name.hasPrefix)

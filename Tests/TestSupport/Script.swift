@@ -1,5 +1,4 @@
-// What a scripted origin does on a connection: bytes, pauses and rude endings, and ready-made answers.
-// It must not know sockets.
+// The steps of a scripted origin (sends, pauses, closes and resets), and ready-made responses.
 
 /// One thing an origin does.
 public enum ScriptStep: Sendable {
@@ -15,25 +14,24 @@ public enum ScriptStep: Sendable {
     case awaitCondition(@Sendable () -> Bool)
     /// Does nothing until the peer closes the connection.
     case hold
-    /// Does nothing until some byte of the peer's is there, and leaves it there.
+    /// Waits for a byte from the peer, without consuming it.
     case awaitBytes
     /// Reads nothing from now on, so that the peer's bytes fill the kernel's buffers.
     case stopReading
     /// Reads again.
     case startReading
-    /// Sends the end of the stream, and goes on reading.
+    /// Half-closes the connection, and keeps reading.
     case shutdownWrite
-    /// Closes the connection in good order.
+    /// Closes the connection cleanly.
     case close
-    /// Breaks the connection off: the peer sees a reset.
+    /// Aborts the connection with a reset.
     case reset
 
     /// Sends a text.
     public static func text(_ text: String) -> ScriptStep { .send(Array(text.utf8)) }
 }
 
-/// The steps of one answer. When they are through and the connection is open, the next request is read from
-/// it.
+/// The steps of one response. After the last step, the next request is read if the connection is open.
 public struct Script: Sendable, ExpressibleByArrayLiteral {
     /// What is done, in order.
     public var steps: [ScriptStep]
@@ -87,7 +85,7 @@ public struct Script: Sendable, ExpressibleByArrayLiteral {
         ]
     }
 
-    /// A head that goes on and on, up to a bound.
+    /// A response head that never ends, up to a size limit.
     public static func endlessHeaders(bytesMax: Int = 64 << 20) -> Script {
         [
             .text("HTTP/1.1 200 OK\r\n"),
@@ -97,12 +95,12 @@ public struct Script: Sendable, ExpressibleByArrayLiteral {
         ]
     }
 
-    /// Bytes that are no HTTP.
+    /// Bytes that are not HTTP.
     public static let garbage: Script = [
         .send([0, 1, 2, 0xff, 0xfe] + Array("SSH-2.0-what\r\n\r\n".utf8)), .close,
     ]
 
-    /// Chunks whose second size is no number.
+    /// A chunked body whose second chunk size is not a number.
     public static let badChunk: Script = [
         .send(head(200, [("Transfer-Encoding", "chunked")])), .text("5\r\nhello\r\nzz\r\nworld\r\n0\r\n\r\n"),
     ]

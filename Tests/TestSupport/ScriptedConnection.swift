@@ -1,5 +1,4 @@
-// One connection of a scripted origin: reads requests, performs a script's steps without blocking.
-// It must not know other connections.
+// One connection of a scripted origin. It reads requests, and runs a script's steps without blocking.
 import Glibc
 
 /// One accepted connection. Used only on its server's thread.
@@ -11,8 +10,7 @@ final class ScriptedConnection {
 
     /// More input than this without a whole request closes the connection.
     private static let inputBytesMax = 64 << 20
-    /// So much is sent before other connections have their turn: a peer that takes all it gets would keep the
-    /// server's thread to itself.
+    /// Bytes sent before other connections get a turn, so that a fast reader cannot hold the thread.
     private static let turnBytesMax = 1 << 20
     /// What is sent repeatedly goes out in blocks of about this size.
     private static let blockBytes = 16 << 10
@@ -30,7 +28,7 @@ final class ScriptedConnection {
     private var requestsRead = 0
     private var steps: ArraySlice<ScriptStep> = []
     private var sentOfStep = 0
-    /// What the step at hand sends repeatedly, as often as makes a block.
+    /// The current step's bytes, repeated to fill a block.
     private var block: [UInt8] = []
     private var wantsToWrite = false
     private var peerHasEnded = false
@@ -46,13 +44,13 @@ final class ScriptedConnection {
         (peerHasEnded || (isDeaf && !awaitsBytes) ? 0 : Int16(POLLIN)) | (wantsToWrite ? Int16(POLLOUT) : 0)
     }
 
-    /// Begins a script; the one before must be through.
+    /// Starts a script. The previous one must have finished.
     func play(_ script: Script) {
         steps = script.steps[...]
         sentOfStep = 0
     }
 
-    /// Takes what `poll` said: reads what is there, notices the peer's end.
+    /// Handles the events from `poll`: reads available bytes, and detects the peer's close.
     func noteReadiness(_ readiness: Int16) {
         if readiness & Int16(POLLIN) != 0, !isDeaf { readAll() }
         if !isClosed, readiness & Int16(POLLERR | POLLHUP | POLLNVAL) != 0 { abandon() }
@@ -90,7 +88,7 @@ final class ScriptedConnection {
         Glibc.close(descriptor)
     }
 
-    /// Whether the step is through; false means that it waits for time, the peer or the kernel.
+    /// Returns true if the step has finished, and false if it waits for time, the peer or the kernel.
     private func perform(_ step: ScriptStep, requestCount: Int) -> Bool {
         switch step {
         case .send(let bytes):
@@ -142,8 +140,8 @@ final class ScriptedConnection {
         return true
     }
 
-    /// Sends up to `total` bytes by repeating `bytes`; whether all of them went out. False also when others
-    /// have their turn first.
+    /// Sends up to `total` bytes by repeating `bytes`. Returns false if some remain, including when it yields
+    /// to other connections.
     private func send(_ bytes: [UInt8], total: Int) -> Bool {
         wantsToWrite = false
         let turnEnd = sentOfStep + Self.turnBytesMax
@@ -171,7 +169,7 @@ final class ScriptedConnection {
     }
 
     private func abandon() {
-        // The end of a connection that rests between two requests is nobody's fault.
+        // A close between two requests does not count as abandoned.
         wasAbandoned = !steps.isEmpty
         close(.inOrder)
     }

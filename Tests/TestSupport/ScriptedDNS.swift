@@ -6,25 +6,25 @@ import Glibc
 
 /// What a server does with one question.
 public indirect enum DNSReply: Sendable {
-    /// Those of the addresses that are of the type asked for; without any, an answer that has none.
+    /// Responds with those addresses that match the query's type, which may be none.
     case addresses([String], ttl: UInt32 = 60)
     /// These records, whatever was asked.
     case records([DNSRecord])
-    /// No such name, with the lifetime that a zone gives to that; nil: without.
+    /// NXDOMAIN, with an optional negative TTL.
     case noName(ttl: UInt32? = nil)
-    /// A failure by its number: 2 for a server failure, 5 for a refusal.
+    /// An error code: 2 for SERVFAIL, 5 for REFUSED.
     case code(UInt16)
-    /// Nothing.
+    /// Sends no response.
     case silence
     case after(milliseconds: Int, DNSReply)
     /// Sent when a question for another name arrives, and before the reply to that.
     case held(DNSReply)
-    /// Over UDP only that there is more, over TCP the answer.
+    /// A truncated response over UDP, and the full one over TCP.
     case cut(DNSReply)
-    /// With something wrong in it.
+    /// A custom message, which may be invalid.
     case message(DNSMessage)
     case bytes([UInt8])
-    /// One after the other.
+    /// Several responses, in order.
     case several([DNSReply])
 }
 
@@ -60,7 +60,7 @@ public final class ScriptedDNS: Sendable {
 
     deinit { stop() }
 
-    /// As the settings of a resolver want it.
+    /// The address in the format of the resolver's settings.
     public var address: String { "127.0.0.1:\(port)" }
 
     /// Every question so far.

@@ -1,6 +1,5 @@
-// An HTTP server on loopback that does exactly what a script says, however wrong, and records what it was
-// asked. The life of the server and what tests see of it; ScriptedConnection.swift has one connection's
-// steps.
+// An HTTP server on loopback that follows a script, however invalid, and records its requests.
+// ScriptedConnection.swift runs the steps of each connection.
 internal import CSystemCalls
 import Foundation
 import Glibc
@@ -9,7 +8,7 @@ import Glibc
 ///
 /// Isolation: the answering closures run on the server's thread and must not block.
 public final class ScriptedOrigin: Sendable {
-    /// Numbers about connections.
+    /// Connection counts.
     public struct Counts: Sendable, Equatable {
         /// Connections accepted since the start.
         public var accepted = 0
@@ -17,7 +16,7 @@ public final class ScriptedOrigin: Sendable {
         public var open = 0
         /// The most connections that were open at one time.
         public var openMax = 0
-        /// Connections that the peer closed or broke off while a script was under way.
+        /// Connections that the peer closed or reset while a script was running.
         public var abandoned = 0
     }
 
@@ -58,7 +57,7 @@ public final class ScriptedOrigin: Sendable {
             close(listener)
             throw TestSupportError("could not listen on \(address): \(errorText(errno))")
         }
-        // Connections take this over from the listener, so that their first bytes are stamped, too.
+        // Connections inherit this from the listener, so their first bytes get timestamps too.
         stampArrivals(listener)
         self.port = localPort(listener)
         var pipeEnds: [Int32] = [0, 0]
@@ -68,7 +67,7 @@ public final class ScriptedOrigin: Sendable {
         wakeWrite = pipeEnds[1]
         let loop = ScriptedLoop(
             listener: listener, wake: wakeRead, record: record, onConnect: onConnect, answer: answer)
-        // The thread holds the loop, not this object: so the last reference may go away and stop it.
+        // The thread retains only the loop, so releasing this object can stop the server.
         Thread.detachNewThread { [finished] in
             loop.serve()
             finished.signal()
@@ -90,7 +89,7 @@ public final class ScriptedOrigin: Sendable {
     /// Every whole request so far.
     public var requests: [RecordedRequest] { record.state.withLock { $0.requests } }
 
-    /// Numbers about connections.
+    /// Connection counts.
     public var counts: Counts { record.state.withLock { $0.counts } }
 
     /// Closes every connection and joins the thread. A second call does nothing.

@@ -1,4 +1,4 @@
-// Random numbers that are the same in every run. It must not know what they are for.
+// Random numbers that are the same in every run.
 
 /// SplitMix64: small, and good enough to choose inputs.
 public struct SeededRandom: RandomNumberGenerator, Sendable {

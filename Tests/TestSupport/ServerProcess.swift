@@ -1,5 +1,4 @@
-// A server program that is told its ports: tries free ones, and waits until each answers.
-// It must not know which program it starts.
+// Starts a server program on free ports, and waits until each accepts connections.
 import Foundation
 
 /// Starts a program with free ports and returns when every port answers. Blocks.

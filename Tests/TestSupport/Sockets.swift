@@ -1,5 +1,4 @@
-// IPv4 sockets on loopback for the helpers of the tests, and ports that are free, refused or full.
-// It must not know any protocol above TCP.
+// IPv4 loopback sockets for the test helpers, and ports that are free, refuse connections or hang.
 import Foundation
 import Glibc
 
@@ -66,7 +65,7 @@ public final class FullBacklogPort: Sendable {
             let descriptor = try newSocket()
             fillers.append(descriptor)
             _ = connectSocket(descriptor, address: "127.0.0.1", port: port)
-            // On loopback a connection that is not there at once is not going to be.
+            // On loopback, a connection that does not complete at once never will.
             var waiting = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
             isFull = unsafe poll(&waiting, 1, 50) == 0
         }
@@ -95,7 +94,7 @@ func bindSocket(_ descriptor: Int32, address: String, port: UInt16) -> Bool {
     unsafe withAddress(address, port) { unsafe bind(descriptor, $0, $1) == 0 }
 }
 
-/// Whether the connection is there or on its way.
+/// Whether the connection is established or in progress.
 func connectSocket(_ descriptor: Int32, address: String, port: UInt16) -> Bool {
     unsafe withAddress(address, port) { unsafe connect(descriptor, $0, $1) == 0 || errno == EINPROGRESS }
 }
@@ -115,7 +114,7 @@ func localPort(_ descriptor: Int32) -> UInt16 {
 /// SO_TIMESTAMPNS of socket(7) in its 64-bit form, and the control message of the same name.
 private let timestampOption: Int32 = 35
 
-/// Has the kernel stamp what arrives on a connection.
+/// Enables kernel timestamps for received data.
 func stampArrivals(_ descriptor: Int32) {
     var on: Int32 = 1
     unsafe setsockopt(descriptor, SOL_SOCKET, timestampOption, &on, socklen_t(MemoryLayout<Int32>.size))

@@ -1,5 +1,4 @@
-// The system call that starts a child, on one thread that never ends.
-// It must not know what the child is for, and never waits for it.
+// Spawns child processes from one thread that never exits. It does not wait for them.
 internal import CSystemCalls
 import Foundation
 import Glibc
@@ -92,15 +91,14 @@ private func start(_ plan: SpawnPlan) throws -> pid_t {
             unsafe posix_spawn_file_actions_adddup2(&actions, descriptor, Int32(number))
         }
     }
-    // A listening socket or a connection of a test must not stay open in a child, were it opened this moment:
-    // NIO accepts without close-on-exec.
+    // A child must not inherit any test's socket, and NIO accepts connections without close-on-exec.
     let closing = unsafe mocra_spawn_close_from(&actions, 3)
     guard closing == 0 else { throw TestSupportError("posix_spawn: \(errorText(closing))") }
 
     var attributes = posix_spawnattr_t()
     unsafe posix_spawnattr_init(&attributes)
     defer { unsafe posix_spawnattr_destroy(&attributes) }
-    // The child starts as from a shell: nothing ignored (above all SIGPIPE), nothing blocked, own group.
+    // The child gets its own process group, and no ignored or blocked signals, especially SIGPIPE.
     var none = sigset_t()
     unsafe sigemptyset(&none)
     var all = sigset_t()

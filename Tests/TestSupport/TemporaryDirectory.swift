@@ -1,5 +1,4 @@
-// Folders that tests write to, removed with their owner or, for those of the whole process, at its end.
-// It must not know what is kept in them.
+// Temporary folders, removed with their owner or when the process exits.
 import Foundation
 import Glibc
 
@@ -76,7 +75,7 @@ func errorText(_ number: Int32) -> String {
     unsafe String(cString: strerror(number))
 }
 
-/// What is left when the process ends by `exit`: static values are never destroyed.
+/// Removes the remaining folders at `exit`, because static values are never destroyed.
 private let removedAtExit = RemovedAtExit()
 
 private final class RemovedAtExit: Sendable {
@@ -107,7 +106,7 @@ private func remove(_ path: String) {
     do {
         try FileManager.default.removeItem(atPath: path)
     } catch {
-        // A test must not fail for what it leaves behind, yet nobody should have to guess either.
+        // A failed cleanup is reported, but does not fail the test.
         FileHandle.standardError.write(Data("could not remove \(path): \(error)\n".utf8))
     }
 }

@@ -1,10 +1,9 @@
-// A chain of certificates with revocation lists: a root, an authority below it, and what either signs, made
-// by the openssl command. It must not know who serves them.
+// A root CA, an intermediate CA, their certificates and revocation lists, made by the openssl command.
 import Foundation
 
-/// A root authority and one below it. Blocks while openssl runs (about 20 ms a certificate).
+/// A root CA and an intermediate CA. Blocks while openssl runs (about 20 ms a certificate).
 public final class TestAuthority: Sendable {
-    /// Who signs.
+    /// The issuing CA.
     public enum Issuer: String, Sendable {
         case root, intermediate
     }
@@ -16,7 +15,7 @@ public final class TestAuthority: Sendable {
     /// The root's certificate, for `caFile`.
     public var rootPath: String { directory.file("root.pem") }
 
-    /// The certificate of the authority below it.
+    /// The intermediate CA's certificate.
     public var intermediatePath: String { directory.file("intermediate.pem") }
 
     /// Makes both authorities.

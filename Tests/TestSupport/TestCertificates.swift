@@ -1,5 +1,4 @@
-// A certificate authority of this process's own, and server certificates good and bad, made by the openssl
-// command. It must not know who serves them.
+// A CA for this process, and valid and invalid server certificates, made by the openssl command.
 import Foundation
 
 /// A server's certificate and key, as paths of PEM files.
@@ -14,7 +13,7 @@ public struct TestCertificate: Sendable, Hashable {
 ///
 /// Isolation: blocks while openssl runs (about 20 ms a certificate), safe from any thread.
 public final class TestCertificates: Sendable {
-    /// When a certificate is good.
+    /// A certificate's validity period.
     public enum Validity: Sendable, Hashable {
         /// Since yesterday, for years.
         case valid
@@ -78,16 +77,15 @@ public final class TestCertificates: Sendable {
         ])
     }
 
-    /// A server certificate for the given names and IPv4 addresses, signed by the authority.
-    ///
-    /// The same wishes give the same files again.
+    /// A server certificate for the given names and IPv4 addresses, signed by the CA. Equal arguments return
+    /// the same files.
     public func certificate(
         for names: [String] = ["localhost", "127.0.0.1"], _ validity: Validity = .valid
     ) throws -> TestCertificate {
         try certificate(Wanted(names: names, validity: validity, isSelfSigned: false))
     }
 
-    /// A server certificate that is its own authority, so that nobody trusts it.
+    /// A self-signed, and therefore untrusted, server certificate.
     public func selfSigned(for names: [String] = ["localhost", "127.0.0.1"]) throws -> TestCertificate {
         try certificate(Wanted(names: names, validity: .valid, isSelfSigned: true))
     }

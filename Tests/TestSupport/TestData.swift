@@ -1,5 +1,4 @@
-// Where tests find third-party data and the package's own files.
-// It must not know any module of mocra, and never writes.
+// Locates third-party test data and the package's own files.
 import Foundation
 
 /// Finds the folders that tests read from.

@@ -1,4 +1,4 @@
-// A real WebSocket server, Python's. What it does is the path that it is asked for: see websocket_origin.py.
+// A real WebSocket server in Python. The request's path selects its behaviour: see websocket_origin.py.
 import Foundation
 
 /// The server; ends with the last reference to it.
@@ -27,7 +27,7 @@ public final class WebSocketOrigin: Sendable {
 
     deinit { process.terminate(graceMs: 100) }
 
-    /// The URL at which it behaves so.
+    /// The URL that selects this behaviour.
     public func url(_ behaviour: String) -> String {
         "\(isSecure ? "https" : "http")://localhost:\(port)/\(behaviour)"
     }

@@ -1,7 +1,7 @@
-// Who may know whom: modules imported in Swift, headers included in C, and io_uring's calls.
-// Dependencies point downwards only, in the order of docs/ARCHITECTURE.md.
+// Rules for Swift imports, C includes and io_uring calls. Dependencies point downwards only, in the order of
+// docs/ARCHITECTURE.md.
 
-/// One rule about an import: in the files under `within`, `module` is for the files under `only` alone.
+/// An import rule: among the files under `within`, only those under `only` may import `module`.
 struct ImportRule {
     /// A module's name; with a star at its end, every module whose name starts so.
     let module: String
@@ -137,7 +137,7 @@ enum ArrowChecks {
             only: client + observing + ["Sources/MocraFastPathTesting"]),
         ImportRule(
             module: "Foundation*", within: ["Sources/MocraClient", "Sources/MocraHTTPRules"], only: []),
-        // What a service may have of its own; the fast path itself brings the types of HTTP alone.
+        // Libraries that an embedding service may also use. The fast path imports only HTTPTypes.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],
             only: ["Sources/MocraFastPath/IO", "Sources/MocraClient", "Sources/MocraNode"]),

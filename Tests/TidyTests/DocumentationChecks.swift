@@ -1,11 +1,10 @@
-// What others embed is documented: every public declaration of MocraFastPath and of the products around it,
-// and every case of a public enumeration, has a comment of its own. What only the compiler knows to be public
-// (a protocol's requirements) is left to scripts/docs; whether a comment is a good one, nobody can check.
+// Every public declaration and enumeration case of MocraFastPath and its companion products needs a doc
+// comment. Implicitly public declarations, such as protocol requirements, are left to scripts/docs.
 
 enum DocumentationChecks {
     static let rule = "documentation"
 
-    /// What a protocol of the standard library already documents.
+    /// Members that a standard library protocol already documents.
     private static let witnesses: Set = [
         "description", "hash", "hashValue", "encode", "rawValue", "asUnownedSerialExecutor",
         "isIsolatingCurrentContext", "checkIsolated",
@@ -77,14 +76,14 @@ enum DocumentationChecks {
             words += String(rest).identifiers.map(\.name)
         }
 
-        /// Whether the brace after `words` opens one: between its keyword and its brace there is no other.
+        /// Whether the brace after `words` opens a public enumeration.
         private var isPublicEnumeration: Bool {
             guard let at = words.lastIndex(of: "enum") else { return false }
             return words[..<at].last { $0 != "indirect" } == "public"
         }
     }
 
-    /// What the line declares for all; nil if it declares nothing.
+    /// The name of the line's public declaration, or nil if it has none.
     private static func publicName(_ line: String) -> String? {
         let names = line.identifiers.map(\.name)
         guard let at = names.firstIndex(of: "public"), names[..<at].allSatisfy({ $0 == "inlinable" }) else {
@@ -106,7 +105,7 @@ enum DocumentationChecks {
         return false
     }
 
-    /// Whether a comment of three slashes stands above, with nothing but attributes and conditions between.
+    /// Whether a doc comment precedes the line, ignoring attributes and compiler conditions.
     private static func isDocumented(_ source: SourceText, _ index: Int) -> Bool {
         var above = index - 1
         while above >= 0 {

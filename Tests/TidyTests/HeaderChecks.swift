@@ -2,8 +2,8 @@
 // letters and logs share.
 
 enum HeaderChecks {
-    /// The error kinds of the project, in the order of the list; `cancelled` is the caller's own doing and
-    /// never becomes an item, so it stands beside them.
+    /// The project's error kinds, in order. `cancelled` is separate, because the caller causes it and it
+    /// never becomes an item.
     static let kinds: Set = [
         "dns", "connect", "reset", "timeout_connect", "timeout_first_byte", "timeout_idle", "timeout_total",
         "slow", "tls", "protocol", "decode", "too_large", "bomb", "http_429", "http_503", "http_5xx",
@@ -36,7 +36,7 @@ enum HeaderChecks {
         return [Violation(path: source.path, line: 0, rule: "include guard", text: text)]
     }
 
-    /// Every row `X(code, NAME, "kind", …)` has a kind of the list; codes and names are there once.
+    /// Every row `X(code, NAME, "kind", …)` must have a known kind, and a unique code and name.
     static func errorTable(_ source: SourceText) -> [Violation] {
         var found: [Violation] = []
         var codes: Set<String> = []

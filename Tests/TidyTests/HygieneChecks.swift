@@ -1,5 +1,5 @@
-// What must not be left in the tree: unfinished marks, unsafe flags, waits by the clock in tests, paths of
-// one machine, and a promise of thread safety without the name of what guards it.
+// Finds unfinished-work marks, unsafe flags, sleeps in tests, machine-specific paths, and unchecked Sendable
+// conformances that do not name their guard.
 
 enum HygieneChecks {
     static func check(_ source: SourceText) -> [Violation] {
@@ -20,7 +20,7 @@ enum HygieneChecks {
 
     static func marks(_ source: SourceText) -> [Violation] {
         let marks: Set = ["TODO", "FIXME", "XXX", "HACK"]
-        // In a script, a comment may also stand behind code, so all of it is looked at.
+        // In a script, a comment may follow code, so the whole line is checked.
         let part = source.language == .script ? source.lines : source.comments
         return source.violations("unfinished", in: part) { line in
             line.identifiers.first { marks.contains($0.name) }.map {

@@ -1,6 +1,7 @@
 import Testing
 
-/// The page's path knows no feature, and no feature knows the lane. `FolderOrder` covers the features' types.
+/// Core page processing must not refer to features, nor features to the lane. `FolderOrder` covers the
+/// features' types.
 @Suite struct PagePathTests {
     private static let root = FolderOrder.root
     private static let core = [
@@ -15,7 +16,7 @@ import Testing
         "validator",
         "file", "saving", "pdf", "linkcheck", "warc", "archive", "trap",
     ]
-    /// What only lists have. The engine's core may name them on a few lines.
+    /// Identifiers specific to URL lists. The engine's core may use them on a few lines.
     private static let listWords = [
         "isList", "listInput", "ListInput", "ListRetries", "ListSt", "PipedInputs", "unfetched",
     ]
@@ -60,7 +61,8 @@ import Testing
         }
     }
 
-    @Test func listsStayOutOfTheCore() throws {
+    @Test("the engine's core mentions URL lists on only a few lines")
+    func listsStayOutOfTheCore() throws {
         let lines = try Repository.paths().filter { $0.hasPrefix(Self.root) }.flatMap {
             Self.listLines(SourceText(path: $0, text: try Repository.text($0)))
         }
@@ -69,7 +71,8 @@ import Testing
         #expect(Self.listLines(planted).count == 1)
     }
 
-    @Test func featuresStayOutOfThePagePath() throws {
+    @Test("the core files that process a page refer to no optional feature")
+    func featuresStayOutOfThePagePath() throws {
         let paths = try Repository.paths().filter { $0.hasPrefix(Self.root) }
         for file in Self.core { #expect(paths.contains(Self.root + file + ".swift")) }
         for path in paths {
@@ -79,12 +82,14 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
-        ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
-        ("Stages/New/New.swift", "func run(on lane: isolated CrawlLane) {}"),
-        ("Stages/New/New.swift", "context.coordinator.addOutstanding(1)"),
-    ])
+    @Test(
+        "a planted dependency between page processing and a feature is reported",
+        arguments: [
+            ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
+            ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),
+            ("Stages/New/New.swift", "func run(on lane: isolated CrawlLane) {}"),
+            ("Stages/New/New.swift", "context.coordinator.addOutstanding(1)"),
+        ])
     func aPlantedFaultIsFound(path: String, line: String) {
         #expect(Self.faults(SourceText(path: Self.root + path, text: line + "\n")).count == 1)
     }

@@ -1,8 +1,9 @@
-// Every check over every file of the repository. What the checks can see is shown in PlantedFaultTests.
+// Runs every check on every file of the repository. PlantedFaultTests tests the checks themselves.
 import Testing
 
 @Suite struct RepositoryTests {
-    @Test func findsItsOwnFiles() throws {
+    @Test("the repository listing includes manifests, sources and tests")
+    func findsItsOwnFiles() throws {
         let paths = try Repository.paths()
         #expect(paths.contains("Package.swift"))
         #expect(paths.contains("Makefile"))
@@ -29,7 +30,8 @@ import Testing
         #expect(FolderOrder.check([high], exceptions: ["Low: High"]).count == 1)
     }
 
-    @Test func isTidy() throws {
+    @Test("every file in the repository passes the tidy checks")
+    func isTidy() throws {
         var violations: [Violation] = []
         for path in try Repository.paths() {
             violations += Tidy.check(path: path, text: try Repository.text(path))

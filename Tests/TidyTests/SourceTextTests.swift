@@ -1,4 +1,4 @@
-// The cutter that the other checks stand on.
+// The splitter of code, comments and literals that the other checks depend on.
 import Testing
 
 @Suite struct SourceTextTests {
@@ -6,7 +6,8 @@ import Testing
         SourceText(path: path, text: text)
     }
 
-    @Test func keepsLinesAndColumns() {
+    @Test("splitting source into code, comments and literals keeps lines and columns")
+    func keepsLinesAndColumns() {
         let source = cut("let a = \"b\" // c\nlet d = 1\n")
         #expect(source.code == ["let a =         ", "let d = 1"])
         #expect(source.literals == ["        \"b\"     ", "         "])
@@ -14,13 +15,15 @@ import Testing
         #expect(source.lines.count == 2)
     }
 
-    @Test(arguments: [
-        ("\"a // b\"", "\"a // b\"", ""),
-        ("\"a \\\" b\" + c", "\"a \\\" b\"", "+ c"),
-        ("#\"a \" b\"# + c", "#\"a \" b\"#", "+ c"),
-        ("\"a \\(b[\"c\"]) d\" + e", "\"a \\(  \"c\" ) d\"", "b[   ]     + e"),
-        ("\"\"\"\na \" b\n\"\"\" + c", "\"\"\"\na \" b\n\"\"\"", "+ c"),
-    ])
+    @Test(
+        "escaped, raw, interpolated and multiline strings are separated from code",
+        arguments: [
+            ("\"a // b\"", "\"a // b\"", ""),
+            ("\"a \\\" b\" + c", "\"a \\\" b\"", "+ c"),
+            ("#\"a \" b\"# + c", "#\"a \" b\"#", "+ c"),
+            ("\"a \\(b[\"c\"]) d\" + e", "\"a \\(  \"c\" ) d\"", "b[   ]     + e"),
+            ("\"\"\"\na \" b\n\"\"\" + c", "\"\"\"\na \" b\n\"\"\"", "+ c"),
+        ])
     func literalsEndWhereTheyEnd(_ text: String, _ literal: String, _ code: String) {
         let source = cut(text)
         #expect(source.literals.map(\.trimmed).joined(separator: "\n") == literal)
@@ -36,11 +39,13 @@ import Testing
         #expect(cut("a = '\"'; b = '\\''; // c", "a.c").code.joined().trimmed == "a =    ; b =     ;")
     }
 
-    @Test func anOpenStringEndsWithItsLine() {
+    @Test("an unterminated string literal ends at the end of its line")
+    func anOpenStringEndsWithItsLine() {
         #expect(cut("let a = \"b\nlet c = 1").code[1] == "let c = 1")
     }
 
-    @Test func truncationsEnd() {
+    @Test("the source splitter handles a file truncated at any byte")
+    func truncationsEnd() {
         let text = "let a = #\"b \\#(c(\"d\")) \"# /* e /* f */ */ // g\n\"\"\"\nh\n\"\"\""
         for length in 0...text.utf8.count {
             let part = String(decoding: text.utf8.prefix(length), as: UTF8.self)

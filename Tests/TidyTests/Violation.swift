@@ -1,5 +1,4 @@
-// What a check finds, and the small text tools that the checks share.
-// Knows no rule of its own.
+// The violation type, and the text helpers that the checks share.
 
 /// One place that breaks one rule.
 struct Violation: Equatable, CustomStringConvertible {
@@ -18,7 +17,7 @@ extension SourceText {
         Violation(path: path, line: index + 1, rule: rule, text: text)
     }
 
-    /// Checks every line of code by `text`, which says what is wrong with it or nil; honours exemptions.
+    /// Reports each line of code for which `text` returns a message, unless the line is exempt.
     func violations(_ rule: String, in part: [String], _ text: (String) -> String?) -> [Violation] {
         part.indices.compactMap { index in
             guard let text = text(part[index]), !allows(rule, at: index) else { return nil }
