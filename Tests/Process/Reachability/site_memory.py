@@ -12,7 +12,7 @@ def test_stored_rules_apply_after_a_resume_only_if_robots_txt_fails(lab, status,
 
     robots = Reply("User-agent: *\nDisallow: /b$\n", "text/plain")
     web = Web(lab, ["site.test"], serve)
-    web.crawl(web.url("site.test"), "--state", "state", "--max-pages", "1")
+    web.crawl(web.url("site.test"), "--state", "state", "--max-pages", "1", code=4)
     robots = Reply("User-agent: *\nDisallow: /a\n", "text/plain", status=status)
     web.resume("--max-pages", "-")
     assert web.pages() == ["/", "/next", fetched]
@@ -27,7 +27,7 @@ def test_a_proven_mirror_stays_merged_after_a_resume(lab):
 
     names = ["same.test", "www.same.test"]
     web = Web(lab, names, serve)
-    first = web.crawl(*map(web.url, names), "--state", "state", "--delay", "20", "--max-pages", "30")
+    first = web.crawl(*map(web.url, names), "--state", "state", "--delay", "20", "--max-pages", "30", code=4)
     assert warning(first, "mirror")["subject"] == "same.test"
     before = web.pages("same.test")
     web.resume("--max-pages", "-")
