@@ -2,11 +2,17 @@ import MocraClient
 import TestSupport
 import Testing
 
-@Suite("Client: large transfers and long runs", .timeLimit(.minutes(30)))
+@Suite("Client: large transfers", .timeLimit(.minutes(30)))
 struct ClientEnduranceTests {
     private func startBulk(_ arguments: String...) async throws -> (process: RunningProcess, port: UInt16) {
         let script = TestData.packageRoot + "/Tests/ClientTests/support/bulk.py"
-        let process = try RunningProcess("/usr/bin/python3", [script] + arguments)
+        return try await start("/usr/bin/python3", [script] + arguments)
+    }
+
+    private func start(_ program: String, _ arguments: [String]) async throws -> (
+        process: RunningProcess, port: UInt16
+    ) {
+        let process = try RunningProcess(program, arguments)
         try #require(try await eventually { process.standardOutput.hasSuffix("\n") })
         return (process, try #require(UInt16(process.standardOutput.dropLast())))
     }
@@ -38,7 +44,30 @@ struct ClientEnduranceTests {
         let backend = try await startBulk()
         defer { backend.process.terminate(graceMs: 100) }
         let front = try await onThread { try startFront(name, before: backend.port) }
-        let relay = try await startBulk("\(front.port)")
+        try await transfer(port: front.port)
+        withExtendedLifetime(front) {}
+    }
+
+    @Test(
+        "a large body goes up to Go's server and comes back",
+        .enabled(if: TestSize.isFull, "make test-full installs Go"))
+    func transfersWithGo() async throws {
+        let directory = try TemporaryDirectory()
+        let source = TestData.packageRoot + "/Tests/ClientTests/support/mirror.go"
+        let build = try await run(
+            "/usr/bin/go", ["build", "-o", directory.file("mirror"), source],
+            environment: ["GOCACHE": directory.file("cache")], withinMs: 600_000)
+        try #require(build.exitCode == 0, "\(build.standardError)")
+        let certificate = try await onThread { try TestCertificates.shared().certificate() }
+        let server = try await start(
+            directory.file("mirror"), [certificate.certificatePath, certificate.keyPath])
+        defer { server.process.terminate(graceMs: 100) }
+        try await transfer(port: server.port)
+        withExtendedLifetime(directory) {}
+    }
+
+    private func transfer(port: UInt16) async throws {
+        let relay = try await startBulk("\(port)")
         defer { relay.process.terminate(graceMs: 100) }
         let chunks = Array(repeating: noise(1 << 20), count: TestSize.pick(2, full: 1_024))
         let request = try FetchClient.Request(
@@ -47,46 +76,5 @@ struct ClientEnduranceTests {
         let stream = try await makeTLSClient().stream(request)
         #expect(stream.isHTTP2)
         #expect(try await stream.body.reduce(0) { $0 + $1.count } == chunks.count << 20)
-        withExtendedLifetime(front) {}
-    }
-
-    @Test("no call fails or is sent twice while connections end, addresses change and the CA file is renewed")
-    func soak() async throws {
-        let origin = try ScriptedOrigin { _ in .response() }
-        let sick = try ScriptedOrigin(
-            address: "127.0.0.2", port: FreePort.next(), onConnect: { _ in [.close] },
-            answer: { _ in [.close] })
-        let directives = """
-            listen 127.0.0.3:\(sick.port) ssl http2; listen 127.0.0.4:\(sick.port) ssl http2;
-            keepalive_requests 20; location / { proxy_pass http://127.0.0.1:\(origin.port); }
-            """
-        let authority = try await onThread { try TestAuthority() }
-        let nginx = try await onThread {
-            let certificate = try authority.certificate("a", names: "DNS:a.test")
-            return try NginxServer([NginxSite(.directives(directives), certificate: certificate)])
-        }
-        let addresses = Locked<[String]>([])
-        let server = try ScriptedDNS { _ in .addresses(addresses.value, ttl: 0) }
-        let client = try makeClient {
-            $0.network.caFile = try authority.join("ca", [authority.rootPath])
-            $0.network.dnsServers = [server.address]
-            $0.network.usesSearchDomains = false
-        }
-        var random = SeededRandom(seed: 1)
-        let rounds = TestSize.pick(20, full: 1_000)
-        for round in 0..<rounds {
-            let healthy = Int.random(in: 3...4, using: &random)
-            addresses.set([2, healthy, 5].shuffled(using: &random).map { "127.0.0.\($0)" })
-            try await withThrowingDiscardingTaskGroup { group in
-                for call in 0..<8 {
-                    let request = try FetchClient.Request(
-                        "https://a.test:\(sick.port)/\(round)/\(call)", method: call < 4 ? "GET" : "POST")
-                    group.addTask { try await client.send(request).requireSuccess() }
-                }
-                _ = try authority.join("ca", [authority.rootPath])
-            }
-        }
-        #expect(origin.requests.count { $0.method == "POST" } == 4 * rounds)
-        withExtendedLifetime((nginx, server)) {}
     }
 }

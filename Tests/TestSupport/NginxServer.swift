@@ -137,6 +137,11 @@ public final class NginxServer: Sendable {
         try readText(directory.file("error.log"))
     }
 
+    /// Makes nginx read its certificates again and replace its worker.
+    public func reload() {
+        process.kill(SIGHUP)
+    }
+
     /// Ends nginx. Blocks until it is gone.
     public func stop() {
         process.terminate()

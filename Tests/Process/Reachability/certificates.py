@@ -119,6 +119,18 @@ class WarmCache(unittest.TestCase):
         self.check(self.issuer.leaf(), other.leaf(), "200", store=store)
         self.check(self.issuer.leaf(), other.leaf(), "issuer")
 
+    def test_each_root_of_the_systems_bundle_is_trusted_and_nothing_else(self):
+        namesake = Certificate("root")
+        expired = Certificate("root", key=self.root.key, life=timedelta(days=-1))
+        other = Certificate("other")
+        lone = Certificate("lone", Certificate("absent"))
+        bundle = b"".join(each.pem for each in (expired, other, lone, self.root))
+        # A bundle with a CRL is loaded whole, and one without on demand.
+        for extra in (b"", other.revoke(lone)):
+            (self.folder / "bundle.pem").write_bytes(bundle + extra)
+            for issuer, expected in ((other, "200"), (lone, "issuer"), (namesake, "certificate")):
+                self.check(self.issuer.leaf(), issuer.leaf(), expected, store={"SSL_CERT_FILE": "bundle.pem"})
+
     def test_a_configuration_without_ciphers_is_named(self):
         path = self.folder / "openssl.cnf"
         path.write_text("openssl_conf = a\n[a]\nproviders = b\n[b]\nnull = c\n[c]\nactivate = 1\n")
