@@ -114,6 +114,8 @@ public final class FetchClient: Sendable {
 
     /// Cancels the calls in flight, and waits until all connections and threads are closed. Later calls fail
     /// with the code `CLOSED`. It is safe to call this twice, and while holding responses or streams.
+    ///
+    /// If an HTTP/2 server has just answered an upload early, this gives it 5 to 60 seconds to read the rest.
     public func shutdown() async { await transport.shutdown() }
 }
 

@@ -34,6 +34,28 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
+    @Test("an upload that was answered early survives an eviction or a shutdown", arguments: [false, true])
+    func lingers(shutsDown: Bool) async throws {
+        let origin = try await serve("early-slow", "early-size")
+        let client = try await makeTLSClient {
+            $0.network.poolSize = 1
+            $0.network.poolPerHost = 1
+        }
+        #expect(try await client.post(origin.url("early-slow"), body: .bytes(noise(300_000))).text == "hello")
+        if shutsDown { await client.shutdown() }
+        let next = shutsDown ? try await makeTLSClient() : client
+        #expect(try await next.get(origin.url("early-size")).text == "300000")
+        withExtendedLifetime(origin) {}
+    }
+
+    @Test("a GET with time to spare waits for a blocked server, and is not repeated")
+    func blockedServer() async throws {
+        let origin = try await serve("blocked")
+        let client = try await makeTLSClient()
+        for text in ["hello", "late"] { #expect(try await client.get(origin.url("blocked")).text == text) }
+        withExtendedLifetime(origin) {}
+    }
+
     @Test("a download needs far fewer than the 64 round trips of its first window")
     func windowGrows() async throws {
         let origin = try await serve("far")
@@ -75,7 +97,9 @@ struct ClientHTTP2Tests {
         // This origin serves one request on each connection, and then says nothing.
         let origin = try await serve("ok")
         let client = try await makeTLSClient { $0.retry = .never }
-        for _ in 0..<2 { #expect(try await client.get(origin.url("ok")).text == "hello") }
+        for _ in 0..<2 {
+            #expect(try await client.get(origin.url("ok"), timeout: .seconds(30)).text == "hello")
+        }
         withExtendedLifetime(origin) {}
     }
 

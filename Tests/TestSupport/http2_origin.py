@@ -132,6 +132,26 @@ def early(connection, stream):
     hold(connection)
 
 
+def early_slow(connection, stream):
+    """As `early`, but lets the whole body come at once, and reads it a second later."""
+    connection.sendall(whole(stream) + credit(0, 1 << 20) + credit(stream, 1 << 20))
+    time.sleep(1)
+    try:
+        EARLY_SIZES.put(read_upload(connection, stream))
+    except OSError:
+        EARLY_SIZES.put(0)
+
+
+def blocked(connection, stream):
+    """Answers one request, and the second after 12 s in which it reads nothing."""
+    connection.sendall(whole(stream))
+    while (received := read_frame(connection))[0] != HEADERS:
+        pass
+    time.sleep(12)
+    connection.sendall(whole(received[2], b"late"))
+    hold(connection)
+
+
 def far(connection, stream):
     """Sends 16 MiB, and waits 100 ms whenever the window is used up. A trailer counts the round trips."""
     left, window, trips = 16 << 20, 256 << 10, 0
@@ -183,6 +203,8 @@ BEHAVIOURS = {
     "upload": upload,
     "early": early,
     "early-size": send(lambda s: whole(s, b"%d" % EARLY_SIZES.get())),
+    "early-slow": early_slow,
+    "blocked": blocked,
     "far": far,
     "upload-flood": lambda c, s: (read_upload(c, s), flood(c, credit(0, 1))),
     "mid-goaway": mid_goaway,

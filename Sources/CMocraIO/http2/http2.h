@@ -14,7 +14,9 @@
 // floods of settings, pings, resets, continuations and empty frames.
 #define HTTP2_IDLE_FRAMES_BYTES_MAX (256u << 10)
 #define HTTP2_STREAM_WINDOW_BYTES (256u << 10)
-#define HTTP2_CONNECTION_WINDOW_BYTES (16u << 20)
+// nghttp2 reopens a window when half of it is used, so only half is certain to be in flight.
+#define HTTP2_STREAM_WINDOW_BYTES_MAX (32u << 20)
+#define HTTP2_CONNECTION_WINDOW_BYTES (64u << 20)
 #define HTTP2_FIELDS_MAX 128u
 // How often a request may be refused unprocessed before it fails.
 #define HTTP2_REFUSALS_MAX 16u

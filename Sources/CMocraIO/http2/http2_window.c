@@ -31,7 +31,7 @@ int http2_window_consume(http2_session *session, fetch *owner, uint32_t bytes) {
         (stream_window){.growth = window->growth, .reviewed_ns = loop->now, .paused_ns = owner->paused_ns};
     if (!keeps_up || elapsed_ns > ROUND_TRIP_NS_MAX) return MOCRA_OK;
     uint32_t step = size * (GROWTH_FACTOR - 1);
-    if (step > HTTP2_CONNECTION_WINDOW_BYTES - size) step = HTTP2_CONNECTION_WINDOW_BYTES - size;
+    if (step > HTTP2_STREAM_WINDOW_BYTES_MAX - size) step = HTTP2_STREAM_WINDOW_BYTES_MAX - size;
     // Half of the rest stays for other streams.
     uint64_t allowed = budget_left(loop, owner) / 2;
     if (step > allowed) step = (uint32_t)allowed;

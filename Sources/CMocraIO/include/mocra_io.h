@@ -253,7 +253,8 @@ typedef struct mocra_window_state {
 // Opens a loop for the calling thread. Fails with RING_UNAVAILABLE, DESCRIPTORS, MEMORY, TLS_CA_FILE,
 // TLS_FILE, TLS_CLIENT_CERT or DNS_SETTINGS, and writes a message to `reason` (MOCRA_REASON_BYTES).
 int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char *reason);
-// Every fetch must have been released. Closes every descriptor.
+// Every fetch must have been released. Closes every descriptor. If a server is still reading an upload that
+// it answered early, this waits for up to a minute.
 void mocra_loop_destroy(mocra_loop *loop);
 
 // One turn: submits, waits up to `timeout_ns` (UINT64_MAX: no limit) for something to happen, handles it, and

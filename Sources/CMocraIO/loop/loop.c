@@ -156,6 +156,7 @@ int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char 
 void mocra_loop_destroy(mocra_loop *loop) {
     if (loop == NULL) return;
     MOCRA_ASSERT(loop->fetches_used == 0);
+    keep_await_lingering(loop);
     descriptors_part(loop);
     if (loop->window.path != NULL) {
         window_path_report(loop, 0);

@@ -257,7 +257,7 @@ struct connection {
     bool is_dirty;       // listed as having HTTP/2 frames to send
     bool lacks_port;     // it could not connect for lack of a local port
     bool awaits_upload;  // its HTTP/1.1 response is complete, and its request is not
-    bool lingers;        // stays open, even if retired, while the server reads the end of an upload
+    uint8_t lingers;     // periods for which it may stay open while the server reads the end of an upload
     uint32_t next_dirty;
     http2_session *http2;   // NULL unless multiplexed
     uint32_t tls_chatter;   // ciphertext that reads have generated, such as key updates

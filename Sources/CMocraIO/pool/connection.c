@@ -73,7 +73,7 @@ int connection_open(mocra_loop *loop, fetch *owner, const mocra_address *address
     item->head_scanned = 0;
     item->was_reset = false;
     item->lacks_port = false;
-    item->lingers = false;
+    item->lingers = 0;
     item->throttled = item->out_of_order = 0;
     item->received_ns = 0;
     owner->attempts[place] = item->index;
@@ -289,12 +289,7 @@ static void start_close(mocra_loop *loop, connection *item, int error) {
     if (item->connecting) mocra_driver_cancel(loop->driver, owner_of(item), MOCRA_OPERATION_CONNECT);
     if (item->receiving) mocra_driver_cancel(loop->driver, owner_of(item), MOCRA_OPERATION_RECEIVE);
     if (item->sending) mocra_driver_cancel(loop->driver, owner_of(item), MOCRA_OPERATION_SEND);
-    if (item->pooled) {
-        mocra_pool_decision decision;
-        item->pooled = false;
-        mocra_pool_closed(loop->pool, item->index, &decision);
-        fetch_run_decision(loop, &decision);
-    }
+    keep_unpool(loop, item);
     if (item->http2 != NULL) http2_fail_all(loop, item, error);
 }
 
@@ -383,6 +378,7 @@ static void run_actions(mocra_loop *loop, connection *item, mocra_connection_upd
 }
 
 void connection_event(mocra_loop *loop, connection *item, mocra_connection_event event) {
+    if (event.type == MOCRA_EVENT_EVICT && keep_defers_eviction(loop, item)) return;
     // Whatever ends the upload now, the response stands.
     if (item->awaits_upload && event.type != MOCRA_EVENT_CANCEL) {
         receive_end_upload(loop, item);
@@ -413,6 +409,7 @@ static void on_connected(mocra_loop *loop, connection *item, int result) {
     mocra_connection_event event = {.type = MOCRA_EVENT_CONNECTED};
     int error = result < 0 ? socket_connect_error(&item->address, result) : race_won(loop, item);
     item->lacks_port = error == MOCRA_ERR_PORTS;
+    if (result >= 0) socket_fit_buffer(item->fd, loop->options.window_bytes_per_s);
     if (result >= 0 && loop->window.path != NULL) window_connected(loop, item);
     if (error != MOCRA_OK) event = (mocra_connection_event){.type = MOCRA_EVENT_FAILED, .error = error};
     connection_event(loop, item, event);

@@ -10,6 +10,8 @@
 #define MARGIN_NS 500000000u
 #define SECONDS_MAX 86400u
 #define LINGER_NS 5000000000ull
+// A connection lingers again while the server has not acknowledged everything, up to this many times in all.
+#define LINGERS_MAX 12u
 
 // The value of `name=` in a parameter list, capped at `max`; UINT32_MAX if it is absent.
 static uint32_t parameter(const uint8_t *value, size_t length, const char *name, uint32_t max) {
@@ -69,15 +71,32 @@ void keep_begin(mocra_loop *loop, connection *item) {
 }
 
 void keep_linger(mocra_loop *loop, connection *item) {
-    item->lingers = mocra_timers_reserve(&loop->keeps, loop->connections_capacity) == MOCRA_OK;
-    if (item->lingers) mocra_timers_set(&loop->keeps, item->index, loop->now + LINGER_NS);
+    if (mocra_timers_reserve(&loop->keeps, loop->connections_capacity) != MOCRA_OK) return;
+    item->lingers = LINGERS_MAX;
+    mocra_timers_set(&loop->keeps, item->index, loop->now + LINGER_NS);
+}
+
+static bool is_lingering(const connection *item) {
+    return item->lingers > 0 && item->machine.state == MOCRA_CONNECTION_MULTIPLEXED;
 }
 
 static void end_linger(mocra_loop *loop, connection *item) {
-    item->lingers = false;
-    if (socket_has_unacknowledged(item->fd)) keep_linger(loop, item);
+    item->lingers = socket_has_unacknowledged(item->fd) ? (uint8_t)(item->lingers - 1) : 0;
+    if (item->lingers > 0) mocra_timers_set(&loop->keeps, item->index, loop->now + LINGER_NS);
     if (http2_is_spent(item->http2))
         connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
+}
+
+bool keep_defers_eviction(mocra_loop *loop, connection *item) {
+    if (!is_lingering(item)) return false;
+    item->http2->is_retired = true;
+    keep_unpool(loop, item);
+    return true;
+}
+
+void keep_await_lingering(mocra_loop *loop) {
+    for (uint32_t i = 0; i < loop->connections_made; i++)
+        while (is_lingering(connection_at(loop, i))) (void)mocra_loop_turn(loop, LINGER_NS, NULL, 0);
 }
 
 void keep_expire(mocra_loop *loop) {
@@ -86,7 +105,7 @@ void keep_expire(mocra_loop *loop) {
         if (index == MOCRA_NONE) return;
         // The timer is stale if the connection has been reused since.
         connection *item = connection_at(loop, index);
-        if (item->machine.state == MOCRA_CONNECTION_MULTIPLEXED && item->lingers) end_linger(loop, item);
+        if (is_lingering(item)) end_linger(loop, item);
         if (item->machine.state == MOCRA_CONNECTION_IDLE && item->keep_until <= loop->now)
             connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
     }
@@ -100,6 +119,11 @@ void keep_unpool_events(mocra_loop *loop, connection *item, const fetch *owner) 
     if (type.length < strlen(events) ||
         strncasecmp((const char *)head + type.offset, events, strlen(events)) != 0)
         return;
+    keep_unpool(loop, item);
+}
+
+void keep_unpool(mocra_loop *loop, connection *item) {
+    if (!item->pooled) return;
     mocra_pool_decision decision;
     item->pooled = false;
     mocra_pool_closed(loop->pool, item->index, &decision);

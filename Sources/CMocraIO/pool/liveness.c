@@ -29,7 +29,7 @@ static bool is_silent_since(const connection *carrier, uint64_t instant) {
 static void close_idle_siblings(mocra_loop *loop, const connection *lost) {
     for (uint32_t i = 0; lost->pooled && i < loop->connections_made; i++) {
         connection *other = connection_at(loop, i);
-        if (!other->pooled || other->origin != lost->origin || other->lingers) continue;
+        if (!other->pooled || other->origin != lost->origin) continue;
         if (other->http2 != NULL ? other->http2->streams == 0 : other->machine.state == MOCRA_CONNECTION_IDLE)
             connection_event(loop, other, (mocra_connection_event){.type = MOCRA_EVENT_EVICT});
     }
@@ -52,6 +52,13 @@ static bool are_all_repeatable(mocra_loop *loop, const http2_session *session) {
     return true;
 }
 
+// A blocked server looks like a proxy that has lost its other side: TCP acknowledges, and nothing answers. So
+// the server gets half of the request's time, and a new connection gets the rest.
+static bool has_spent_half(const mocra_loop *loop, const fetch *item) {
+    uint64_t spent_ns = loop->now - item->response.requested_ns;
+    return spent_ns >= item->first_byte_ns / 2 || loop->now + spent_ns >= item->total_deadline;
+}
+
 void liveness_test(mocra_loop *loop, fetch *item) {
     connection *carrier = connection_at(loop, item->connection);
     if (!is_silent_since(carrier, item->response.requested_ns)) return;
@@ -62,8 +69,9 @@ void liveness_test(mocra_loop *loop, fetch *item) {
         if (!is_lost && socket_has_unacknowledged(carrier->fd)) session->pinged_ns = loop->now;
         uint64_t waited_ns = loop->now - session->pinged_ns;
         if (waited_ns >= PING_NS) http2_retire(session);
-        is_lost =
-            are_all_repeatable(loop, session) ? waited_ns >= PING_NS : is_lost && waited_ns >= LAST_PING_NS;
+        is_lost = are_all_repeatable(loop, session)
+                      ? waited_ns >= PING_NS && (is_lost || has_spent_half(loop, item))
+                      : is_lost && waited_ns >= LAST_PING_NS;
     }
     if (is_lost) {
         give_up(loop, carrier);

@@ -61,6 +61,12 @@ void keep_begin(mocra_loop *loop, connection *item);
 // Keeps an HTTP/2 connection open until the server has had time to read all that was sent. A closed socket
 // would answer its window updates with a reset, which discards the rest.
 void keep_linger(mocra_loop *loop, connection *item);
+// If the connection lingers, takes it out of the pool and returns true. It closes when it stops lingering.
+bool keep_defers_eviction(mocra_loop *loop, connection *item);
+// Runs a loop that has no fetches until none of its connections lingers.
+void keep_await_lingering(mocra_loop *loop);
+// Gives the connection's place in the pool, if it has one, to a waiting fetch.
+void keep_unpool(mocra_loop *loop, connection *item);
 // Closes idle connections whose time is over.
 void keep_expire(mocra_loop *loop);
 // After a response's head: takes an event stream out of a crowded pool, so that other fetches get its place.
@@ -97,6 +103,8 @@ void sharing_leave(mocra_loop *loop, fetch *item, sharing_outcome outcome);
 // sockets.c
 // The error for a connect to `address` that ended with -errno.
 int socket_connect_error(const mocra_address *address, int error);
+// Sizes a connected socket's receive buffer for a bandwidth cap (0: none) and its round trip.
+void socket_fit_buffer(int fd, uint64_t bytes_per_s);
 // Whether the peer has yet to acknowledge some of what was sent.
 bool socket_has_unacknowledged(int fd);
 // Before a close: makes it free the local port at once, if the process has ever run out of them.

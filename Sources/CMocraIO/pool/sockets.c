@@ -6,9 +6,18 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "../window/tcp_facts.h"
 #include "pool.h"
 
 #define KEEPALIVE_PROBES 4
+// Above this bandwidth cap, the kernel's own buffer size is small enough.
+#define FITTED_RATE_MAX 25000000u
+// Up to this cap, an unscaled window covers a round trip of 400 ms.
+#define UNSCALED_RATE_MAX 160000u
+#define UNSCALED_WINDOW_BYTES 65535u
+#define BUFFER_BYTES_MIN 8192u
+// With the default net.core.rmem_max, only a buffer that the kernel sizes can have more in flight.
+#define FLIGHT_BYTES_MAX 150000u
 
 // Ports belong to the whole process, like descriptors.
 static atomic_bool ports_ran_out;
@@ -24,12 +33,23 @@ static int bind_socket(const mocra_loop *loop, int fd, const mocra_address *addr
     return bind(fd, &from->any, from->length) == 0 ? MOCRA_OK : MOCRA_ERR_CONNECT_FAILED;
 }
 
-// The kernel receives up to a socket's buffer however slowly we read, so a cap needs a small buffer. Beyond
-// this size the kernel's own choice is small enough.
-static void limit_buffer(int fd, uint64_t bytes_per_s) {
-    if (bytes_per_s == 0 || bytes_per_s > 25000000) return;
-    int bytes = bytes_per_s / 10 > 8192 ? (int)(bytes_per_s / 10) : 8192;
+// The kernel receives up to a socket's buffer however slowly we read, so a cap needs a small buffer: what is
+// in flight, and 100 ms more.
+static void limit_buffer(int fd, uint64_t bytes_per_s, uint64_t flight_bytes) {
+    // The buffer must hold the window that the SYN has offered.
+    uint64_t least = bytes_per_s > UNSCALED_RATE_MAX ? UNSCALED_WINDOW_BYTES : BUFFER_BYTES_MIN;
+    uint64_t wanted = flight_bytes + bytes_per_s / 10;
+    int bytes = (int)(wanted > least ? wanted : least);
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes));
+    // The window's limit does not follow the buffer of a connected socket.
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof(bytes));
+}
+
+void socket_fit_buffer(int fd, uint64_t bytes_per_s) {
+    if (bytes_per_s == 0 || bytes_per_s > FITTED_RATE_MAX) return;
+    uint64_t flight_bytes = bytes_per_s * (tcp_facts_read(fd).round_trip_ns / 1000000) / 1000;
+    if (flight_bytes <= FLIGHT_BYTES_MAX || bytes_per_s <= UNSCALED_RATE_MAX)
+        limit_buffer(fd, bytes_per_s, flight_bytes);
 }
 
 static void keep_alive(int fd, int seconds) {
@@ -53,7 +73,9 @@ int connection_open_socket(const mocra_loop *loop, const mocra_address *address,
     int on = 1;
     // On failure Nagle's algorithm stays on, which is only slower.
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    limit_buffer(fd, loop->options.window_bytes_per_s);
+    // A small buffer at the handshake rules out window scaling, so higher caps wait for socket_fit_buffer.
+    uint64_t cap = loop->options.window_bytes_per_s;
+    if (cap > 0 && cap <= UNSCALED_RATE_MAX) limit_buffer(fd, cap, 0);
     keep_alive(fd, (int)loop->options.tcp_keepalive_s);
     int result = bind_socket(loop, fd, address);
     if (result != MOCRA_OK) {

@@ -4,6 +4,7 @@
 #include <openssl/conf.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -110,21 +111,47 @@ static int replace_openssl(mocra_tls_context *context, const mocra_tls_options *
     return MOCRA_OK;
 }
 
-// Changes when either file does. 0 if there is nothing to read again: no paths, a missing file, or a pipe.
+// Changes when either file does. 0 if there is nothing to read again: no paths, or a pipe.
 static uint64_t stamp_files(const char *first, const char *second) {
     const char *paths[] = {first, second};
     uint64_t stamp = 0;
     for (size_t i = 0; i < 2; i++) {
         struct stat facts;
         if (paths[i] == NULL) continue;
-        if (stat(paths[i], &facts) != 0 || !S_ISREG(facts.st_mode)) return 0;
+        stamp = hash_bytes(stamp, paths[i], strlen(paths[i]));
+        if (stat(paths[i], &facts) != 0) continue;
+        if (!S_ISREG(facts.st_mode)) return 0;
         int64_t parts[] = {(int64_t)facts.st_ino, facts.st_size, facts.st_ctim.tv_sec, facts.st_ctim.tv_nsec};
         stamp = hash_bytes(stamp, parts, sizeof(parts));
     }
     return stamp;
 }
 
-static void forget_sessions(mocra_tls_context *context) {
+// A pair may be half written, so a version is reported only when it fails a second time.
+static void note_failure(tls_stamps *stamps, uint64_t stamp, const char *reason) {
+    // Each loop of a process reads the same files.
+    static _Atomic uint64_t last_reported;
+    if (stamps->failed == stamp && stamps->reported != stamp) {
+        stamps->reported = stamp;
+        if (atomic_exchange(&last_reported, stamp) != stamp)
+            fprintf(stderr,
+                    "mocra: warning: TLS files were not reloaded, so the previous ones stay in use: %s\n",
+                    reason);
+    }
+    stamps->failed = stamp;
+}
+
+static void renew(mocra_tls_context *context, tls_stamps *stamps, uint64_t stamp) {
+    if (stamp == 0 || stamps->loaded == 0 || stamp == stamps->loaded) return;
+    char reason[512];
+    int result = stamps == &context->trust
+                     ? tls_load_trust(context->openssl, &context->options, reason, sizeof(reason))
+                     : replace_openssl(context, &context->options, reason, sizeof(reason));
+    if (result != MOCRA_OK) {
+        note_failure(stamps, stamp, reason);
+        return;
+    }
+    *stamps = (tls_stamps){.loaded = stamp};
     tls_sessions_clear(context->sessions);
     context->generation++;
 }
@@ -135,26 +162,16 @@ void tls_context_renew(mocra_tls_context *context) {
     if (now == context->checked_s) return;
     context->checked_s = now;
     const mocra_tls_options *options = &context->options;
-    uint64_t trust = options->verify ? stamp_files(options->ca_file, options->crl_file) : 0;
-    if (trust != 0 && trust != context->trust_stamp &&
-        tls_load_trust(context->openssl, options, NULL, 0) == MOCRA_OK) {
-        context->trust_stamp = trust;
-        forget_sessions(context);
-    }
-    uint64_t identity = stamp_files(options->client_cert, options->client_key);
-    if (identity != 0 && identity != context->identity_stamp &&
-        replace_openssl(context, options, NULL, 0) == MOCRA_OK) {
-        context->identity_stamp = identity;
-        forget_sessions(context);
-    }
+    if (options->verify) renew(context, &context->trust, stamp_files(options->ca_file, options->crl_file));
+    renew(context, &context->identity, stamp_files(options->client_cert, options->client_key));
 }
 
 static bool keep_options(mocra_tls_context *context, const mocra_tls_options *options) {
     mocra_tls_options *own = &context->options;
     *own = *options;
     if (own->client_is_pem) own->client_cert = own->client_key = NULL;
-    context->trust_stamp = stamp_files(own->ca_file, own->crl_file);
-    context->identity_stamp = stamp_files(own->client_cert, own->client_key);
+    context->trust.loaded = stamp_files(own->ca_file, own->crl_file);
+    context->identity.loaded = stamp_files(own->client_cert, own->client_key);
     const char **paths[] = {&own->ca_file, &own->crl_file, &own->client_cert, &own->client_key};
     bool is_kept = true;
     for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++)

@@ -16,11 +16,18 @@
 typedef struct tls_sessions tls_sessions;
 typedef struct tls_chains tls_chains;
 
+// Versions of a pair of files.
+typedef struct tls_stamps {
+    uint64_t loaded;  // 0 if they cannot be read again
+    uint64_t failed;
+    uint64_t reported;
+} tls_stamps;
+
 struct mocra_tls_context {
     SSL_CTX *openssl;
     mocra_tls_options options;  // owns its paths, and has no PEM texts
-    uint64_t trust_stamp;       // of the files as they were read
-    uint64_t identity_stamp;
+    tls_stamps trust;
+    tls_stamps identity;
     time_t checked_s;
     uint32_t generation;  // counts renewals
     int key_log;          // -1: none
@@ -60,7 +67,8 @@ int tls_session_came(SSL *openssl, SSL_SESSION *session);
 // tls.c: OpenSSL's callback for a client certificate request.
 int tls_certificate_wanted(SSL *openssl, void *unused);
 
-// tls_context.c: reads changed files, at most once a second. Unusable ones leave the old contents in use.
+// tls_context.c: reads changed files, at most once a second. Unusable ones leave the old contents in use,
+// and are reported on standard error.
 void tls_context_renew(mocra_tls_context *context);
 
 // tls_files.c. On failure these write a message to `reason`.

@@ -4,7 +4,9 @@ import json
 import os
 import socketserver
 import ssl
+import subprocess
 import threading
+from pathlib import Path
 
 import pytest
 from Reachability.authority import Certificate
@@ -69,6 +71,49 @@ def test_a_connection_that_a_nat_has_forgotten_costs_no_attempt(lab):
     site = Forgetful(lab, {"/a": Reply("a"), "/b": Reply("b")})
     run(lab, "crawl", "--from", write_list(lab, [site.url + "/a", site.url + "/b"]), *STRICT, "--delay", "10")
     assert [row["status"] for row in rows(lab)] == [200, 200]
+
+
+@pytest.mark.variants
+@isolated
+def test_a_lost_connection_closes_its_idle_siblings(lab):
+    together = threading.Barrier(3)
+    ports = []
+    open_at_retry = []
+
+    class Forgetful(Site):
+        def verify_request(self, request, client):
+            if len(ports) == 3:
+                sockets = subprocess.check_output(["ss", "-Htn", "state", "established"], text=True)
+                local = {int(line.split()[2].split(":")[-1]) for line in sockets.splitlines()}
+                open_at_retry.append(local & set(ports))
+            ports.append(client[1])
+            if len(ports) == 3:
+                known = ",".join(map(str, ports))
+                firewall(f'tcp sport {{ {known} }} @ih,32,16 0x2f62 drop comment "GET /b"')
+            return True
+
+    pages = {f"/a{n}": Reply(f'<a href="/b">{n}</a>') for n in range(3)}
+    site = Forgetful(lab, pages | {"/b": Reply("b")})
+    site.observers.append(lambda request: request.path in pages and together.wait(60))
+    flags = (*FAST, "--robots", "ignore", "--loops", "1", "--concurrency", "3")
+    run(lab, "crawl", *(site.url + path for path in pages), *flags)
+    assert open_at_retry == [set()]
+
+
+@pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("x")], ids=["gone", "invalid"])
+def test_a_ca_file_that_cannot_be_reloaded_is_reported_once(lab, damage):
+    def answer(request):
+        if len(server.requests) == 1:
+            damage(lab.directory / "root.pem")
+        succeed(request)
+
+    server = serve_http2(lab, *[answer] * 4)
+    urls = write_list(lab, [f"https://{BARE}:{server.port}/{path}" for path in "abcd"])
+    flags = ("--ca-file", "root.pem", "--resolve", f"{BARE}:*:127.0.0.1", "--loops", "1", "--delay", "1200")
+    done = run(lab, "crawl", "--from", urls, *STRICT, *flags, "--set", "download_config.pool_idle_ms=100")
+    assert [row["status"] for row in rows(lab)] == [204] * 4
+    (warning,) = [line for line in done.stderr.splitlines() if "not reloaded" in line]
+    assert "root.pem" in warning
 
 
 def test_a_stricter_tls_version_in_openssl_cnf_is_obeyed(lab):

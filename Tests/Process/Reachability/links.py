@@ -1,9 +1,13 @@
 """Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row."""
 
 import collections
+import fcntl
 import json
 import os
+import queue
+import struct
 import subprocess
+import threading
 import time
 from pathlib import Path
 
@@ -107,6 +111,42 @@ def test_a_bandwidth_cap_holds_over_all_loops(lab):
     # The bodies that were in flight at the end are not paid for yet.
     assert summary["duration_ms"] > 5000 and summary["limited_by"] == "bandwidth", summary
     assert "50Mbit" in run(lab, "crawl", *flags, "--max-bandwidth", "10", code=2).stderr
+
+
+def add_distant_network(round_trip):
+    """Makes 10.0.0.2 a distant alias of 10.0.0.1: its packets come back late, with swapped addresses."""
+    if not os.access("/dev/net/tun", os.W_OK):
+        raise Skip("/dev/net/tun is not available")
+    tunnel = os.open("/dev/net/tun", os.O_RDWR)
+    fcntl.ioctl(tunnel, 0x400454CA, struct.pack("16sH22x", b"far", 0x1001))  # TUNSETIFF, IFF_TUN | IFF_NO_PI
+    shell("ip address add 10.0.0.1/24 dev far; ip link set far up txqueuelen 10000")
+    packets = queue.SimpleQueue()
+
+    def receive():
+        while packet := os.read(tunnel, 2048):
+            if packet[0] >> 4 == 4:
+                packets.put((time.monotonic() + round_trip / 2, packet))
+
+    def deliver():
+        for due, packet in iter(packets.get, None):
+            time.sleep(max(0, due - time.monotonic()))
+            os.write(tunnel, packet[:12] + packet[16:20] + packet[12:16] + packet[20:])
+
+    for work in (receive, deliver):
+        threading.Thread(target=work, daemon=True).start()
+
+
+@pytest.mark.slow
+@isolated
+def test_one_distant_download_reaches_the_bandwidth_cap(lab):
+    add_distant_network(0.25)
+    site = Site(lab, {"/": Reply("x" * 37_500_000)}, "10.0.0.1")
+    flags = ("--allow-private", "--max-bandwidth", "10Mbit", "--set", "download_config.timeout=120")
+    flags += ("--set", "download_config.max_response_size=64MiB")
+    began = time.monotonic()
+    done = run(lab, "fetch", f"http://10.0.0.2:{site.port}/", *flags)
+    share = len(done.stdout) * 8 / (time.monotonic() - began) / 10e6
+    assert 0.8 <= share <= 1.1
 
 
 @pytest.mark.slow
