@@ -157,7 +157,9 @@ final class BackupBucket {
 
         init(_ owner: BackupBucket, name: String, previous: Manifest?, stored: Set<String>, before: [String])
         {
-            (self.owner, self.name, self.before) = (owner, name, before)
+            self.owner = owner
+            self.name = name
+            self.before = before
             // Reuse the objects that failed attempts have uploaded since the last backup.
             for object in stored where BackupBucket.uploader(of: object) ?? "" > before.last ?? "" {
                 objects[object.suffix(64)] = object

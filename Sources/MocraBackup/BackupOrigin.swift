@@ -42,7 +42,9 @@ struct BackupRetention {
 
     /// - Parameter origin: The origin of the new backup.
     init(_ policy: Backup.Policy, _ origin: BackupOrigin, isRestored: Bool) {
-        (self.policy, self.origin, self.isRestored) = (policy, origin, isRestored)
+        self.policy = policy
+        self.origin = origin
+        self.isRestored = isRestored
     }
 
     /// Whether to keep an earlier backup. Call it for each one, newest first, with nil for a damaged one.

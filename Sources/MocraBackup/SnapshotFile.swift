@@ -28,7 +28,10 @@ struct SnapshotFile {
     var byteCount: Int { sealing == nil ? sourceBytes : SealedFormat.fileBytes(for: sourceBytes) }
 
     init(name: String, content: [UInt8]) {
-        (self.name, self.content, path, descriptor) = (name, content, name, -1)
+        self.name = name
+        self.content = content
+        path = name
+        descriptor = -1
         (sourceBytes, mode, modifiedS, isSettled, stamp) = (content.count, 0o600, time(nil), false, "")
     }
 

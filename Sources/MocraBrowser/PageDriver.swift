@@ -26,7 +26,9 @@ struct PageDriver {
         (self.process, self.session, self.interruptions) = (process, session, interruptions)
         input = InputDevices(process: process, session: session, watchdog: watchdog)
         world = ScriptWorld(process, session: session, frame: frame, watchdog)
-        (self.network, self.watchdog, self.settings) = (network, watchdog, settings)
+        self.network = network
+        self.watchdog = watchdog
+        self.settings = settings
         deadline = LoopInstant.now().advanced(byMs: settings.timeoutMs)
     }
 

@@ -46,7 +46,9 @@ actor PageNetwork {
     private(set) var document: (url: WebURL, status: Int, headers: [HeaderField])
 
     init(_ process: BrowserProcess, _ job: RenderJob, mainFrame: String) throws(RenderFailure) {
-        (self.process, self.job, self.mainFrame) = (process, job, mainFrame)
+        self.process = process
+        self.job = job
+        self.mainFrame = mainFrame
         document = (job.request.url, job.document.status, job.document.headers)
         redirects = ScriptRedirects(job)
         do {

@@ -13,7 +13,9 @@ struct Tab: Sendable {
     private let interruptions: PageInterruptions = PageInterruptions()
 
     init(_ process: BrowserProcess, _ job: RenderJob, _ settings: BrowserSettings) {
-        (self.process, self.job, self.settings) = (process, job, settings)
+        self.process = process
+        self.job = job
+        self.settings = settings
         watchdog = Watchdog(process, settings)
     }
 

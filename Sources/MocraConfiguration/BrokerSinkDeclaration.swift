@@ -47,7 +47,9 @@ extension BrokerSinkDeclaration {
 
     /// Returns nil, and records the reasons, if the entry is invalid.
     init?(_ kind: BrokerKind, _ entry: SinkEntry) {
-        let (value, defaults, faults) = (entry.value, entry.channel, entry.faults)
+        let value = entry.value
+        let defaults = entry.channel
+        let faults = entry.faults
         guard var table = TableReader(value, entry.path, faults) else { return nil }
         let before = faults.faults.count
         let hasTopic = table.value("topic") != nil

@@ -132,7 +132,9 @@ public struct ProxyDeclaration: Sendable, Equatable {
             proxies.append(proxy)
             if let rate = way.rate { rates[proxy] = rate }
         }
-        let (own, providers, isTrusted) = (proxies, providers, isTrusted)
+        let own = proxies
+        let providers = providers
+        let isTrusted = isTrusted
         guard !providers.isEmpty else { return ProxyPool(tiers: [own], options: options, rates: rates) }
         let known = ProviderLists()
         return ProxyPool(tiers: [own], options: options, rates: rates) {

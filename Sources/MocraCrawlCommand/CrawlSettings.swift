@@ -10,7 +10,9 @@ extension CrawlPlan {
     ) {
         self.init()
         (output, moreOutputs) = (outputs.first, outputs.count > 1 ? Array(outputs.dropFirst()) : nil)
-        (self.module, self.select, self.fields) = (module, select, fields)
+        self.module = module
+        self.select = select
+        self.fields = fields
     }
 
     /// Reads and validates the configuration file, if there is one, and the environment.

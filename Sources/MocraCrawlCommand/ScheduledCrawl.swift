@@ -124,7 +124,9 @@ actor ScheduledCrawl {
         try list.readRest { _ in }
         let named = list.seeds
         var probe = command
-        (probe.storage.noState, probe.storage.state, probe.storage.resume) = (true, nil, nil)
+        probe.storage.noState = true
+        probe.storage.state = nil
+        probe.storage.resume = nil
         let plan = try probe.openState(list).0
         guard let path = try command.storage.state ?? command.storage.resume ?? plan.defaultState(),
             !named.isEmpty || plan.module != nil

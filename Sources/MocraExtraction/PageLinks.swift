@@ -96,7 +96,9 @@ package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     /// The concatenated URLs of the plain references, canonicalized by the default rules, and each link's end
     /// offset in them. Repeats and other links take no bytes. These URLs have the host of `base`.
     package func plainURLs() -> (bytes: [UInt8], ends: [UInt32]) {
-        let (entries, arena, base) = (entries, arena, plainBase.bytes)
+        let entries = entries
+        let arena = arena
+        let base = plainBase.bytes
         var total = 0
         let ends = entries.map { entry in
             if case .plain(let plain, _, _) = entry.target, !entry.isRepeat, total < 1 << 30 {

@@ -28,7 +28,9 @@ struct PlainReference: Sendable {
                 ends[level] = UInt16(clamping: end)
                 if end > originEnd + 1 { end -= 1 }
             }
-            (self.bytes, self.originEnd, directoryEnds) = (bytes, originEnd, ends)
+            self.bytes = bytes
+            self.originEnd = originEnd
+            directoryEnds = ends
         }
     }
 

@@ -37,7 +37,9 @@ struct MockChunks: Sendable {
     private let failure: FetchError?
 
     init(_ chunks: [[UInt8]], interval: Duration, failure: FetchError?) {
-        (self.chunks, self.interval, self.failure) = (chunks, interval, failure)
+        self.chunks = chunks
+        self.interval = interval
+        self.failure = failure
     }
 
     /// Returns a closure that yields the chunks in order. It throws a timeout if the interval exceeds `idle`,

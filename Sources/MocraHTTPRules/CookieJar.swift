@@ -140,7 +140,9 @@ public struct CookieJar: Sendable {
         guard let place = sites.index(forKey: name) else { return nil }
         uses += 1
         sites.values[place].usedAt = uses
-        let (host, path, isSecure) = (url.host, url.path, url.isSecure)
+        let host = url.host
+        let path = url.path
+        let isSecure = url.isSecure
         var found: [(pathBytes: Int, order: UInt64, index: Int)] = []
         for (index, entry) in sites.values[place].entries.enumerated() {
             let cookie = entry.cookie

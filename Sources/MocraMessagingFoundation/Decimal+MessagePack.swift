@@ -30,7 +30,10 @@ extension Decimal {
         var index = isNegative || (!text.isEmpty && text[0] == UInt8(ascii: "+")) ? 1 : 0
         var significand: UInt128 = 0
         // Zeros are appended only when another digit follows, so that trailing ones cannot overflow.
-        var (exponent, zeros, digits, hasPoint) = (0, 0, 0, false)
+        var exponent = 0
+        var zeros = 0
+        var digits = 0
+        var hasPoint = false
         while index < text.count, text[index] | 0x20 != UInt8(ascii: "e") {
             defer { index += 1 }
             if text[index] == UInt8(ascii: "."), !hasPoint {

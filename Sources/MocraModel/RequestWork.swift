@@ -55,7 +55,9 @@ package struct RequestWork: Sendable, Equatable {
     package var restart: [UInt8] = []
 
     package init(salt: UInt64 = 0, _ traits: Traits = []) {
-        (self.salt, listSalt, self.traits) = (salt, salt, traits)
+        self.salt = salt
+        listSalt = salt
+        self.traits = traits
     }
 
     /// Decodes the stored form that the `text` property produces. Returns nil for any other string.

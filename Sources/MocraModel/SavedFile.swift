@@ -12,7 +12,9 @@ package final class SavedFile: Sendable {
     package let isRenamed: Bool
 
     package init(directory: String, path: String, size: Int, hash: ContentHash, isRenamed: Bool) {
-        (self.directory, self.path, self.size) = (directory, path, size)
+        self.directory = directory
+        self.path = path
+        self.size = size
         (self.hash, self.isRenamed) = (hash, isRenamed)
     }
 

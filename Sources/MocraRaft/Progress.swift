@@ -115,7 +115,9 @@ struct Progress {
     }
 
     private mutating func enter(_ new: Mode, at index: UInt64) {
-        (mode, sentIndex, isProbeDue) = (new, index, false)
+        mode = new
+        sentIndex = index
+        isProbeDue = false
         inFlight.removeAll(keepingCapacity: true)
         inFlightBytes = 0
     }

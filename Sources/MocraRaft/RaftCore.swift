@@ -230,7 +230,9 @@ package struct RaftCore: Sendable {
     private mutating func becomeFollower() {
         if role == .candidate { electionsLost += 1 }
         if role == .leader { timer.reset(nowMs: nowMs) }
-        (role, leader, leadership) = (.follower, nil, nil)
+        role = .follower
+        leader = nil
+        leadership = nil
     }
 
     /// Accepts the sender as this term's leader, unless this member is.
@@ -259,7 +261,9 @@ package struct RaftCore: Sendable {
     }
 
     private mutating func startVote(isTransfer: Bool) {
-        (role, leader, votesGranted) = (.candidate, nil, [])
+        role = .candidate
+        leader = nil
+        votesGranted = []
         (term, vote) = (term + 1, id)
         ownVoteWriteID = written.id + 1
         timer.extendAttempt(nowMs: nowMs)

@@ -14,7 +14,9 @@ struct LineBlocks {
         } catch {
             throw .cannotOpen(path: path, reason: error.reason)
         }
-        (self.path, self.blockBytes, range) = (path, blockBytes, 0..<Int.max)
+        self.path = path
+        self.blockBytes = blockBytes
+        range = 0..<Int.max
     }
 
     /// A reader of the same open file.

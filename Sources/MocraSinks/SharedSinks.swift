@@ -85,7 +85,9 @@ private actor SinkQueue {
     private var failure: SinkError?
 
     init(_ sink: any Sink, name: String, positionPath: String) {
-        (self.sink, self.name, self.positionPath) = (sink, name, positionPath)
+        self.sink = sink
+        self.name = name
+        self.positionPath = positionPath
     }
 
     /// Drops what an earlier process wrote after its last commit. Returns a warning if the file is shorter.

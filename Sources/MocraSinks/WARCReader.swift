@@ -243,7 +243,10 @@ package struct WARCReader: ~Copyable {
     /// Advances to the next gzip signature after a broken member. Inflating that member may have consumed the
     /// following ones, so the search starts just after its first byte.
     private mutating func findMember() throws(WARCError) {
-        (content, position, isInMember, isMemberBroken) = ([], 0, false, false)
+        content = []
+        position = 0
+        isInMember = false
+        isMemberBroken = false
         let target = memberStart + 1
         let distance = inputOffset - target
         if mayRewind {
@@ -251,7 +254,9 @@ package struct WARCReader: ~Copyable {
             if distance <= inputPosition {
                 inputPosition -= distance
             } else if lseek(descriptor, off_t(target), SEEK_SET) >= 0 {
-                (input, inputPosition, inputEnd) = ([], 0, target)
+                input = []
+                inputPosition = 0
+                inputEnd = target
             }
         }
         repeat {
@@ -435,7 +440,9 @@ package struct WARCReader: ~Copyable {
             guard lseek(descriptor, off_t(memberStart + member.length), SEEK_SET) >= 0 else { return }
             (input, inputPosition, inputEnd) = ([], 0, memberStart + member.length)
         }
-        (content, position, isInMember) = (member.content, 0, false)
+        content = member.content
+        position = 0
+        isInMember = false
     }
 
     /// Drops consumed content and appends more. Returns false at the end of the file or gzip member.

@@ -36,7 +36,9 @@ package final class RunStore: Store {
 
     /// Ownership: takes over one reference to `shared`, which `close` releases.
     package init(id: String, path: String, prefix: KeyPrefix, in shared: any RunStoreHost, isNew: Bool) {
-        (self.id, self.path, database) = (id, path, shared.rows)
+        self.id = id
+        self.path = path
+        database = shared.rows
         self.prefix = prefix
         self.shared = shared
         usedTables = Atomic(isNew ? 0 : .max)

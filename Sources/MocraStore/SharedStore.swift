@@ -101,7 +101,9 @@ package final class SharedStore: RunStoreHost {
     }
 
     init(reader: RocksDBStore) {
-        (database, writer, reclaimer) = (reader, nil, nil)
+        database = reader
+        writer = nil
+        reclaimer = nil
         onFailure = { _ in }
         state = Mutex(State(lastNumber: 0))
     }

@@ -12,7 +12,9 @@ enum EngineMessage {
         func pairs(_ values: [String: String]) -> MessagePackValue {
             .array(values.sorted { $0.key < $1.key }.flatMap { [.string($0.key), .string($0.value)] })
         }
-        var (run, isRestart, trialRunsPipelines): (ExternalRun?, Bool, Bool?) = (nil, false, nil)
+        var run: ExternalRun? = nil
+        var isRestart: Bool = false
+        var trialRunsPipelines: Bool? = nil
         switch purpose {
         case .description: break
         case .run(let own, let restarts): (run, isRestart) = (own, restarts)

@@ -9,7 +9,9 @@ package struct SpiderKeys {
     /// - Parameter runsCode: If false, `load` only checks the keys, and the code that it returns must not
     /// run.
     package init(file: String, runsCode: Bool, warn: @escaping (String) -> Void) {
-        (self.file, self.runsCode, self.warn) = (file, runsCode, warn)
+        self.file = file
+        self.runsCode = runsCode
+        self.warn = warn
     }
 
     /// A `CodeLoader` that loads the spider named in a table. Nil if there is none, or it cannot be loaded.

@@ -135,7 +135,10 @@ final class SpiderStep: ExternalNode {
 
     func generate(_ input: NoInput, _ context: GenerateContext, into outlet: RequestOutlet) async throws {
         let workers = try workers(of: context.run)
-        var (position, furthest, restarts, isFirst) = (0, 0, 0, true)
+        var position = 0
+        var furthest = 0
+        var restarts = 0
+        var isFirst = true
         var occurrences: [UInt64: UInt64] = [:]
         while true {
             let id = workers.nextCallID()

@@ -177,7 +177,9 @@ final class WorkerGroup: Sendable {
 
     private func receive(from process: WorkerProcess, _ worker: Int) throws(ProtocolError) -> End {
         var inbox = WorkerInbox(process)
-        var (output, outputBytes, isReady) = (WorkerOutput(), 0, false)
+        var output = WorkerOutput()
+        var outputBytes = 0
+        var isReady = false
         let fetches = WorkerFetches(command) { frame in self.state.withLock { _ in process.send(frame) } }
         defer { fetches.cancel() }
         while true {

@@ -17,7 +17,10 @@ final class KafkaJournals: JournalTopics {
     {
         let settings = try KafkaSettings(configuration, timeoutMs: timeoutMs)
         let errors = settings.makeErrors()
-        (self.topic, self.shards, self.settings, self.errors) = (topic, shards, settings, errors)
+        self.topic = topic
+        self.shards = shards
+        self.settings = settings
+        self.errors = errors
         producer = Mutex(try KafkaClient(.producer, properties: settings.journalProducer, errors: errors))
         reader = Mutex(try KafkaClient(.reader, properties: settings.reader, errors: errors))
     }

@@ -27,7 +27,9 @@ package struct OpenedResponse: Sendable {
     package var source: any BodySource
 
     package init(head: FetchedResponse, isDecoded: Bool, source: any BodySource) {
-        (self.head, self.isDecoded, self.source) = (head, isDecoded, source)
+        self.head = head
+        self.isDecoded = isDecoded
+        self.source = source
     }
 
     /// The number of bytes that `source` yields, if the head says so.

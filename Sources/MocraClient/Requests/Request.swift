@@ -76,7 +76,10 @@ extension FetchClient {
         ) throws(FetchError) {
             self.url = try url.fetchURL()
             (self.method, self.headers, self.body) = (method, headers, body)
-            (self.redirects, self.retry, self.decoding, self.timeout) = (redirects, retry, decoding, timeout)
+            self.redirects = redirects
+            self.retry = retry
+            self.decoding = decoding
+            self.timeout = timeout
             if !query.isEmpty { try addQuery(query.map { ($0.key, $0.value) }) }
         }
 

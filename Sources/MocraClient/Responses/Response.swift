@@ -57,7 +57,9 @@ extension FetchClient {
         {
             (url, status, body, trailers) = (fetched.url, fetched.status, fetched.body, ending.trailers)
             (redirects, retries) = (history.redirects, history.retries)
-            (timing, tls, isHTTP2) = (fetched.timing, fetched.tls, fetched.isHTTP2)
+            timing = fetched.timing
+            tls = fetched.tls
+            isHTTP2 = fetched.isHTTP2
             let isDecoded = ending.isDecoded
             let isChunked = ending.isChunked
             guard isDecoded || isChunked else {

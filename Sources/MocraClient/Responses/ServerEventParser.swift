@@ -9,7 +9,9 @@ public struct ServerEvent: Sendable, Equatable {
 
     /// Creates an event, for example for a mock.
     public init(type: String = "message", data: String, id: String = "") {
-        (self.type, self.data, self.id) = (type, data, id)
+        self.type = type
+        self.data = data
+        self.id = id
     }
 }
 
@@ -31,7 +33,9 @@ struct ServerEventParser {
     private(set) var retryMs: Int?
 
     init(eventBytesMax: Int, lastID: String) {
-        (self.eventBytesMax, self.lastID, pendingID) = (eventBytesMax, lastID, lastID)
+        self.eventBytesMax = eventBytesMax
+        self.lastID = lastID
+        pendingID = lastID
     }
 
     /// Call it only after `next` has returned nil.

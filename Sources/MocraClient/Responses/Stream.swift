@@ -27,7 +27,9 @@ extension FetchClient {
             let head = opened.head
             (url, status, body) = (head.url, head.status, Chunks(reader: reader))
             (redirects, retries) = (history.redirects, history.retries)
-            (timing, tls, isHTTP2) = (head.timing, head.tls, head.isHTTP2)
+            timing = head.timing
+            tls = head.tls
+            isHTTP2 = head.isHTTP2
             let isFramed = opened.isDecoded || head.headers.has("transfer-encoding")
             headers = isFramed ? head.headers.withoutFraming(isDecoded: opened.isDecoded) : head.headers
         }

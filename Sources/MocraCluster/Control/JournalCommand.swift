@@ -9,7 +9,9 @@ package enum JournalCommand: Codable, Sendable, Equatable {
         package let sequence: UInt64
 
         package init(shard: Int, epoch: FencingToken, sequence: UInt64) {
-            (self.shard, self.epoch, self.sequence) = (shard, epoch, sequence)
+            self.shard = shard
+            self.epoch = epoch
+            self.sequence = sequence
         }
     }
 

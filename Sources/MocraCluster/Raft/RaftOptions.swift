@@ -37,7 +37,9 @@ package struct RaftOptions: Sendable {
         (advertise, peers) = (raft.advertise, raft.peers)
         (heartbeatMs, electionTimeoutMs) = (raft.heartbeatMs, raft.electionTimeoutMs)
         (snapshotInterval, votersWanted) = (raft.snapshotInterval, raft.voters)
-        (tlsCert, tlsKey, tlsCA) = (raft.tlsCert, raft.tlsKey, raft.tlsCA)
+        tlsCert = raft.tlsCert
+        tlsKey = raft.tlsKey
+        tlsCA = raft.tlsCA
         allowsPlaintext = raft.allowsPlaintext
     }
 

@@ -62,7 +62,9 @@ struct RaftReporter {
     }
 
     private mutating func describe(_ replica: RaftReplica, _ transport: PeerTransport) {
-        let (own, membership, nowMs) = (replica.identity.id, replica.core.membership, RaftClock.nowMs)
+        let own = replica.identity.id
+        let membership = replica.core.membership
+        let nowMs = RaftClock.nowMs
         status.role =
             switch replica.core.role {
             case .leader: .leader

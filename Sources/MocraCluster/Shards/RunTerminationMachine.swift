@@ -10,7 +10,9 @@ package struct PartObservation: Codable, Sendable, Equatable {
         package var arrivals: Int
 
         package init(epoch: FencingToken, starts: Int, arrivals: Int) {
-            (self.epoch, self.starts, self.arrivals) = (epoch, starts, arrivals)
+            self.epoch = epoch
+            self.starts = starts
+            self.arrivals = arrivals
         }
     }
 
@@ -21,7 +23,9 @@ package struct PartObservation: Codable, Sendable, Equatable {
     package var isClosed: Bool
 
     package init(version: Version, isIdle: Bool, isClosed: Bool) {
-        (self.version, self.isIdle, self.isClosed) = (version, isIdle, isClosed)
+        self.version = version
+        self.isIdle = isIdle
+        self.isClosed = isClosed
     }
 }
 

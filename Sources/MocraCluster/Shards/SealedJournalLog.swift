@@ -31,7 +31,9 @@ final class SealedJournalLog: JournalLog {
     private let sealer: Mutex<Sealer> = Mutex(Sealer())
 
     init(_ base: any JournalLog, key: [UInt8], shard: Int) {
-        (self.base, self.key, self.shard) = (base, key, UInt8(shard))
+        self.base = base
+        self.key = key
+        self.shard = UInt8(shard)
         prefix = [1] + Self.sha256(key).prefix(8)
         cluster = Self.cluster(withKey: key)
     }

@@ -28,7 +28,9 @@ struct TimeZoneFile {
             guard skip(Self.size(head, width: 4)), let second = header() else { return nil }
             (head, width) = (second, 8)
         }
-        let (leaps, changeCount, kindCount) = (head.counts[2], head.counts[3], head.counts[4])
+        let leaps = head.counts[2]
+        let changeCount = head.counts[3]
+        let kindCount = head.counts[4]
         // Files that count leap seconds ("right/…") disagree with the system's clock.
         guard leaps == 0, kindCount > 0, bytes.count - position >= Self.size(head, width: width) else {
             return nil

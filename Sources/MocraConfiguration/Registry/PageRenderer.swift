@@ -52,8 +52,12 @@ package struct RenderJob: Sendable {
         _ request: FetchRequest, document: OwnedAnswer, options: RenderOptions, userAgent: String,
         bodyBytesMax: Int, fetch: @escaping Fetch
     ) {
-        (self.request, self.document, self.options) = (request, document, options)
-        (self.userAgent, self.bodyBytesMax, self.fetch) = (userAgent, bodyBytesMax, fetch)
+        self.request = request
+        self.document = document
+        self.options = options
+        self.userAgent = userAgent
+        self.bodyBytesMax = bodyBytesMax
+        self.fetch = fetch
     }
 }
 
@@ -75,7 +79,9 @@ package struct RenderedPage: Sendable {
     package private(set) var redirect: WebURL?
 
     package init(url: WebURL, answer: OwnedAnswer, result: RenderResult) {
-        (self.url, self.answer, self.result) = (url, answer, result)
+        self.url = url
+        self.answer = answer
+        self.result = result
     }
 
     package init(_ job: RenderJob, redirectingTo target: WebURL) {

@@ -66,7 +66,9 @@ final class LocalCache: ListableCacheBackend {
     private func apply(_ operation: CacheOperation, _ state: inout State, _ awaiter: Awaiter<Outcome>) {
         if let failure = state.failure { return awaiter.resume(.failure(failure)) }
         guard var machine = state.machine.take() else { preconditionFailure("the cache is not open") }
-        let (nowMs, key, grants) = (nowMs(), CacheMachine.key(of: operation), machine.grants)
+        let nowMs = nowMs()
+        let key = CacheMachine.key(of: operation)
+        let grants = machine.grants
         var changes: [CacheStore.Change] = []
         while let expired = machine.popExpired(atMs: nowMs) { changes.append((expired, nil)) }
         let before = machine.entries[key]

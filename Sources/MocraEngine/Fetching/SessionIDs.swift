@@ -106,7 +106,10 @@ enum SessionIDs {
 
     /// Letters and digits mixed. Hyphens count only among hexadecimal digits, which rules out slugs.
     private static func isToken(_ bytes: Span<UInt8>, _ range: Range<Int>) -> Bool {
-        var (digits, letters, hyphens, isHex) = (0, 0, 0, true)
+        var digits = 0
+        var letters = 0
+        var hyphens = 0
+        var isHex = true
         for index in range {
             if ASCII.isDigit(bytes[index]) { digits += 1 }
             if bytes[index] == UInt8(ascii: "-") { hyphens += 1 }

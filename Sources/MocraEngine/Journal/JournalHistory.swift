@@ -16,7 +16,9 @@ package struct JournalHistory: Sendable, Equatable {
     package var restart: Restart?
 
     package init(sequence: UInt64, epoch: FencingToken? = nil, restart: Restart? = nil) {
-        (self.sequence, self.epoch, self.restart) = (sequence, epoch, restart)
+        self.sequence = sequence
+        self.epoch = epoch
+        self.restart = restart
     }
 
     func isReached(by position: JournalPosition) -> Bool {

@@ -31,7 +31,9 @@ package struct JournalRewrite: Sendable {
         try Self.append(.snapshotEnd, [], to: journal, &position)
         position.baseOffset = start
         restart = JournalHistory.Restart(epoch: epoch, offset: start)
-        (self.journal, self.position, keepsCopy) = (journal, position, copy != nil)
+        self.journal = journal
+        self.position = position
+        keepsCopy = copy != nil
     }
 
     /// Moves the copy to the end of the snapshot. Call it once the control state has the restart.

@@ -59,7 +59,10 @@ package final class ShardJournal: Sendable {
     /// - Parameter cluster: Identifies the cluster, so that a copy from another one is not used.
     package init(shard: Int, cluster: UInt64, log: any JournalLog, local: any Store, options: Options) {
         keys = ShardKeys(shard: shard)
-        (self.cluster, self.log, self.local, self.options) = (cluster, log, local, options)
+        self.cluster = cluster
+        self.log = log
+        self.local = local
+        self.options = options
     }
 
     /// The number of records that count.

@@ -46,7 +46,9 @@ package final class ShardStore: RunStoreHost {
             return true
         }
         linkBase = try Self.linkBase(in: journal)
-        (self.rows, self.journal, self.countURLs) = (rows, journal, countURLs)
+        self.rows = rows
+        self.journal = journal
+        self.countURLs = countURLs
         prefixes = Mutex((found, found.values.map(journal.keys.runNumber).max() ?? 0))
         thread = GroupCommitter(rows, gatherUs: Self.gatherUs)
         writer = StoreWriter(owning: thread)

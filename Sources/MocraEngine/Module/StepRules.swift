@@ -36,8 +36,12 @@ final class StepRules: Sendable {
         readsSavedBodies: Bool = false, readsPDFs: Bool = false, logsRefusals: Bool = false,
         describeGaps: (@Sendable (PageGaps) -> String)? = nil, hooks: PageHooks? = nil
     ) {
-        (self.reach, self.saving, self.savesBeyondScope) = (reach, saving, savesBeyondScope)
+        self.reach = reach
+        self.saving = saving
+        self.savesBeyondScope = savesBeyondScope
         (self.readsSavedBodies, self.readsPDFs) = (readsSavedBodies, readsPDFs)
-        (self.logsRefusals, self.describeGaps, self.hooks) = (logsRefusals, describeGaps, hooks)
+        self.logsRefusals = logsRefusals
+        self.describeGaps = describeGaps
+        self.hooks = hooks
     }
 }

@@ -60,7 +60,9 @@ public struct StreamTask: Sendable {
     }
 
     package init(id: String, url: String, metaJSON: String) {
-        (self.id, self.url, self.metaJSON) = (id, url, metaJSON)
+        self.id = id
+        self.url = url
+        self.metaJSON = metaJSON
     }
 }
 

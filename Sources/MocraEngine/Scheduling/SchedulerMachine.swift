@@ -79,7 +79,9 @@ struct SchedulerMachine {
         var kept = memory ?? Memory(rhythm: rhythm, since: now, last: now)
         // Times that were recorded by a clock far in the future must not delay the schedule.
         if kept.rhythm != rhythm || isAhead(kept.last, of: now) {
-            (kept.rhythm, kept.since, kept.last) = (rhythm, now, now)
+            kept.rhythm = rhythm
+            kept.since = now
+            kept.last = now
         }
         let actions: [Action] = kept.running.map { .start(name, at: $0, goesOn: true) }
         schedules[name] = Schedule(

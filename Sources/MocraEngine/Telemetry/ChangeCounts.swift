@@ -21,7 +21,9 @@ public struct ChangeCounts: Sendable, Equatable, Codable {
     }
 
     package mutating func add(_ other: ChangeCounts) {
-        (new, changed, removed) = (new + other.new, changed + other.changed, removed + other.removed)
+        new = new + other.new
+        changed = changed + other.changed
+        removed = removed + other.removed
         (unchanged, notModified) = (unchanged + other.unchanged, notModified + other.notModified)
         overdue += other.overdue
     }

@@ -58,7 +58,9 @@ package struct LanguageDetector: Sendable {
         var languages = [Int32](repeating: 0, count: 3)
         var percents = [Int32](repeating: 0, count: 3)
         var scores = [Double](repeating: 0, count: 3)
-        var (textBytes, validBytes, isReliable): (Int32, Int32, Bool) = (0, 0, false)
+        var textBytes: Int32 = 0
+        var validBytes: Int32 = 0
+        var isReliable: Bool = false
         let detect = unsafe unsafeBitCast(functions.detect, to: Detect.self)
         // The library may read a few bytes beyond the end.
         let language = unsafe detect(

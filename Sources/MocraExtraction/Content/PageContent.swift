@@ -127,7 +127,9 @@ public struct ContentError: Error, Sendable, Equatable, CustomStringConvertible 
     package let remedy: String
 
     package init(code: String, cause: String, remedy: String) {
-        (self.code, self.cause, self.remedy) = (code, cause, remedy)
+        self.code = code
+        self.cause = cause
+        self.remedy = remedy
     }
 
     public var description: String { "\(cause); \(remedy)" }

@@ -139,7 +139,9 @@ package struct RobotsParser {
         case .userAgent:
             hasGroup = true
             if hasRules {
-                (addressesNamed, addressesAnyone, hasRules) = (false, false, false)
+                addressesNamed = false
+                addressesAnyone = false
+                hasRules = false
             }
             if isProductToken(value) {
                 addressesNamed = true

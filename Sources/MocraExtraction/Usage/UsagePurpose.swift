@@ -22,6 +22,8 @@ public struct UsagePurpose: Sendable, Hashable, RawRepresentable, CaseIterable {
     }
 
     private init(_ name: String, label: String?, isMining: Bool) {
-        (rawValue, contentUsageLabel, self.isMining) = (name, label, isMining)
+        rawValue = name
+        contentUsageLabel = label
+        self.isMining = isMining
     }
 }

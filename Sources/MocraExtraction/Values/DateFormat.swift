@@ -62,7 +62,10 @@ package struct DateFormat: Sendable {
             let day = Int(match["day"] ?? "1"),
             let offset = parts.offsetMinutes ?? DateParts.zones[match["zone"] ?? "utc"]
         else { return nil }
-        (parts.year, parts.month, parts.day, parts.offsetMinutes) = (year, month, day, offset)
+        parts.year = year
+        parts.month = month
+        parts.day = day
+        parts.offsetMinutes = offset
         return parts.instant
     }
 }

@@ -75,7 +75,9 @@ package struct DateReader {
                 !between.contains(",") || !between.contains(where: \.isLetter)
             else { return Conversion(nil) }
         }
-        (parts.year, parts.month, parts.day) = (year, month, day)
+        parts.year = year
+        parts.month = month
+        parts.day = day
         return Conversion(parts.instant)
     }
 
@@ -133,7 +135,9 @@ package struct DateReader {
                 let day = Int(numbers[dayAt])
             else { return nil }
             var parts = time
-            (parts.year, parts.month, parts.day) = (year, month, day)
+            parts.year = year
+            parts.month = month
+            parts.day = day
             return parts.instant
         }
         if let order = locale?.dateOrder {

@@ -118,7 +118,9 @@ final class ValueDecoder: Decoder {
     /// Calls the type's `init(from:)`. On failure it restores the decoder's state, because the caller may try
     /// another type.
     private func make<Value: Decodable>(_ type: Value.Type) throws -> Value {
-        let (outerType, outerKeys, outerFailure) = (valueType, fieldKeys, source.failure.take())
+        let outerType = valueType
+        let outerKeys = fieldKeys
+        let outerFailure = source.failure.take()
         defer { (valueType, source.failure) = (outerType, outerFailure) }
         valueType = type
         do {

@@ -16,7 +16,9 @@ struct JSONSeedLayout {
     private static let namesMax: Int = 200
 
     init(_ sample: [JSONNode]) {
-        var (paths, counts, known): ([Path], [Path: Int], Set<String>) = ([], [:], [])
+        var paths: [Path] = []
+        var counts: [Path: Int] = [:]
+        var known: Set<String> = []
         for entry in sample {
             for (name, _) in Self.members(of: entry) where names.count < Self.namesMax {
                 if known.insert(name).inserted { names.append(name) }

@@ -33,7 +33,9 @@ package final class SeedFile: Sendable {
     private let storage: Storage
 
     init(_ record: Record, path: String, storage: Storage) {
-        (self.record, self.path, self.storage) = (record, path, storage)
+        self.record = record
+        self.path = path
+        self.storage = storage
     }
 
     /// Opens a copy that `SeedFileWriter` made.
@@ -115,7 +117,9 @@ package final class SeedFile: Sendable {
     private static func split(
         _ block: Span<UInt8>, countMax: Int, _ body: (Span<UInt8>) throws(StoreError) -> Void
     ) throws(StoreError) -> (count: Int, length: Int) {
-        var (count, start, end) = (0, 0, 0)
+        var count = 0
+        var start = 0
+        var end = 0
         while end < block.count, count < countMax {
             if block[end] == 0x0A {
                 try body(block.extracting(start..<end))

@@ -91,7 +91,9 @@ struct SeedParser: SeedRows {
         let (bytes, start) = (rows.lines.bytes, rows.lines.offset)
         guard start < bytes.count, (0x21...0x7E).contains(bytes[start]), bytes[start] != UInt8(ascii: "#")
         else { return nil }
-        var (position, column, urlCell) = (start, 0, start..<start)
+        var position = start
+        var column = 0
+        var urlCell = start..<start
         var rank: Int?
         while true {
             guard let (content, end) = cell(in: bytes, at: position) else { return nil }

@@ -88,7 +88,10 @@ struct APIBody: Sendable {
 
     /// Measures the nesting without recursion, before the decoder can overflow the stack.
     private static func depth(of bytes: [UInt8]) -> Int {
-        var (depth, most, isText, isEscaped) = (0, 0, false, false)
+        var depth = 0
+        var most = 0
+        var isText = false
+        var isEscaped = false
         for byte in bytes {
             if isText {
                 if isEscaped {

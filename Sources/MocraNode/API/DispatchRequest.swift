@@ -28,7 +28,9 @@ extension RunOrder {
         // The caller's own name for the run serves as an idempotency key.
         let (key, name) = (try body.text("idempotency_key"), try body.text("run_id"))
         idempotencyKey = key ?? name.map { "run " + $0 }
-        let (seeds, step, input) = (try body.texts("seeds"), try body.text("step"), try body.json("input"))
+        let seeds = try body.texts("seeds")
+        let step = try body.text("step")
+        let input = try body.json("input")
         // An empty list must not start the module's whole crawl instead.
         if seeds.isEmpty, try body.json("seeds") != nil {
             throw APIError(400, "field", "seeds is empty", hint: "list at least one URL, or omit seeds")

@@ -13,7 +13,10 @@ final class RunIndex: Sendable {
         let usage: Usage
 
         init(_ record: RunRecord) {
-            (id, account, modules, state) = (record.id, record.account, record.modules, record.state)
+            id = record.id
+            account = record.account
+            modules = record.modules
+            state = record.state
             usage = Usage(record)
         }
     }

@@ -18,7 +18,10 @@ struct Usage: Codable, Sendable {
     init(_ record: RunRecord) {
         let figures = record.figures
         runs = [record.state.rawValue: 1]
-        (pages, requests, items, bytes) = (figures.pages, figures.requests, figures.items, figures.bytes)
+        pages = figures.pages
+        requests = figures.requests
+        items = figures.items
+        bytes = figures.bytes
         deadLetters = record.deadLetters
     }
 

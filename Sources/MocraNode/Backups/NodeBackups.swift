@@ -41,7 +41,9 @@ package final class NodeBackups: Sendable {
             throw .configuration(
                 "backup.destination needs the mocra command: run `mocra backup stream` instead")
         }
-        (self.writer, configuration, self.log) = (writer, setup.configuration, log)
+        self.writer = writer
+        configuration = setup.configuration
+        self.log = log
         self.destination = destination.replacing("{node}", with: setup.nodeID)
     }
 

@@ -88,7 +88,10 @@ extension RunRecord {
             if run.isSharded == true, state == .running {
                 figures.notices.append("its coordinator was unavailable: the figures may be too low")
             }
-            (state, endedAt, reason, isCancelled) = (.cancelled, cancellation.time, cancellation.reason, nil)
+            state = .cancelled
+            endedAt = cancellation.time
+            reason = cancellation.reason
+            isCancelled = nil
         } else {
             isCancelled = true
         }

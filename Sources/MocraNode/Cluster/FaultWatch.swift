@@ -18,7 +18,9 @@ final class FaultWatch: Sendable {
     private let state: Mutex<State> = Mutex(State())
 
     init(_ client: ControlClient, _ manager: RunManager, _ probe: BrokerProbe?) {
-        (self.client, self.manager, self.probe) = (client, manager, probe)
+        self.client = client
+        self.manager = manager
+        self.probe = probe
     }
 
     /// How long the broker may be silent. The handover then ends within two lease terms.

@@ -206,7 +206,10 @@ struct RunAligner {
     private func abandon(_ local: RunRecord?, on manager: isolated RunManager) {
         guard var record = local, record.node == nil || record.epoch != nil else { return }
         record.node = manager.setup.nodeID
-        (record.state, record.epoch, record.isCancelled, record.deadLetters) = (.cancelled, nil, nil, 0)
+        record.state = .cancelled
+        record.epoch = nil
+        record.isCancelled = nil
+        record.deadLetters = 0
         (record.reason, record.endedAt) = ("moved to another node", WallClockInstant.now().description)
         manager.table.put(record)
         manager.save(record.id)

@@ -62,8 +62,13 @@ final class EngineFactory: Sendable {
         after records: [RunRecord]
     ) throws(NodeError) {
         current = Mutex(Version(setup))
-        (self.files, self.runtime, self.pulse, self.log) = (files, runtime, pulse, log)
-        (self.middleware, self.tracer, self.sharedCache) = (middleware, tracer, sharedCache)
+        self.files = files
+        self.runtime = runtime
+        self.pulse = pulse
+        self.log = log
+        self.middleware = middleware
+        self.tracer = tracer
+        self.sharedCache = sharedCache
         self.isInCluster = isInCluster
         cache = NodeCache(files, log)
         orders = HostOrders(try files.orders())
@@ -258,7 +263,9 @@ final class EngineFactory: Sendable {
     ) throws -> [(name: String, sink: any Sink)] {
         let (setup, modulesByName) = current.withLock { ($0.setup, $0.modules) }
         var context = SinkContext(directory: files.directory(of: record.id), isResuming: appending)
-        (context.runID, context.modules, context.account) = (record.id, record.modules, record.account)
+        context.runID = record.id
+        context.modules = record.modules
+        context.account = record.account
         (context.isInCluster, context.isRunCancelled) = (isInCluster || record.shards != nil, isCancelled)
         context.uploadTargets = setup.usedSinks.compactMap(\.sink.uploadTarget)
         let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0

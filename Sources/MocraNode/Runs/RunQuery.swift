@@ -33,7 +33,9 @@ struct RunGroup: Codable, Hashable, Sendable {
     let hasDeadLetters: Bool
 
     init(_ record: RunRecord) {
-        (account, modules, state) = (record.account, record.modules, record.state)
+        account = record.account
+        modules = record.modules
+        state = record.state
         (hasStarted, hasDeadLetters) = (record.starts > 0, record.deadLetters > 0)
     }
 }

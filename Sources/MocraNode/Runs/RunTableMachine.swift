@@ -211,7 +211,9 @@ struct RunTableMachine: Sendable {
         if next.isStream == true { streamSlots.began(next.id, at: now) }
         groupBreakers[Group(next)]?.began(next.id, at: now)
         standingRests[next.id] = nil
-        (next.state, next.endedAt, next.reason) = (.running, nil, nil)
+        next.state = .running
+        next.endedAt = nil
+        next.reason = nil
         next.starts += 1
         if next.startedAt == nil { next.startedAt = now.description }
         put(next)

@@ -43,7 +43,9 @@ final class DirectScrapes: Sendable {
         let slot = try acquireSlot(for: admitted)
         defer { manager.scrapes.release(slot) }
         var request = admitted.request
-        let (map, wanted, timeoutMs) = (SiteMap(request), request.sitemap, request.timeoutMs ?? Self.mapMs)
+        let map = SiteMap(request)
+        let wanted = request.sitemap
+        let timeoutMs = request.timeoutMs ?? Self.mapMs
         let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
         var refusal: String?
         func pass(_ sitemap: ScrapeRequest.SitemapUse, _ record: RunRecord?) async throws -> (

@@ -16,7 +16,9 @@ struct JobStatus {
     private let expiresAt: WallClockInstant
 
     init(_ stored: RunRecord, _ node: NodeContext) {
-        (id, limit, record) = (stored.id, stored.scrapeJob?.limit ?? .max, stored)
+        id = stored.id
+        limit = stored.scrapeJob?.limit ?? .max
+        record = stored
         if !record.state.isOver, let run = node.manager.pulse.run(id), run.progress.elapsedMs > 0 {
             record.figures = RunFigures(run.progress)
             if let reason = run.waitsFor { warnings.append(reason) }

@@ -74,7 +74,9 @@ struct JobResults: Sendable {
                     409, "cursor", "the cursor does not fit the job's results",
                     hint: "the job may have restarted: read from the first page")
             }
-            var (documents, bytes, partial) = ([[UInt8]](), 0, [UInt8]())
+            var documents = [[UInt8]]()
+            var bytes = 0
+            var partial = [UInt8]()
             while true {
                 let chunk = try file.read(from: offset + bytes + partial.count, bytesMax: Self.chunkBytes)
                 // A line without its end is still being written.

@@ -198,7 +198,9 @@ private struct ScrapeStep: Node, SitemapReadingNode {
     }
 
     private func followLinks(of response: borrowing Response, _ output: inout NodeOutput) {
-        let (seed, rules, follows) = (request.urls[0], request.links, request.sitemap != .only)
+        let seed = request.urls[0]
+        let rules = request.links
+        let follows = request.sitemap != .only
         guard module.map?.takesLinks ?? follows else { return }
         var root = response.meta[Self.rootKey].flatMap { try? WebURL($0) } ?? seed
         if !rules.isWithin(root, response.url) {

@@ -23,7 +23,9 @@ final class SiteMap: Sendable {
     private let state = Mutex(State())
 
     init(_ request: ScrapeRequest) {
-        (limit, searchWords, takesLinks) = (request.limit, request.searchWords, request.sitemap != .only)
+        limit = request.limit
+        searchWords = request.searchWords
+        takesLinks = request.sitemap != .only
     }
 
     var isFull: Bool { state.withLock { isFull($0) } }

@@ -28,7 +28,9 @@ final class BrokerProbe: Sendable {
     private let state: Mutex<State> = Mutex(State())
 
     init(_ broker: JournalBroker, shards: Int, leaseMs: Int) {
-        (self.broker, self.shards, self.leaseMs) = (broker, shards, leaseMs)
+        self.broker = broker
+        self.shards = shards
+        self.leaseMs = leaseMs
     }
 
     /// Whether the broker has been silent, or a shard has refused writes, for too long. A shard gets more

@@ -61,10 +61,15 @@ actor OpenShard {
         _ index: Int, epoch: FencingToken, idleSince: LoopInstant, robots: [String: RobotsHandover],
         writers: OutputWriters, _ journal: ShardJournal, _ context: ShardContext
     ) throws(StoreError) {
-        (self.index, self.epoch, self.journal, self.context) = (index, epoch, journal, context)
+        self.index = index
+        self.epoch = epoch
+        self.journal = journal
+        self.context = context
         store = try ShardStore(journal)
         hosts = try store.makeSharedHosts(idleSince: idleSince)
-        (self.idleSince, self.robots, self.writers) = (idleSince, robots, writers)
+        self.idleSince = idleSince
+        self.robots = robots
+        self.writers = writers
     }
 
     nonisolated var progress: JournalCommand.Progress {

@@ -31,7 +31,10 @@ final class PartSession: Sendable {
     private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
 
     init(_ plan: SharedRunPlan, _ part: RunPart, _ context: ShardContext, lostUntilMs: Int64?) {
-        (self.plan, self.part, self.context, self.lostUntilMs) = (plan, part, context, lostUntilMs)
+        self.plan = plan
+        self.part = part
+        self.context = context
+        self.lostUntilMs = lostUntilMs
         key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: part.run)
     }
 
@@ -73,7 +76,10 @@ final class PartSession: Sendable {
             context.copyOverrides()
             let engine = try plan.attach(sinks: sinks, manager.factory)
             var options = manager.factory.options(for: record)
-            (options.part, options.lease, options.sharedHosts, options.task) = (part, lease, hosts, nil)
+            options.part = part
+            options.lease = lease
+            options.sharedHosts = hosts
+            options.task = nil
             options.history.lostUntilMs = lostUntilMs
             options.standing?.isCancelling = { [replica = context.client.replica, id = record.id] in
                 replica.read { $0.runs[id]?.isCancelling == true }

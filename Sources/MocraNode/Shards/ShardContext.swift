@@ -56,7 +56,10 @@ final class ShardContext: Sendable {
         } catch {
             throw .store(error)
         }
-        (count, self.client, self.manager, self.lease) = (configuration.raft.shards, client, manager, lease)
+        count = configuration.raft.shards
+        self.client = client
+        self.manager = manager
+        self.lease = lease
         probe = BrokerProbe(broker, shards: count, leaseMs: configuration.raft.leaseMs)
         outputs = ShardOutputs(manager, client)
         courier = LinkForwarder(client)

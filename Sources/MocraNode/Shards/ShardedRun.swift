@@ -37,7 +37,9 @@ struct ShardedRun {
     /// Nil if the run's record cannot be decoded.
     init?(_ run: ControlRun, _ context: ShardContext) {
         guard var record = RunRecord(run), let owner = run.owner, let epoch = run.epoch else { return nil }
-        (record.state, record.endedAt, record.reason) = (.running, nil, nil)
+        record.state = .running
+        record.endedAt = nil
+        record.reason = nil
         (record.node, record.epoch) = (context.manager.setup.nodeID, epoch)
         record.startedAt = record.startedAt ?? WallClockInstant.now().description
         record.starts += 1

@@ -269,9 +269,9 @@ final class TaskQueue: Sendable {
         let (consumer, error, lag) = state.withLock { ($0.consumer, $0.error, $0.lag) }
         var figures = await consumer?.figures ?? TaskQueueFigures()
         (figures.topic, figures.deadLetterTopic) = (topic, letters.topic)
-        (figures.broker, figures.error, figures.lag) = (
-            configuration.channel.broker?.rawValue ?? "", error, lag
-        )
+        figures.broker = configuration.channel.broker?.rawValue ?? ""
+        figures.error = error
+        figures.lag = lag
         if error == nil { figures.stream = (letters.streamTopic, state.withLock { $0.streamLag }) }
         figures.deferredTasks = await state.withLock { $0.streamConsumer }?.deferredCount ?? 0
         let index = await letters.index

@@ -180,7 +180,9 @@ package final class SealedFile: Sendable {
     private func block(containing offset: Int, _ state: inout State) throws(Failure)
         -> (index: Int, block: SealedFormat.Block, end: Int)
     {
-        var (index, high, end) = (0, Self.index(ofBlockEndingAt: state.end), state.size)
+        var index = 0
+        var high = Self.index(ofBlockEndingAt: state.end)
+        var end = state.size
         while index < high {
             let middle = (index + high + 1) / 2
             let position = Self.position(ofBlock: middle)

@@ -20,7 +20,9 @@ struct MCPTool: Sendable, JSONRepresentable {
         let text: String
 
         init(_ name: String, _ form: Form, _ text: String) {
-            (self.name, self.form, self.text) = (name, form, text)
+            self.name = name
+            self.form = form
+            self.text = text
         }
     }
 

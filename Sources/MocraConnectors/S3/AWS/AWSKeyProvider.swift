@@ -120,7 +120,9 @@ struct AWSKeyProvider: KeyProvider {
         var configuration = FetchConfiguration()
         // The operator chose the endpoint, and VPC endpoints have private addresses.
         (configuration.addressPolicy, configuration.usesSearchDomains) = (.any, true)
-        (configuration.caFile, configuration.acceptEncoding, configuration.http2) = (caFile, "", false)
+        configuration.caFile = caFile
+        configuration.acceptEncoding = ""
+        configuration.http2 = false
         (configuration.timeoutMs, configuration.receiveBuffers) = (timeoutMs, 128)
         do throws(FetchError) {
             configuration.proxy = try FetchProxy.fromEnvironment()

@@ -63,7 +63,9 @@ final class S3Client: Sendable {
         let isLabel = location.bucket.allSatisfy { $0.isLowercase || $0.isNumber || $0 == "-" }
         usesPathStyle = connection.usesPathStyle ?? style ?? (endpoint != nil || !isLabel)
         usesFIPS = environment.usesFIPS
-        (bucket, self.endpoint, isRegionSet) = (location.bucket, endpoint, region != nil)
+        bucket = location.bucket
+        self.endpoint = endpoint
+        isRegionSet = region != nil
         (timeoutMs, self.retryMs, self.onTrouble) = (connection.timeoutMs, retryMs, onTrouble)
         let retryMaxMs = connection.retryMaxMs ?? max(10_000, connection.retryBaseMs ?? 0)
         backoff = .fullJitter(baseMs: min(connection.retryBaseMs ?? 500, retryMaxMs), maxMs: retryMaxMs)
@@ -136,7 +138,9 @@ final class S3Client: Sendable {
         var configuration = FetchConfiguration()
         // The operator chose the endpoint, and VPC endpoints have private addresses.
         (configuration.addressPolicy, configuration.usesSearchDomains) = (.any, true)
-        (configuration.caFile, configuration.acceptEncoding, configuration.http2) = (caFile, "", false)
+        configuration.caFile = caFile
+        configuration.acceptEncoding = ""
+        configuration.http2 = false
         (configuration.timeoutMs, configuration.firstByteTimeoutMs) = (timeoutMs, timeoutMs)
         configuration.idleTimeoutMs = timeoutMs
         // S3 closes idle connections within seconds, and a streamed body is not resent automatically.

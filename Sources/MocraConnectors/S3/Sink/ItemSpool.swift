@@ -28,7 +28,9 @@ actor ItemSpool {
 
     private var number = 1
     private var file: FileDescriptor?
-    private var (length, committedLength, recordedLength) = (0, 0, 0)
+    private var length = 0
+    private var committedLength = 0
+    private var recordedLength = 0
     /// The open part has reached its size or age.
     private var isDue = false
     private var timer: Task<Void, Never>?
@@ -169,8 +171,13 @@ actor ItemSpool {
     private func seal() {
         enqueue(number)
         timer?.cancel()
-        (number, file, isDue, timer) = (number + 1, nil, false, nil)
-        (length, committedLength, recordedLength) = (0, 0, 0)
+        number = number + 1
+        file = nil
+        isDue = false
+        timer = nil
+        length = 0
+        committedLength = 0
+        recordedLength = 0
         if buffer.withLock({ !$0.isEmpty }) { seal(afterMs: uploader.destination.rotateMs) }
     }
 

@@ -33,7 +33,9 @@ struct Manifest: Encodable {
 
     init(_ parts: [Part], _ names: PartNames, _ destination: S3Destination, missingNodes: [String]) {
         self.missingNodes = missingNodes.isEmpty ? nil : missingNodes
-        (run, bucket, format) = (names.run, destination.location.bucket, destination.format.rawValue)
+        run = names.run
+        bucket = destination.location.bucket
+        format = destination.format.rawValue
         (items, bytes) = (parts.reduce(0) { $0 &+ $1.items }, parts.reduce(0) { $0 &+ $1.bytes })
         self.parts = parts
     }

@@ -15,7 +15,9 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
     init(_ uploader: PartUploader, _ context: SinkContext) {
         let (stream, events) = AsyncStream<ArchiveSpool.Event>.makeStream()
         let spool = ArchiveSpool(uploader, context, events)
-        (self.uploader, self.spool, self.events) = (uploader, spool, events)
+        self.uploader = uploader
+        self.spool = spool
+        self.events = events
         task = Task.detached { await spool.run(stream) }
     }
 
@@ -77,7 +79,9 @@ private actor ArchiveSpool {
     nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
 
     init(_ uploader: PartUploader, _ context: SinkContext, _ events: AsyncStream<Event>.Continuation) {
-        (self.uploader, self.context, self.events) = (uploader, context, events)
+        self.uploader = uploader
+        self.context = context
+        self.events = events
         pages = ArchiveQueue(isCompressed: uploader.destination.compression == .gzip)
     }
 

@@ -122,7 +122,9 @@ struct SpoolDirectory: Sendable {
         let file = try access(source) { path throws(FileDescriptor.Failure) in
             try FileDescriptor(path, flags: O_RDONLY)
         }
-        var (offset, count, rest) = (0, 0, [UInt8]())
+        var offset = 0
+        var count = 0
+        var rest = [UInt8]()
         while true {
             let block = try access(source) { _ throws(FileDescriptor.Failure) in
                 try file.read(from: offset, bytesMax: Self.blockBytes)

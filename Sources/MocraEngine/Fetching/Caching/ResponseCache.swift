@@ -70,7 +70,10 @@ public final class ResponseCache: Sendable {
     }
 
     private init(_ base: ResponseCache, prefix: [UInt8]) {
-        (store, options, writer, reader) = (base.store, base.options, base.writer, base.reader)
+        store = base.store
+        options = base.options
+        writer = base.writer
+        reader = base.reader
         scope = (base, prefix)
     }
 

@@ -39,8 +39,12 @@ final class BodySaver: Sendable {
         mayStream: Rule?, isOvertime: @escaping @Sendable () -> Bool,
         fail: @escaping @Sendable (SinkError) -> Void
     ) {
-        (self.fileBytesMax, self.mayStream, self.isOvertime) = (fileBytesMax, mayStream, isOvertime)
-        (self.saving, self.keepsBodies, self.fail) = (saving, keepsBodies, fail)
+        self.fileBytesMax = fileBytesMax
+        self.mayStream = mayStream
+        self.isOvertime = isOvertime
+        self.saving = saving
+        self.keepsBodies = keepsBodies
+        self.fail = fail
         (timeoutMs, bodyBytesMax) = (limits.timeoutMs, limits.maxResponseSizeBytes)
     }
 

@@ -52,7 +52,9 @@ package final class RequestSigner: Sendable {
     init(_ file: IdentityFile, _ form: SignatureAgentForm, reuseMs: Int64) throws(IdentityError) {
         let text = try file.text()
         let identity = try file.identity(in: text)
-        (self.file, self.form, self.reuseMs) = (file, form, reuseMs)
+        self.file = file
+        self.form = form
+        self.reuseMs = reuseMs
         state = Mutex(State(text: text, identity: identity, checkedMs: WallClockInstant.now().milliseconds))
     }
 

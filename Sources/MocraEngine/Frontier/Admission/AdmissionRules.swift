@@ -11,7 +11,9 @@ struct AdmissionRules: Sendable {
     private let filter: URLFilter
 
     init(_ limits: FrontierLimits, domains: DomainBudgets?) {
-        (maxDepth, maxURLLength, filter) = (limits.maxDepth, limits.maxURLLength, limits.filter)
+        maxDepth = limits.maxDepth
+        maxURLLength = limits.maxURLLength
+        filter = limits.filter
         self.domains = domains
     }
 

@@ -18,7 +18,9 @@ final class PlainLinks: Sendable {
     let links: [Link]
 
     init(template: FrontierCandidate<PendingRequest>, urls: [UInt8], links: [Link]) {
-        (self.template, self.urls, self.links) = (template, urls, links)
+        self.template = template
+        self.urls = urls
+        self.links = links
     }
 
     /// Builds the candidate for a link, which parses its URL.

@@ -21,7 +21,9 @@ struct HostTable: Sendable {
     private var vacant: [Int] = []
 
     init(_ limits: FrontierLimits, domains: DomainBudgets?, restartedAt: LoopInstant?) {
-        (self.limits, self.domains, self.restartedAt) = (limits, domains, restartedAt)
+        self.limits = limits
+        self.domains = domains
+        self.restartedAt = restartedAt
     }
 
     /// All host indices, including those of evicted hosts.

@@ -79,7 +79,9 @@ struct HostBreakerMachine: Sendable, Equatable {
     /// Gives a host that has been abandoned for a while one more probe. Returns whether it did.
     mutating func reopen(at now: LoopInstant) -> Bool {
         guard loss != nil, now >= restedAt.advanced(byMs: Self.reopenMs) else { return false }
-        (loss, rests, refusals) = (nil, UInt8(Self.restsMax), 0)
+        loss = nil
+        rests = UInt8(Self.restsMax)
+        refusals = 0
         return true
     }
 

@@ -53,7 +53,9 @@ private struct ListRow: JSONRepresentable {
 
     init(_ response: borrowing Response, _ columns: ListColumns) {
         self.columns = columns
-        (url, redirectChain, failure) = (response.url, response.redirectChain, response.failure)
+        url = response.url
+        redirectChain = response.redirectChain
+        failure = response.failure
         input = Self.input(of: response.request, redirectChain)
         answer = Answer(
             status: response.status, contentType: response.header("content-type"), bytes: response.bodyBytes,
@@ -65,7 +67,10 @@ private struct ListRow: JSONRepresentable {
 
     init(_ failure: FetchFailure, of request: Request, _ context: ParseContext, _ columns: ListColumns) {
         self.columns = columns
-        (url, redirectChain, self.failure, answer) = (request.url, context.redirectChain, failure, nil)
+        url = request.url
+        redirectChain = context.redirectChain
+        self.failure = failure
+        answer = nil
         input = Self.input(of: request, redirectChain)
         (fetchMs, fetchedAt) = (context.fetchMs, context.at)
     }

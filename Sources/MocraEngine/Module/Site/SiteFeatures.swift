@@ -18,7 +18,9 @@ package final class SiteFeatures: Sendable {
     ) {
         self.languages = languages
         self.comparison = comparison
-        (self.content, self.saving, self.links) = (content, saving, links)
+        self.content = content
+        self.saving = saving
+        self.links = links
         self.assets = links == nil ? assets : Set(PageAsset.Kind.allCases)
     }
 

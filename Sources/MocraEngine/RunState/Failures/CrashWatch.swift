@@ -81,7 +81,9 @@ final class CrashWatch: Sendable {
         let periodMs = history.count == 0 ? 0 : Self.watchMs << min(history.count - 1, Self.doublingsMax)
         let elapsedMs = Int(clamping: max(0, now.milliseconds - history.lastMs))
         watchEnd = LoopInstant.now().advanced(byMs: max(0, periodMs - elapsedMs))
-        (self.writer, self.store, self.history) = (writer, store, history)
+        self.writer = writer
+        self.store = store
+        self.history = history
     }
 
     /// Returns once the journal has the mark, or nil at once if it needs none. Pass the result to `remove`.

@@ -14,7 +14,10 @@ struct FoundLink {
     init(_ found: FrontierStore.Found, position: Int = 0, _ layout: KeyLayout) {
         let subject = found.candidate.subject
         let host = layout.hostKey(of: subject.url)
-        (candidate, refusal, self.host, self.position) = (found.candidate, found.refusal, host, position)
+        candidate = found.candidate
+        refusal = found.refusal
+        self.host = host
+        self.position = position
         seen = found.candidate.identity.map { SeenTable.Key($0, of: subject.payload.request, host: host) }
     }
 }

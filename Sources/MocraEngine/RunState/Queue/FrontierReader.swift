@@ -92,7 +92,9 @@ struct FrontierReader {
                     page.next = key.host
                     return false
                 }
-                (current, hosts, steps) = (key.host, hosts + 1, 0)
+                current = key.host
+                hosts = hosts + 1
+                steps = 0
                 if isOwn(key.host) { page.hosts.append(key.host) }
                 return true
             }

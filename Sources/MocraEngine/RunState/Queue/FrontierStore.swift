@@ -101,9 +101,13 @@ final class FrontierStore: @unchecked Sendable {
         _ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool, letters: DeadLetterStore,
         sequences: RowSequences
     ) {
-        (self.opening, self.letters, self.sequences) = (opening, letters, sequences)
+        self.opening = opening
+        self.letters = letters
+        self.sequences = sequences
         (self.maxDepth, self.ordersByDepth) = (maxDepth, ordersByDepth)
-        (store, run, modules) = (opening.store, opening.run, opening.modules)
+        store = opening.store
+        run = opening.run
+        modules = opening.modules
         (layout, absent) = (opening.layout, opening.absent)
         workflow = StoredWorkflow(opening.store)
         counts = StoredCounts()
@@ -128,7 +132,9 @@ final class FrontierStore: @unchecked Sendable {
                 : FrontierStore(
                     opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth, letters: letters,
                     sequences: sequences)
-            (part.trace, part.maxURLLength, part.settingsVersions) = (trace, maxURLLength, settingsVersions)
+            part.trace = trace
+            part.maxURLLength = maxURLLength
+            part.settingsVersions = settingsVersions
             (part.outbox.router, part.seen.bytesMax) = (router.assigned(to: index, of: count), seenBytes)
             part.countsKey = PartitionRows.countsKey(index)
             if index > 0 { part.earlierCounts = whole }
@@ -333,7 +339,9 @@ final class FrontierStore: @unchecked Sendable {
             key = joined
         } else {
             var row = frontierRow(candidate, RequestTries(), notBefore: notBefore)
-            (row.parentLog, row.lastLog, row.deaths) = (parentLog, 0, 0)
+            row.parentLog = parentLog
+            row.lastLog = 0
+            row.deaths = 0
             key = table.add(
                 row, like: candidate, host: link.host, depth: ordersByDepth ? candidate.depth : nil,
                 number: number(), &batch)

@@ -17,7 +17,9 @@ package struct FrontierTable {
             _ row: FrontierRow, like first: FrontierStore.Candidate, at key: FrontierKey,
             _ scratch: inout RowWriter
         ) {
-            (self.key, self.first, parentLog) = (key, first, row.parentLog)
+            self.key = key
+            self.first = first
+            parentLog = row.parentLog
             segment = FrontierSegment(row, &scratch)
         }
     }

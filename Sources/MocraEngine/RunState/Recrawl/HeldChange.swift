@@ -32,8 +32,13 @@ struct HeldChange: HistoryRow, Sendable {
         url: String, step: String, _ item: PageVisit.Item, text: UInt64, sketch: TextSketch,
         previous: TextSketch, heldAt: Int64
     ) {
-        (self.url, self.step, self.item, self.text) = (url, step, item, text)
-        (self.sketch, self.previous, self.heldAt) = (sketch, previous, heldAt)
+        self.url = url
+        self.step = step
+        self.item = item
+        self.text = text
+        self.sketch = sketch
+        self.previous = previous
+        self.heldAt = heldAt
     }
 
     init(_ reader: inout RowReader) throws(RowError) {
@@ -42,11 +47,15 @@ struct HeldChange: HistoryRow, Sendable {
         previous = TextSketch(bits: try reader.sortable64())
         (heldAt, isWithheld) = (try reader.signed(), try reader.byte() != 0)
         let key = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
-        let (isKeyed, digest, line) = (try reader.byte() != 0, try reader.sortable64(), try reader.blob())
+        let isKeyed = try reader.byte() != 0
+        let digest = try reader.sortable64()
+        let line = try reader.blob()
         item = PageVisit.Item(
             key: key, isKeyed: isKeyed, digest: digest, line: line, members: ChangeItem(line))
         guard !reader.isAtEnd else { return }
-        let (directory, href, content) = (try reader.text(), try reader.text(), try reader.blob())
+        let directory = try reader.text()
+        let href = try reader.text()
+        let content = try reader.blob()
         replacement = (try? WebURL(href)).map { MarkdownFile(directory: directory, url: $0, text: content) }
     }
 

@@ -44,8 +44,12 @@ struct HistoryPass: Sendable {
         scope: UInt64, isPartial: Bool, confirmsRemovals: Bool, restoredAt: Int64, writer: TableWriter? = nil
     ) {
         (self.restoredAt, self.writer) = (restoredAt, writer)
-        (self.module, self.reader, self.header) = (module, reader, header)
-        (self.scope, self.isPartial, self.confirmsRemovals) = (scope, isPartial, confirmsRemovals)
+        self.module = module
+        self.reader = reader
+        self.header = header
+        self.scope = scope
+        self.isPartial = isPartial
+        self.confirmsRemovals = confirmsRemovals
         revisits = module.changes?.revisit.map(RevisitMachine.init)
         salt = HistoryKeys.hash("\(module.name)/\(account)")
         keyNames = module.nodes.map { node in

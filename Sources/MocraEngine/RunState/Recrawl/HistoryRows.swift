@@ -139,10 +139,12 @@ struct PageRow: HistoryRow, Sendable {
         (sentAt, goneSince, witnessedAt) = (try reader.signed(), try reader.signed(), try reader.signed())
         dueAt = try reader.signed()
         let flags = try reader.byte()
-        (isFailing, hasContent, hasLinks) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
-        (isList, revisit.isAnnounced, revisit.wasSurprised) = (
-            flags & 8 != 0, flags & 16 != 0, flags & 32 != 0
-        )
+        isFailing = flags & 1 != 0
+        hasContent = flags & 2 != 0
+        hasLinks = flags & 4 != 0
+        isList = flags & 8 != 0
+        revisit.isAnnounced = flags & 16 != 0
+        revisit.wasSurprised = flags & 32 != 0
         (isHeld, wasHealthy) = (flags & 64 != 0, flags & 128 != 0)
         (revisit.intervalMs, revisit.lastModified) = (try reader.signed(), try reader.signed())
         (revisit.failures, revisit.falseAnnouncements) = (try reader.count(), try reader.count())
@@ -292,7 +294,9 @@ struct PassRow: HistoryRow {
     static func key(module: String) -> [UInt8] { Array("history/\(module)".utf8) }
 
     init(prefix: [UInt8], stamp: Int64, wasOvertaken: Bool) {
-        (self.prefix, self.stamp, self.wasOvertaken) = (prefix, stamp, wasOvertaken)
+        self.prefix = prefix
+        self.stamp = stamp
+        self.wasOvertaken = wasOvertaken
     }
 
     init(_ reader: inout RowReader) throws(RowError) {

@@ -64,7 +64,9 @@ struct ItemRecorder {
     }
 
     func markSeen(_ item: inout ItemRow) {
-        (item.seenAt, item.misses, item.missedAt) = (now, 0, 0)
+        item.seenAt = now
+        item.misses = 0
+        item.missedAt = 0
         (item.page, item.host, item.scope) = (page.hash, String(url.host), pass.scope)
     }
 

@@ -47,8 +47,13 @@ struct ItemSource: Sendable {
             }
         }
         guard let shown = depth == nil ? try? WebURL(url.origin) : url else { return nil }
-        (crawl, store, self.step, self.page) = (writer.crawl, writer.store, step, page)
-        (self.url, self.depth, self.number) = (shown, depth, number)
+        crawl = writer.crawl
+        store = writer.store
+        self.step = step
+        self.page = page
+        self.url = shown
+        self.depth = depth
+        self.number = number
     }
 
     /// Nil if it is malformed.
@@ -57,7 +62,9 @@ struct ItemSource: Sendable {
             let hash = Self.hash(json["page"]?.text ?? ""), let url = try? WebURL(json["url"]?.text ?? ""),
             let number = UInt32(json["number"]?.text ?? "1")
         else { return nil }
-        (self.crawl, self.store, self.step) = (crawl, store, step)
+        self.crawl = crawl
+        self.store = store
+        self.step = step
         (self.url, self.number) = (url, Int(number))
         page = HistoryKeys.ID(host: KeyLayout.sharded.hostKey(of: url), hash: hash)
         depth = UInt16(json["depth"]?.text ?? "").map { Int($0) }
@@ -93,7 +100,9 @@ struct ItemSource: Sendable {
         var row = PageRow(url: url.href, step: step)
         // A page without a parent would be a seed.
         row.request = RepeatedRequest.row(request, depth: depth, parent: url)
-        (row.readAt, row.hasContent, row.wasHealthy) = (readAt, true, true)
+        row.readAt = readAt
+        row.hasContent = true
+        row.wasHealthy = true
         return row
     }
 

@@ -19,8 +19,12 @@ struct OrphanRow: HistoryRow, Sendable {
     var isMissSure: Bool = false
 
     init(store: String, step: String, page: URLFingerprint, host: String, isKeyed: Bool, json: [UInt8]) {
-        (self.store, self.step, self.page) = (store, step, page)
-        (self.host, self.isKeyed, self.json) = (host, isKeyed, json)
+        self.store = store
+        self.step = step
+        self.page = page
+        self.host = host
+        self.isKeyed = isKeyed
+        self.json = json
     }
 
     init(_ reader: inout RowReader) throws(RowError) {

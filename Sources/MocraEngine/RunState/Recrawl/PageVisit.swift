@@ -49,7 +49,9 @@ struct PageVisit: Sendable {
 
     /// A visit without items or links.
     init(_ outcome: Outcome, of page: PendingRequest, depth: Int, _ pass: HistoryPass) {
-        (self.outcome, self.page, itemStep) = (outcome, page, page.nodeIndex)
+        self.outcome = outcome
+        self.page = page
+        itemStep = page.nodeIndex
         id = pass.id(of: page.request, step: page.nodeIndex)
         guard RepeatedRequest.dueTime(of: page) == nil else { return }
         // A continuous run has no next pass that would make the request again.

@@ -49,7 +49,10 @@ struct RemovalMachine: Sendable {
     private var isContinuous: Bool { pass.revisits != nil }
 
     init(_ pass: HistoryPass, at now: Int64, isComplete: Bool, confirms: Bool) {
-        (self.pass, self.now, self.isComplete, self.confirms) = (pass, now, isComplete, confirms)
+        self.pass = pass
+        self.now = now
+        self.isComplete = isComplete
+        self.confirms = confirms
     }
 
     /// Whether `count` is all or more than a third of a host's items. So many rarely disappear or change at

@@ -98,7 +98,9 @@ package struct DomainReport: Sendable {
     )] {
         var counts: [String: (queued: Int, deferred: Int)] = [:]
         for reason in [nil] + DeferredURLs.Reason.allCases.map(Optional.init) {
-            var (host, domain, count): (UInt64?, String, Int) = (nil, "", 0)
+            var host: UInt64? = nil
+            var domain: String = ""
+            var count: Int = 0
             func endHost() {
                 guard count > 0 else { return }
                 let known = counts[domain] ?? (0, 0)

@@ -14,7 +14,9 @@ final class SeenTable {
         let isIdempotencyKey: Bool
 
         init(_ identity: URLFingerprint, host: UInt64) {
-            (self.host, self.identity, isIdempotencyKey) = (host, identity, false)
+            self.host = host
+            self.identity = identity
+            isIdempotencyKey = false
         }
 
         /// - Parameter host: The host key of the request's URL.
@@ -45,7 +47,10 @@ final class SeenTable {
         var accountedBytes: Int = 0
 
         init(_ key: UInt64, _ loaded: HostLogRows.Loaded) {
-            (self.key, log, rowCount, hasSpilled) = (key, loaded.log, loaded.rowCount, loaded.hasSpilled)
+            self.key = key
+            log = loaded.log
+            rowCount = loaded.rowCount
+            hasSpilled = loaded.hasSpilled
             writtenBytes = log.byteCount
             debt = log.byteCount + Int(rowCount) * SeenTable.rowCostBytes
         }
@@ -179,7 +184,9 @@ final class SeenTable {
     /// Forgets all logs, because other partitions may change them from now on. No batch may be unwritten.
     func dropLogs() {
         precondition(touched.isEmpty, "the seen set was not flushed")
-        (hosts, order, memoryBytes) = ([:], FirstInFirstOut(), 0)
+        hosts = [:]
+        order = FirstInFirstOut()
+        memoryBytes = 0
     }
 
     private func write(_ host: Host, _ batch: inout StoreBatch) {
@@ -204,7 +211,9 @@ final class SeenTable {
             host.rowCount = 0
             appendRow([], to: host, &batch)
         }
-        (host.log, host.writtenBytes, host.debt) = (HostLog(), 0, 0)
+        host.log = HostLog()
+        host.writtenBytes = 0
+        host.debt = 0
         (host.hasSpilled, host.isPrefetched) = (true, false)
     }
 

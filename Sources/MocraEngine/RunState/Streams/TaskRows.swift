@@ -16,7 +16,9 @@ struct TaskRows: Sendable {
         let page: TaskPage
     }
 
-    private static let (open, page, lost): (String, String, String) = ("task_open", "task_page", "task_lost")
+    private static let open: String = "task_open"
+    private static let page: String = "task_page"
+    private static let lost: String = "task_lost"
     private static let refused: String = "task_refused"
 
     let store: any Store

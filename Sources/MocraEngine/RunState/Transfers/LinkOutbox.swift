@@ -36,7 +36,9 @@ final class LinkOutbox {
     private var unwrittenKeys: [URLFingerprint: Int] = [:]
 
     init(_ opening: RunOpening, _ sequences: RowSequences) {
-        (store, modules, self.sequences) = (opening.store, opening.modules, sequences)
+        store = opening.store
+        modules = opening.modules
+        self.sequences = sequences
         router = LinkRouter(opening.layout, absent: opening.absent)
     }
 

@@ -40,7 +40,10 @@ package final class ShardOutbox: Sendable {
         run: String, _ shards: ShardMap, steps: UInt64, sequenceBase: UInt64, store: any Store,
         submit: @escaping @Sendable (StoreBatch) -> Void
     ) throws(StoreError) {
-        (self.run, shard, self.steps, self.store) = (run, shards.own, steps, store)
+        self.run = run
+        shard = shards.own
+        self.steps = steps
+        self.store = store
         var found = [Line](repeating: Line(), count: shards.count)
         try store.scan(.queue, from: [1], below: [2], reversed: false) { key, _ throws(StoreError) in
             let (receiver, _, count) = try Self.decode(key, in: store)

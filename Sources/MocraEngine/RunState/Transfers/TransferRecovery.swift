@@ -69,7 +69,9 @@ struct TransferRecovery {
             return
         }
         var row = orphan
-        (row.parentLog, row.lastLog, row.deaths) = (parentLog, 0, 0)
+        row.parentLog = parentLog
+        row.lastLog = 0
+        row.deaths = 0
         frontier.counts.ledger.discovered += 1
         frontier.counts.ledger.queued += 1
         try frontier.enqueue(row, &batch)

@@ -21,12 +21,16 @@ struct RequestSource {
     init(_ page: RequestEntry<PendingRequest>) {
         let pending = page.payload
         (module, node, laps) = (pending.moduleIndex, pending.nodeIndex, pending.laps)
-        (depth, stayDepth, parent) = (page.depth + 1, page.depth, pending.request.url)
+        depth = page.depth + 1
+        stayDepth = page.depth
+        parent = pending.request.url
     }
 
     init(_ input: StepInput) {
         (module, node, laps) = (input.moduleIndex, input.nodeIndex, UInt16(clamping: input.laps))
-        (depth, stayDepth, parent) = (input.depth, input.depth, input.parent)
+        depth = input.depth
+        stayDepth = input.depth
+        parent = input.parent
         if !(input.value is NoInput) { self.input = input.lineage }
     }
 }

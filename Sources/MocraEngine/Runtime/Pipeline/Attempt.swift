@@ -61,7 +61,10 @@ final class Attempt: @unchecked Sendable {
     init(
         _ id: RequestID, _ entry: RequestEntry<PendingRequest>, _ rules: StepRules?, _ services: StageServices
     ) {
-        (self.id, self.entry, self.rules, self.services) = (id, entry, rules, services)
+        self.id = id
+        self.entry = entry
+        self.rules = rules
+        self.services = services
         page = entry.payload
         startedAt = entry.startedAt ?? LoopInstant(nanoseconds: 0)
     }

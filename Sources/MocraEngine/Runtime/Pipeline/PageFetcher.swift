@@ -70,7 +70,9 @@ struct PageFetcher: Sendable {
     private func fetched(
         _ download: consuming Download, from url: WebURL, _ attempt: Attempt, on lane: isolated CrawlLane
     ) -> Response {
-        let (id, now, timing) = (attempt.id, LoopInstant.now(), download.timing)
+        let id = attempt.id
+        let now = LoopInstant.now()
+        let timing = download.timing
         let (host, module) = (attempt.entry.host, attempt.module)
         lane.statistics.inFlight -= 1
         if attempt.usesOwnPath {
@@ -119,9 +121,10 @@ struct PageFetcher: Sendable {
 
     @inline(never)
     func failed(_ attempt: Attempt, _ error: FetchError, on lane: isolated CrawlLane) async -> Verdict {
-        let (id, host, failure, now) = (
-            attempt.id, attempt.entry.host, FetchFailure(error), LoopInstant.now()
-        )
+        let id = attempt.id
+        let host = attempt.entry.host
+        let failure = FetchFailure(error)
+        let now = LoopInstant.now()
         lane.statistics.inFlight -= 1
         if failure.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
         // A request with effects may have arrived, so only its retry policy may send it again.

@@ -19,9 +19,10 @@ struct ResponsePolicy: Sendable {
     /// Sets the attempt's decision: that of the retry policy, unless its inputs or its host call for another.
     @inline(never)
     func decide(_ response: borrowing Response, _ attempt: Attempt, on lane: isolated CrawlLane) {
-        let (id, now, status, retryAfterMs) = (
-            attempt.id, LoopInstant.now(), response.status, response.retryAfterMs
-        )
+        let id = attempt.id
+        let now = LoopInstant.now()
+        let status = response.status
+        let retryAfterMs = response.retryAfterMs
         let (progress, random) = (lane.attempts(id), lane.random.next())
         let verdict = lane.classifier.answered(
             status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,

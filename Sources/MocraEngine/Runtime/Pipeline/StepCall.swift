@@ -17,7 +17,9 @@ final class StepCall: Sendable {
         _ stages: [any OutputStage]
     ) {
         (self.module, self.node, self.parses) = (module, node, parses)
-        (self.context, self.modules, self.stages) = (context, modules, stages)
+        self.context = context
+        self.modules = modules
+        self.stages = stages
     }
 
     func run(_ response: borrowing Response) async throws -> NodeOutput {

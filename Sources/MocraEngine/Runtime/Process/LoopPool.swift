@@ -15,7 +15,9 @@ package final class LoopPool: Sendable {
         private let fileVersions: [Int]
 
         init(_ fetch: FetchConfiguration, loops: Int, parsers: Int) {
-            (self.fetch, self.loops, self.parsers) = (fetch, loops, parsers)
+            self.fetch = fetch
+            self.loops = loops
+            self.parsers = parsers
             let paths = [
                 fetch.caFile, fetch.crlFile, fetch.clientCert, fetch.clientKey,
                 fetch.hostsFile ?? "/etc/hosts",

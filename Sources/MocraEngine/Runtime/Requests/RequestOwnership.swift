@@ -14,7 +14,9 @@ final class RequestOwnership: Sendable {
     private let hasSession: [Bool]
 
     init(_ modules: [CompiledModule], hasSession: [Bool], isEnabled: Bool) {
-        (self.modules, self.hasSession, self.isEnabled) = (modules, hasSession, isEnabled)
+        self.modules = modules
+        self.hasSession = hasSession
+        self.isEnabled = isEnabled
     }
 
     // MARK: Identities

@@ -51,7 +51,10 @@ final class RobotsCache: Sendable {
         }
 
         fileprivate init(_ entry: Entry, scope: Scope) {
-            (self.scope, url, usesSearchDomains, cookies) = (scope, entry.home, entry.usesSearchDomains, nil)
+            self.scope = scope
+            url = entry.home
+            usesSearchDomains = entry.usesSearchDomains
+            cookies = nil
         }
     }
 

@@ -10,7 +10,9 @@ struct DeferralCheck: Sendable {
     private var last: (host: Substring, hasBudget: Bool) = ("", false)
 
     init(_ settings: FrontierConfiguration, _ rules: HostRules, _ frontier: FrontierStore) {
-        (self.settings, self.rules, self.frontier) = (settings, rules, frontier)
+        self.settings = settings
+        self.rules = rules
+        self.frontier = frontier
         filter = URLFilter(include: settings.include, exclude: settings.exclude)
     }
 

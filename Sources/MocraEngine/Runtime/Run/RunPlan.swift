@@ -42,7 +42,10 @@ final class RunPlan: Sendable {
             return options.lifeCycle.paced(started, by: configuration.download).behind(
                 middleware.map(\.0), cache)
         }
-        (self.configuration, self.cache, sinks, routing) = (configuration, cache, parts.sinks, parts.routing)
+        self.configuration = configuration
+        self.cache = cache
+        sinks = parts.sinks
+        routing = parts.routing
         isStanding = options.standing != nil
         do throws(BlockList.Failure) {
             blockLists = try BlockLists.open(configuration.frontier.blockLists)

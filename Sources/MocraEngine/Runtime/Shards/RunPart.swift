@@ -49,9 +49,10 @@ package final class RunPart: Sendable {
             call: @escaping Call
         ) {
             (self.sharers, self.limits) = (sharers, limits)
-            (self.idleSince, self.preparation, self.robots, self.call) = (
-                idleSince, preparation, robots, call
-            )
+            self.idleSince = idleSince
+            self.preparation = preparation
+            self.robots = robots
+            self.call = call
             self.handover = handover
         }
     }
@@ -86,7 +87,9 @@ package final class RunPart: Sendable {
     ) {
         (self.storesHostLogs, self.keepsRoutes) = (storesHostLogs, keepsRoutes)
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
-        (self.onlyDelivers, self.separatesWork, self.linkBase) = (onlyDelivers, separatesWork, linkBase)
+        self.onlyDelivers = onlyDelivers
+        self.separatesWork = separatesWork
+        self.linkBase = linkBase
     }
 
     /// Nil until the engine has resumed the part's work.

@@ -17,7 +17,9 @@ final class SeedFeed {
     private var position: SeedCheckpoint?
 
     init(_ seeds: StreamedSeeds, of module: CompiledModule, progress: SeedProgress, durable: DurableRun?) {
-        (self.module, self.progress, self.durable) = (module, progress, durable)
+        self.module = module
+        self.progress = progress
+        self.durable = durable
         (files, self.seeds) = (seeds.files[...], seeds)
     }
 

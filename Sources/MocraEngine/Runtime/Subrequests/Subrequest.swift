@@ -25,7 +25,10 @@ struct Subrequest: Sendable {
     init(_ request: FetchRequest, for page: Request?, of module: Int, _ kind: Kind) {
         var routing = Request(request.url)
         (routing.session, routing.responseCache) = (page?.session, page?.responseCache)
-        (self.request, self.page, self.module, self.kind) = (request, routing, module, kind)
+        self.request = request
+        self.page = routing
+        self.module = module
+        self.kind = kind
     }
 
     static func refusal(_ message: String) -> FetchError {

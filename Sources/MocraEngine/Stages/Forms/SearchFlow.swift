@@ -78,7 +78,9 @@ final class SearchFlow: OutputStage {
     /// input of the search, or those of rows that are addressed by their position.
     func complete(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) async {
         let (page, host) = (response.request, response.url.host)
-        let (module, node, context) = (call.module, call.node, call.context)
+        let module = call.module
+        let node = call.node
+        let context = call.context
         guard !output.dispatches.isEmpty else { return }
         let isOnly = output.dispatches.count == 1 && !page.has(.nextPage)
         guard isOnly || response.links().contains(where: { ListURL.isPosition($0.url) }) else { return }

@@ -13,7 +13,9 @@ struct LoginLookahead {
     private let attempt: Attempt
 
     init(_ logins: Logins, _ attempt: Attempt) {
-        (watch, context, self.attempt) = (logins.watch, logins.context, attempt)
+        watch = logins.watch
+        context = logins.context
+        self.attempt = attempt
     }
 
     /// Whether to fetch the redirect's target ahead. This is true for few redirects, because a target that is

@@ -76,7 +76,9 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
         case .failed(let verdict): return verdict
         case .signedIn(let turn):
             notes[attempt.id]?.turn = turn
-            let (keeper, module, request) = (logins.keeper, attempt.module, attempt.page.request)
+            let keeper = logins.keeper
+            let module = attempt.module
+            let request = attempt.page.request
             // Other sites and named sessions have cookies of their own.
             if request.session == nil,
                 request.has(.loginProbe)

@@ -94,9 +94,9 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
     }
 
     private func replace(_ attempt: Attempt, with request: Request) -> Verdict {
-        let (page, module, limit) = (
-            attempt.entry.payload, context.modules[attempt.module], context.classifier.maxRedirects
-        )
+        let page = attempt.entry.payload
+        let module = context.modules[attempt.module]
+        let limit = context.classifier.maxRedirects
         guard page.redirectChain.count < limit else {
             return .deadLetter(
                 .redirectLoop,

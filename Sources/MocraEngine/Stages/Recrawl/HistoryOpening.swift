@@ -13,9 +13,10 @@ struct HistoryOpening {
         _ context: RunContext, _ durable: DurableRun, _ options: RunOptions,
         _ configuration: EngineConfiguration
     ) {
-        (self.context, self.durable, self.options, self.configuration) = (
-            context, durable, options, configuration
-        )
+        self.context = context
+        self.durable = durable
+        self.options = options
+        self.configuration = configuration
     }
 
     /// The store that a run's rows are a part of.

@@ -237,7 +237,9 @@ struct OrphanSweeper: Sendable {
         }
         // As an item of the history, its removal is repeated until it has been delivered.
         var item = ItemRow(createdAt: pass.now)
-        (item.kind, item.revision, item.sentAt) = (.removed, 1, item.createdAt)
+        item.kind = .removed
+        item.revision = 1
+        item.sentAt = item.createdAt
         (item.step, item.page, item.host, item.json) = (orphan.step, orphan.page, orphan.host, orphan.json)
         result.emit(.removed, ChangeItem(item.json).line(.removed, id: item.id(key: id.hash)))
         rows.put(itemKey, item)

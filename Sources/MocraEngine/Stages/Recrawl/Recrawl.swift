@@ -51,8 +51,12 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         _ passes: [HistoryPass?], _ counts: [Int: ChangeCounts], _ warnings: [CrawlWarning],
         _ context: RunContext, _ durable: DurableRun, _ options: HistoryOptions
     ) {
-        (self.passes, self.durable, openingWarnings) = (passes, durable, warnings)
-        (run, routing, coordinator) = (context.run, context.routing, context.coordinator)
+        self.passes = passes
+        self.durable = durable
+        openingWarnings = warnings
+        run = context.run
+        routing = context.routing
+        coordinator = context.coordinator
         self.counts = Mutex(counts)
         confirmsRemovals = options.confirmsRemovals
         let store = HistoryOpening.database(of: durable)

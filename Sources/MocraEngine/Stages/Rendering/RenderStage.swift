@@ -108,7 +108,9 @@ final class RenderStage: ResponseStage, VerdictStage {
     }
 
     private func job(_ attempt: Attempt, _ document: OwnedAnswer, _ options: RenderOptions) -> RenderJob {
-        let (page, services, rendering) = (attempt.page, attempt.services, rendering)
+        let page = attempt.page
+        let services = attempt.services
+        let rendering = rendering
         // The response may have changed the jar, whose cookies the header must agree with.
         let current = services.request(for: page)
         var sent = attempt.sent ?? current

@@ -46,8 +46,12 @@ final class RunRendering: Feature {
         if isExpected, let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
             throw Self.failure(reason)
         }
-        (self.context, self.renderer, self.isExpected) = (context, renderer, isExpected)
-        (mode, userAgent, self.usage) = (download.render, download.effectiveUserAgent, usage)
+        self.context = context
+        self.renderer = renderer
+        self.isExpected = isExpected
+        mode = download.render
+        userAgent = download.effectiveUserAgent
+        self.usage = usage
     }
 
     func addStages(to pipeline: Pipeline) {

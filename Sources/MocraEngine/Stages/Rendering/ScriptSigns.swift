@@ -124,7 +124,9 @@ enum ScriptSigns: Sendable, Equatable {
 
     /// Whether the tag is a loading indicator, or has a directive of a template that runs in the browser.
     private static func awaitsScript(_ tag: Span<UInt8>) -> Bool {
-        var (hasAttributes, isIndicator, isContent) = (false, false, false)
+        var hasAttributes = false
+        var isIndicator = false
+        var isContent = false
         for index in tag.indices {
             func has(_ text: StaticString) -> Bool { tag.hasPrefix(ignoringCase: text, at: index) }
             switch ASCII.lowercased(tag[index]) {

@@ -62,7 +62,10 @@ final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
         _ context: RunContext, _ durable: DurableRun, _ options: TaskStreamOptions, _ standing: StandingRun,
         _ results: TaskResultRows
     ) throws(StoreError) {
-        (self.context, self.durable, self.options, self.standing) = (context, durable, options, standing)
+        self.context = context
+        self.durable = durable
+        self.options = options
+        self.standing = standing
         (pagesMax, ownership) = (min(options.maxPages, standing.pagesMax ?? .max), context.urlRules.ownership)
         shards = durable.frontier.outbox.remote?.map
         let backlogMax = (max(1, options.maxBacklog) - 1) / (shards?.count ?? 1) + 1

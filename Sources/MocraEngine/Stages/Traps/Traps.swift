@@ -38,7 +38,9 @@ private final class TrapStage: ResponseStage, VerdictStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard attempt.entry.isTextWanted, case .none = repetitions[attempt.id] else { return .next }
-        let (url, parent, text) = (attempt.url, attempt.page.parent, Self.text(of: response))
+        let url = attempt.url
+        let parent = attempt.page.parent
+        let text = Self.text(of: response)
         let reading = attempt.host.update { $0.traps?.read(url, text, parent: parent) }
         repetitions[attempt.id] = .some(reading?.repetition)
         Self.store(reading?.finding, attempt.host)
@@ -60,7 +62,9 @@ private final class TrapStage: ResponseStage, VerdictStage {
         guard case let repetition?? = repetitions[attempt.id], let parent = attempt.page.parent else {
             return
         }
-        let (url, depth, host) = (attempt.url, attempt.entry.depth, attempt.host)
+        let url = attempt.url
+        let depth = attempt.entry.depth
+        let host = attempt.host
         attempt.onDiscovery = { discovered in
             let shape = URLShape(url)
             // A trap may alternate between the names of one site.

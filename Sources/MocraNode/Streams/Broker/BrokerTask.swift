@@ -46,7 +46,9 @@ final class BrokerTask: Sendable {
     let source: [UInt8]?
 
     init(_ task: StreamTask, source: [UInt8]?, of content: StreamMessage, number: Int) {
-        (self.task, self.source, message) = (task, source, number)
+        self.task = task
+        self.source = source
+        message = number
         order = Order(
             priority: task.priority, timeMs: max(content.sentAtMs, task.notBefore?.milliseconds ?? 0))
         let meta = task.metaJSON.utf8

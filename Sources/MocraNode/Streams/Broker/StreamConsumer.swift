@@ -48,8 +48,13 @@ actor StreamConsumer {
         name: String, _ broker: any Broker, _ group: any GroupConsumer, _ streams: NodeStreams,
         _ letters: TaskDeadLetters, _ log: Logger, isOpen: @escaping @Sendable () -> Bool
     ) {
-        (self.name, self.broker, self.group, self.streams) = (name, broker, group, streams)
-        (self.letters, self.log, self.isOpen) = (letters, log, isOpen)
+        self.name = name
+        self.broker = broker
+        self.group = group
+        self.streams = streams
+        self.letters = letters
+        self.log = log
+        self.isOpen = isOpen
         intake = BrokerIntakeMachine(canPostpone: group.canPostpone)
         group.setPaused(true)
     }
