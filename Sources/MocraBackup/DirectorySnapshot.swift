@@ -123,7 +123,7 @@ package struct DirectorySnapshot {
             throw error
         }
         for name in names.sorted(by: { (Self.rank($0), $0) < (Self.rank($1), $1) })
-        where !Self.isPassing(name) {
+        where !Self.isOmitted(name) {
             // The shared store has the run's rows and record, and a restore writes these two files from it.
             if name == "store" || name == "run.json" && depth > 0, RunDirectory(path + "/" + folder).isShared
             {
@@ -169,7 +169,7 @@ package struct DirectorySnapshot {
 
     /// Whether a backup omits the file. Omitted are those that a new process recreates, such as leases,
     /// locks, caches and temporary files, and the checksum file of a backup that was unpacked by hand.
-    private static func isPassing(_ name: String) -> Bool {
+    private static func isOmitted(_ name: String) -> Bool {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name == RaftFiles.liveMarkerName || name == RunRecordWriter.trashName
             || name == ShardStore.cacheDirectoryName || name.hasSuffix(".new")

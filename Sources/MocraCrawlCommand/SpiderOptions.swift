@@ -126,7 +126,7 @@ struct CrawlSpiderOptions: ParsableArguments {
 }
 
 extension CrawlState {
-    /// Names the components of the crawl's spider that a resume starts anew.
+    /// Names the components of the crawl's spider that a resume starts again.
     static func printSpiderNote(of path: String) {
         if let note = SpiderFolder(state: path).note { Terminal.printError(note) }
     }

@@ -12,7 +12,7 @@ struct NewCommand: ParsableCommand {
             Swift, see `mocra crawl --module`.
 
             Example: mocra new titles --python
-            Example: mocra new titles --mocra https://git.example.org/mocra.git
+            Example: mocra new titles --mocra ../mocra
             """)
 
     @Argument(help: ArgumentHelp("Package name: a-z, 0-9 and _, starting with a letter.", valueName: "name"))

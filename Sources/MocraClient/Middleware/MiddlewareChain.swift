@@ -9,7 +9,7 @@ final class MiddlewareChain: Sendable {
         var failure: FetchError?
     }
 
-    /// The attempt without its body, which each send opens anew.
+    /// The attempt without its body, which each send opens again.
     let request: FetchRequest
     let body: FetchClient.Body
     private let upload: RecordedUpload?

@@ -402,12 +402,12 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Whether the URL's host has a delay.
     mutating func isPaced(hostOf url: WebURL) -> Bool { hosts[hostIndex(of: url)].politeness.isPaced }
 
-    /// Ends a robots.txt fetch. `sentAt` is as in `fetchEnded`; `isSpared` if the host was not contacted.
-    mutating func robotsFetchEnded(_ ticket: RobotsTicket, sentAt: LoopInstant?, isSpared: Bool = false) {
+    /// Ends a robots.txt fetch. `sentAt` is as in `fetchEnded`; `isUnsent` if the host was not contacted.
+    mutating func robotsFetchEnded(_ ticket: RobotsTicket, sentAt: LoopInstant?, isUnsent: Bool = false) {
         robotsQueue.ended()
         let host = hostIndex(of: ticket.url)
         endAtAddress(host)
-        hosts[host].robotsEnded(ticket.home, sentAt: sentAt, isSpared: isSpared)
+        hosts[host].robotsEnded(ticket.home, sentAt: sentAt, isUnsent: isUnsent)
         reschedule(host)
     }
 

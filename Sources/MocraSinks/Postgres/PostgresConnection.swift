@@ -19,7 +19,7 @@ struct PostgresFailure: Error, Equatable {
 
     /// Whether a retry may succeed: the connection failed, the server is busy, restarting or out of
     /// resources, or another transaction conflicted (Postgres manual, appendix A).
-    var isPassing: Bool {
+    var isTransient: Bool {
         state.isEmpty || ["08", "25", "40", "53", "55", "57", "58"].contains(state.prefix(2))
     }
 }

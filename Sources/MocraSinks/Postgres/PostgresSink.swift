@@ -148,7 +148,7 @@ private actor PostgresReceiver: ItemReceiver {
             // The connection's state is unknown, and reconnecting is cheap.
             connection = nil
             if error.isOfConstraint || error.isOfData { return .unfit(error.message) }
-            return error.isPassing ? .failed(error.message) : .refused(error.message)
+            return error.isTransient ? .failed(error.message) : .refused(error.message)
         }
     }
 

@@ -99,7 +99,7 @@ def test_the_user_may_accept_the_loss_or_start_afresh(lab):
 @pytest.mark.parametrize("end", ["kill-7", "kill-closing"])
 def test_a_late_commit_is_a_danger_only_after_a_kill(lab, end):
     assert (
-        "anew, without what they hold: Double, Store"
+        "again, without what they hold: Double, Store"
         in begin(lab, COMMITS_LATE, "--max-pages", 3, code=4).log
     )
     (lab.directory / end).touch()

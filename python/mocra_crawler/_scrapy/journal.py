@@ -120,7 +120,7 @@ class Journal:
             self._items.append((inputs, text))
 
     def end_page(self, key: str | None) -> None:
-        """`key` is None for a page that has failed, and must be processed anew."""
+        """`key` is None for a page that has failed, and must be processed again."""
         items = self._items
         self._items = []
         self.is_repeat = False

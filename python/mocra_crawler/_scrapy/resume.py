@@ -37,7 +37,7 @@ class ResumeGuard:
         self._choice = resume_choice(spider)
         self.is_restart = bool(hello["resumed"] or hello["restarted"])
         own = [one for listed in classes.values() for one in listed if not is_built_in(one)]
-        #: The components that a new worker starts anew.
+        #: The components that a new worker starts again.
         self.stateful = [
             name_of(one)
             for one in (type(spider), *own)
@@ -121,7 +121,7 @@ class ResumeGuard:
         self._save("refusal", refusal)
         names = ", ".join(self.stateful)
         self._save(
-            "note", refusal or names and f"a resume starts these anew, without what they hold: {names}"
+            "note", refusal or names and f"a resume starts these again, without what they hold: {names}"
         )
         is_tracked = bool(self._risks or self.journal)
         self._save("closed", "\n" * (is_tracked and is_closed))

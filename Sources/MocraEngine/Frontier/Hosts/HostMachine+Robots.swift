@@ -45,14 +45,14 @@ extension HostMachine {
     }
 
     /// Ends a robots.txt fetch. The parameters are those of `FrontierMachine.robotsFetchEnded`.
-    mutating func robotsEnded(_ home: WebURL, sentAt: LoopInstant?, isSpared: Bool) {
+    mutating func robotsEnded(_ home: WebURL, sentAt: LoopInstant?, isUnsent: Bool) {
         guard let index = unsentRobots.firstIndex(of: home) else {
             // A host without a delay is not told when the request leaves, but the file may set a Crawl-delay.
-            if let sentAt, !isSpared { politeness.left(at: sentAt, isFirst: false) }
+            if let sentAt, !isUnsent { politeness.left(at: sentAt, isFirst: false) }
             return
         }
         unsentRobots.remove(at: index)
-        if isSpared { politeness.spared() } else { politeness.ended(sentAt: sentAt, hadLeft: false) }
+        if isUnsent { politeness.spared() } else { politeness.ended(sentAt: sentAt, hadLeft: false) }
     }
 
     mutating func robotsKnown(

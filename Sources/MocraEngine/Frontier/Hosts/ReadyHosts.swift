@@ -4,19 +4,19 @@ import MocraFastPath
 ///
 /// Ties go to the host whose time was set first, so hosts without a delay are served round robin.
 struct ReadyHosts: Sendable {
-    private struct Place: Sendable {
+    private struct Entry: Sendable {
         var at: LoopInstant
         var order: UInt64
         var host: Int
 
-        func isBefore(_ other: Place) -> Bool {
+        func isBefore(_ other: Entry) -> Bool {
             at != other.at ? at < other.at : order < other.order
         }
     }
 
     private static let absent: Int32 = -1
 
-    private var heap: [Place] = []
+    private var heap: [Entry] = []
     /// Each host's index in `heap`.
     private var positions: [Int32] = []
     private var orders: UInt64 = 0
@@ -36,7 +36,7 @@ struct ReadyHosts: Sendable {
         }
         if position >= 0, heap[position].at == instant { return }
         orders += 1
-        let place = Place(at: instant, order: orders, host: host)
+        let place = Entry(at: instant, order: orders, host: host)
         if position >= 0 {
             heap[position] = place
             sink(rise(position))

@@ -143,7 +143,7 @@ import MocraFastPath
 
     private func stop() {
         guard !isStopping else { return }
-        context.coordinator.closeRoom()
+        context.coordinator.endCapacityWaits()
         commitPath.stop()
         isStopping = true
         fetcher.dismissWaitingPages(on: self)

@@ -113,7 +113,7 @@ struct FailureHandler: Sendable {
                 context.errorWatch.succeeded(module: attempt.module)
             }
         }
-        let decision = decideOnModule(attempt, failure, on: lane)
+        let decision = applyRetryPolicy(attempt, failure, on: lane)
         if decision.alert, decision.step != .end(.deadLetter) {
             lane.alert(attempt.url, .parse, failure.message)
         }
@@ -129,14 +129,14 @@ struct FailureHandler: Sendable {
     func moduleHung(_ attempt: Attempt, _ message: String, on lane: isolated CrawlLane) -> Verdict {
         if lane.isClosing { return .putBack() }
         if attempt.hasStepSeenFailure { return .deadLetter(.hang, message) }
-        let decision = decideOnModule(
+        let decision = applyRetryPolicy(
             attempt, FetchFailure(kind: .hang, message: message, isRetryable: false), on: lane)
         guard case .retry(let afterMs, _) = decision.step else { return .deadLetter(.hang, message) }
         if decision.alert { lane.alert(attempt.url, .hang, message) }
         return .retry(afterMs: afterMs, cause: .module)
     }
 
-    private func decideOnModule(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane)
+    private func applyRetryPolicy(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane)
         -> ErrorPolicy.Decision
     {
         attempt.record = FetchRecord(failure, of: attempt.record)

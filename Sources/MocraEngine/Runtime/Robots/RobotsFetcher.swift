@@ -17,7 +17,7 @@ struct RobotsFetcher: Sendable {
     @inline(never)
     func fetch(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async {
         guard !lane.frontier.hosts.rules.order(for: ticket.url.host).isDropped else {
-            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isUnsent: true)
             warn(of: .disallowAll, ticket, reason: "an operator has blocked this host", on: lane)
             return perform(.disallowAll, ticket, Found(), on: lane)
         }
@@ -28,7 +28,7 @@ struct RobotsFetcher: Sendable {
         case .miss:
             client.cache.finish(key, with: await request(ticket, on: lane), at: .now())
         case .cancelled:
-            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isUnsent: true)
         case .hit(let response, let ageMs): reuse(response, ageMs: ageMs, ticket, on: lane)
         }
     }
@@ -37,7 +37,7 @@ struct RobotsFetcher: Sendable {
     private func reuse(
         _ response: RobotsCache.Response, ageMs: Int, _ ticket: RobotsTicket, on lane: isolated CrawlLane
     ) {
-        lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+        lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isUnsent: true)
         switch response {
         case .rules(let rules, let freshMs):
             perform(.readRules, ticket, Found(rules: rules, freshMs: freshMs, ageMs: ageMs), on: lane)
@@ -82,7 +82,7 @@ struct RobotsFetcher: Sendable {
         // No page waits for these writes.
         _ = lane.pipeline.received(download, for: fetchRequest(ticket, on: lane))
         lane.frontier.robotsFetchEnded(
-            ticket, sentAt: download.timing.requestLeft(before: .now()), isSpared: download.origin == .cache)
+            ticket, sentAt: download.timing.requestLeft(before: .now()), isUnsent: download.origin == .cache)
         let answer = answer(download, ticket.url)
         if case .status(_, _, .some(let waitMs)) = answer {
             lane.hold(ticket.url, forMs: waitMs, from: .now())

@@ -131,7 +131,7 @@ final class RunCoordinator: Sendable {
     }
 
     /// Releases all current and future callers of `waitForRoom`, because the run wants no new work.
-    func closeRoom() {
+    func endCapacityWaits() {
         gate.withLock { $0.isClosing = true }
         resumeForRoom()
     }
@@ -261,7 +261,7 @@ final class RunCoordinator: Sendable {
 
     /// Ends the run. Only the first end counts.
     func end(_ end: End) {
-        closeRoom()
+        endCapacityWaits()
         gate.withLock { $0.end(end) }?.resume(returning: end)
     }
 
