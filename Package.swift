@@ -303,12 +303,12 @@ let package = Package(
         .executableTarget(
             name: "mocra-bench",
             dependencies: [
-                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CAllocationCount",
+                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CAllocationCount", "CBrotli",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
-            swiftSettings: swiftSettings),
+            swiftSettings: swiftSettings, linkerSettings: [.linkedLibrary("brotlienc")]),
 
         // Tests, a target a module.
         .target(name: "CSystemCalls", path: "Tests/CSystemCalls", cSettings: cSettings),

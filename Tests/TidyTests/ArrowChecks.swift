@@ -78,7 +78,7 @@ enum ArrowChecks {
         ImportRule(module: "CLibURing", within: ["Sources", "Tests"], only: []),
         ImportRule(
             module: "CZlib", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
-        ImportRule(module: "CBrotli", within: ["Sources", "Tests"], only: []),
+        ImportRule(module: "CBrotli", within: ["Sources", "Tests"], only: ["Sources/mocra-bench/Capacity"]),
         ImportRule(
             module: "CZstd", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
         ImportRule(

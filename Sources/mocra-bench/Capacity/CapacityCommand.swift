@@ -127,7 +127,8 @@ struct CapacityCommand: Benchmark {
         }
         return Measurements(
             series: report.rows.map(\.series), notes: report.limits + report.estimates + remarks,
-            wasCrowded: report.rows.contains { $0.limit == .otherPrograms })
+            wasCrowded: report.rows.contains { $0.limit == .otherPrograms }, pagesVersion: status.pagesVersion
+        )
     }
 
     /// Whether the innermost mount above the directory is a tmpfs.

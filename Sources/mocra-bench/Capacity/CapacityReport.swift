@@ -74,8 +74,9 @@ struct CapacityReport {
     }
 
     var assumptions: String {
-        let archived = origin.archivedPages.map { "on average (\($0) from a WARC file)" }
-        return "Pages have \(origin.pageKib) KiB \(archived ?? "and 100 links"), and come in gzip over plain"
+        let archived = origin.archivedPages.map { " on average (\($0) from a WARC file)" }
+        let codings = origin.pagesVersion == nil ? "gzip" : "gzip or Brotli"
+        return "Pages have \(origin.pageKib) KiB\(archived ?? ""), and come in \(codings) over plain"
             + " HTTP. TLS, new hosts and a growing queue make a real crawl slower."
     }
 

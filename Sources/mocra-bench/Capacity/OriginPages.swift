@@ -11,10 +11,13 @@ struct OriginPages: Sendable {
         var bytes: [UInt8]
         /// Where the comment starts.
         var offset: Int
-        /// Nil for a response without compression.
+        /// Nil unless the response is in gzip.
         var checksum: UInt32?
         var checksumTerms: [UInt32] = []
     }
+
+    /// Increase it when a change to the pages or their codings changes the cost of a crawl.
+    static let version: Int = 2
 
     private static let serialBits: Int = 32
     private static let opening: String = "<!--"
@@ -23,12 +26,15 @@ struct OriginPages: Sendable {
 
     private var plain: [Template] = []
     private var compressed: [Template] = []
+    /// Three pages in eight have this form, as on the web (Web Almanac 2024, Markup).
+    private var brotli: [Template?] = []
 
     init(_ content: OriginContent) throws {
         for (page, type) in content.pages {
             let whole = Self.comment + page
             let response = Self.response(whole, type: type)
             plain.append(Template(bytes: response, offset: response.count - whole.count))
+            brotli.append(brotli.count * 3 % 8 < 3 ? try Self.brotliTemplate(page, type: type) : nil)
 
             // A gzip member has a header of 10 bytes, and ends with 8 bytes of checksum and length.
             let member = try Self.gzip(page)
@@ -45,14 +51,15 @@ struct OriginPages: Sendable {
         }
     }
 
-    func response(serial: Int, isCompressed: Bool) -> [UInt8] {
-        let template = (isCompressed ? compressed : plain)[serial % plain.count]
+    func response(serial: Int, acceptsGzip: Bool, acceptsBrotli: Bool) -> [UInt8] {
+        let page = serial % plain.count
+        let template = (acceptsBrotli ? brotli[page] : nil) ?? (acceptsGzip ? compressed : plain)[page]
         let digits = template.offset + Self.opening.utf8.count
         var bytes = template.bytes
         var change: UInt32 = 0
         for bit in 0..<Self.serialBits where serial >> bit & 1 == 1 {
             bytes[digits + bit] = UInt8(ascii: "1")
-            if isCompressed { change ^= template.checksumTerms[bit] }
+            if template.checksum != nil { change ^= template.checksumTerms[bit] }
         }
         guard let checksum = template.checksum else { return bytes }
         for index in 0..<4 {
@@ -64,6 +71,14 @@ struct OriginPages: Sendable {
     static func response(_ body: [UInt8], type: String, headers: String = "") -> [UInt8] {
         let head = "HTTP/1.1 200 OK\r\nContent-Type: \(type)\r\nContent-Length: \(body.count)\r\n"
         return Array((head + headers + "\r\n").utf8) + body
+    }
+
+    private static func brotliTemplate(_ page: [UInt8], type: String) throws -> Template {
+        guard let stream = BrotliStream.encode(stored: comment, compressed: page) else {
+            throw BenchFailure("there is no memory to compress the origin's pages")
+        }
+        let bytes = response(stream, type: type, headers: "Content-Encoding: br\r\n")
+        return Template(bytes: bytes, offset: bytes.count - stream.count + BrotliStream.headerBytes)
     }
 
     private static func checksumTerms(of bytes: [UInt8]) throws -> [UInt32] {

@@ -10,6 +10,8 @@ struct OriginStatus: Codable {
     var pageKib: Int
     /// The number of different pages, if they come from a WARC file.
     var archivedPages: Int?
+    /// `OriginPages.version`. Nil for the first version, which had no Brotli.
+    var pagesVersion: Int?
     /// Totals of the responses with a page.
     var pages: Int
     var bytes: Int
@@ -128,16 +130,29 @@ final class OriginServer: Sendable {
             let usage = Usage.now()
             let status = OriginStatus(
                 cpuSeconds: (usage.userUs + usage.systemUs) / 1e6, cores: ProcessorCount.available,
-                pageKib: pageKiB, archivedPages: archivedPages, pages: pageCount.load(ordering: .relaxed),
+                pageKib: pageKiB, archivedPages: archivedPages, pagesVersion: OriginPages.version,
+                pages: pageCount.load(ordering: .relaxed),
                 bytes: byteCount.load(ordering: .relaxed))
             return (try? status.jsonLine()).map {
                 OriginPages.response(Array($0.utf8), type: "application/json")
             }
         }
         let serial = pageCount.add(1, ordering: .relaxed).oldValue
-        let response = pages.response(serial: serial, isCompressed: unsafe strstr(head, "gzip") != nil)
+        let response = pages.response(
+            serial: serial, acceptsGzip: unsafe Self.accepts("gzip", head: head),
+            acceptsBrotli: unsafe Self.accepts("br", head: head))
         byteCount.add(response.count, ordering: .relaxed)
         return response
+    }
+
+    private static func accepts(_ coding: String, head: UnsafePointer<CChar>) -> Bool {
+        let name = "\naccept-encoding:"
+        var line = unsafe strstr(head, "\n")
+        while let start = unsafe line, unsafe strncasecmp(start, name, name.utf8.count) != 0 {
+            unsafe line = strstr(start + 1, "\n")
+        }
+        guard let field = unsafe line, let found = unsafe strstr(field, coding) else { return false }
+        return unsafe field.distance(to: found) < Int(strcspn(field, "\r"))
     }
 
     private static func send(_ bytes: [UInt8], to connection: Int32) -> Bool {

@@ -25,6 +25,7 @@ extension Benchmark {
         let measured = try await measure()
         if var result = conditions {
             result.series = measured.series.filter { !$0.measures.isEmpty }
+            result.versions["pages"] = measured.pagesVersion.map { "\($0)" }
             result.notes = measured.notes
             result.failures = measured.failures
             // The kernel's work for a crawl can look like other programs, so also require a busy start.

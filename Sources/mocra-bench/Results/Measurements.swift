@@ -6,6 +6,8 @@ struct Measurements {
     var failures: [String] = []
     /// Whether other programs were the limit of a workload.
     var wasCrowded: Bool = false
+    /// As in `OriginStatus`.
+    var pagesVersion: Int?
 }
 
 /// The measures of one workload under one set of conditions, such as "Markdown, 2 loops".

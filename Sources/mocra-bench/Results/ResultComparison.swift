@@ -72,6 +72,9 @@ struct ResultComparison {
                 .undecided, "Not comparable: the machines differ, so the ratios compare the machines too."
             )
         }
+        guard baseline.versions["pages"] == candidate.versions["pages"] else {
+            return (.undecided, "Not comparable: the pages differ. Measure both with one mocra-bench.")
+        }
         if let disturbed = [baseline, candidate].first(where: { $0.disturbed == true }) {
             return (.undecided, "Not comparable: other programs slowed \(disturbed.label) down.")
         }

@@ -42,9 +42,10 @@ struct SavedResult: Codable {
         for next in paths.dropFirst() {
             let result = try read(file: next)
             guard result.benchmark == pooled.benchmark, result.machine.isLike(pooled.machine),
-                result.parameters == pooled.parameters
+                result.parameters == pooled.parameters, result.versions["pages"] == pooled.versions["pages"]
             else {
-                throw refusal(next, "its benchmark, machine or parameters differ from those of \(first)")
+                throw refusal(
+                    next, "its benchmark, pages, machine or parameters differ from those of \(first)")
             }
             pooled.add(result)
         }

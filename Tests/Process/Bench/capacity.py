@@ -59,6 +59,7 @@ def test_default_command_needs_no_other_program_and_ignores_settings(lab: Lab) -
     assert [path.name for path in lab.directory.iterdir()] == ["a.json"]
     result = saved(lab, "a.json")
     assert result["versions"]["mocra"] in lab.mocra("--version").stdout
+    assert result["versions"]["pages"] == "2"
     titles, warc, markdown = (
         {name: each["rounds"][0] for name, each in measures(result, index).items()} for index in range(3)
     )
@@ -89,6 +90,16 @@ def test_origin_serves_another_process(lab: Lab) -> None:
     assert any("Pages have 16 KiB" in note for note in result["notes"])
     committed = measures(result)["pages_per_second"]["rounds"][0] * 0.3
     assert 0 < committed <= json.loads(get(url, "/_status"))["pages"]
+
+
+def test_three_pages_in_eight_come_in_brotli_if_it_is_accepted(lab: Lab) -> None:
+    url = start_origin(lab, "--page-kib", "16")
+    bodies = [get(url, "/", Accept_Encoding="gzip, br") for _ in range(32)]
+    streams = [body for body in bodies if not body.startswith(b"\x1f\x8b")]
+    pages = {subprocess.check_output(["brotli", "--decompress"], input=stream) for stream in streams}
+    assert len(pages) == 12
+    assert {len(page) for page in pages} == {16 << 10}
+    assert get(url, "/br/gzip/", Accept_Encoding="identity", Referer="/br/").startswith(b"<!--")
 
 
 def test_the_pages_of_an_archive_make_an_endless_site(lab: Lab) -> None:

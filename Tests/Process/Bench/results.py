@@ -113,6 +113,12 @@ def test_verdicts(lab: Lab) -> None:
     assert [round(row[key], 3) for key in ("ratio_low", "ratio", "ratio_high")] == [0.928, 0.95, 0.972]
 
 
+def test_results_of_different_pages_do_not_compare(lab: Lab) -> None:
+    same = measure([990, 1000, 1010])
+    versions = {"build": "release", "mocra": "1.0.0", "pages": "2"}
+    assert "the pages differ" in compare(lab, same, same, code=3, versions=versions)["conclusion"]
+
+
 def test_an_interval_that_says_nothing_has_no_figures(lab: Lab) -> None:
     files = write(lab, "old.json", measure([1, 99])), write(lab, "new.json", measure([1, 199]))
     assert re.search(r"2.00 \(very wide\) +\| noise", bench(lab, "compare", *files, code=3).stdout)
