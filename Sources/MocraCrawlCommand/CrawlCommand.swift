@@ -146,7 +146,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 appending: appended, capacity: configuration.channel.capacity,
                 directory: state?.path, incarnation: goesOn ? try state?.incarnation() : nil)
             for sink in sinks { try engine.add(sink) }
-            for case let sink as any FileSink in sinks where continued.contains(sink.files.path) {
+            for case let sink as any FileSink in sinks
+            where continued.map(OutputFiles.resolved).contains(OutputFiles.resolved(sink.files.path)) {
                 if let scheduleDirectory { try sink.files.countParts(in: scheduleDirectory) }
             }
         } catch let error as EngineError {

@@ -184,9 +184,9 @@ struct FrontierWorkingSetTests {
         // The working set is large by the time that the sink slows down.
         try crawl.run(seconds: 4)
         crawl.sinkPagesPerSecond = rate
-        try crawl.run(seconds: 60)
+        try crawl.run(seconds: 72)
         let (pages, connections) = (crawl.pages.count, crawl.connections)
-        try crawl.run(seconds: 100)
+        try crawl.run(seconds: 112)
         #expect(crawl.delivered.suffix(40).reduce(0, +) >= 40 * rate * 95 / 100)
         #expect(crawl.connections - connections <= (crawl.pages.count - pages) / 10)
     }

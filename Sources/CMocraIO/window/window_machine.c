@@ -107,6 +107,9 @@ static void measure_queue(mocra_window *window, const mocra_window_sample *sampl
     uint64_t excess = window->queue_ns = window->excess_ns;
     window->peaks_ns[0] = larger(window->peaks_ns[0], excess);
     if (sample->has_retest) {
+        // The queue that has slowed the start was only distance.
+        if (window->retested_ns == 0 && sample->retest_ns < QUEUE_NS / 4 && window->losses.part < 1.5)
+            window->near_ns = 0;
         window->retests_ns[1] = window->retests_ns[0];
         window->retests_ns[0] = sample->retest_ns;
         window->peaks_ns[1] = window->peaks_ns[0];
@@ -119,7 +122,9 @@ static void measure_queue(mocra_window *window, const mocra_window_sample *sampl
         if (bound < excess) window->queue_ns = bound;
     }
     bool matters = excess >= QUEUE_NS && (sample->is_full || sample->transfers >= TRANSFERS_MIN / 2);
-    if (matters && (window->retest_asked_ns == 0 || now >= window->retest_asked_ns + RETEST_NS))
+    bool is_confirmed = window->retests_ns[0] >= QUEUE_NS && window->retests_ns[1] >= QUEUE_NS;
+    uint64_t pause_ns = is_confirmed ? 10 * RETEST_NS : RETEST_NS;
+    if (matters && (window->retest_asked_ns == 0 || now >= window->retest_asked_ns + pause_ns))
         window->retest_asked_ns = now;
 }
 

@@ -97,7 +97,13 @@ void window_prober_step(window_prober *prober, const mocra_loop *loop) {
 
 void window_nearest_offer(window_nearest *nearest, const mocra_address *address, uint64_t round_trip_ns,
                           uint64_t now) {
-    if (nearest->fd >= 0 || (now < nearest->expires_ns && round_trip_ns > nearest->round_trip_ns)) return;
+    if (nearest->fd >= 0) return;
+    if (now < nearest->expires_ns) {
+        // A private address is probably not behind the link, and would never show its queue.
+        bool is_public = mocra_address_is_public(address);
+        bool is_alike = is_public == mocra_address_is_public(&nearest->address);
+        if (is_alike ? round_trip_ns > nearest->round_trip_ns : !is_public) return;
+    }
     *nearest = (window_nearest){
         .address = *address, .round_trip_ns = round_trip_ns, .expires_ns = now + NEAREST_NS, .fd = -1};
 }

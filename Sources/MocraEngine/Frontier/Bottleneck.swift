@@ -30,7 +30,7 @@ package enum Bottleneck: String, Sendable, CaseIterable {
         case .resolver: "use a faster resolver, such as a local Unbound"
         case .store: "put the state directory on a faster disk"
         case .sites: "crawl more hosts at once, or raise --concurrency where the site allows it"
-        case .backoff: "lower crawler.request_max_retries, and resume later with --retry-failed"
+        case .backoff: "crawl more hosts at once, or stop at --max-time and resume later"
         case .cpu: "add cores, or extract less"
         case .politeness: "crawl more hosts at once, or lower --delay where the site allows it"
         }

@@ -83,7 +83,7 @@ public struct FetchRequest: Sendable {
     /// Keeps a compressed body as it was received, beside the decoded one.
     package var keepsEncodedBody: Bool = false
     /// Called on the loop's thread once the request has a connection, before it is written. False cancels the
-    /// fetch. It must not use the loop. Streamed and batched fetches ignore it.
+    /// fetch. It must not use the loop. Batched fetches ignore it.
     package var maySend: (@Sendable () -> Bool)?
 
     /// The timeout and decoding options of a `FetchClient` request; nil for other requests.

@@ -126,7 +126,7 @@ extension RingLoop {
         var options = unsafe fetchOptions(request, tag: tag)
         unsafe options.notify_requested = ticket?.requested != nil
         if let ticket, ticket.maySend != nil {
-            // The table keeps the ticket until the fetch has ended.
+            // The table or the stream keeps the ticket until the fetch has ended.
             unsafe options.may_send_context = Unmanaged.passUnretained(ticket).toOpaque()
             unsafe options.may_send = { context in
                 guard let context = unsafe context else { return false }

@@ -33,9 +33,11 @@ extension RingLoop {
         state.lastStream &+= 1
         let tag = Self.streamBit | UInt64(state.lastStream)
         do throws(FetchError) {
-            let token = try submit(request, tag: tag, ticket: nil, streams: true)
+            let ticket = request.maySend.map { FetchTicket(queue: queue, requested: nil, maySend: $0) }
+            let token = try submit(request, tag: tag, ticket: ticket, streams: true)
             state.streams[tag] = LoopStream(
-                token: token, mailbox: mailbox, upgrades: request.upgrades, detaches: request.transfer != nil)
+                token: token, mailbox: mailbox, upgrades: request.upgrades, detaches: request.transfer != nil,
+                ticket: ticket)
             state.fetchesInFlight += 1
             mailbox.tag = tag
         } catch {
@@ -118,4 +120,6 @@ struct LoopStream {
     let upgrades: Bool
     /// Whether its unread chunks are copied out of the loop's buffers when it ends.
     let detaches: Bool
+    /// Held for the fetch core, which calls its `maySend`.
+    let ticket: FetchTicket?
 }

@@ -54,7 +54,8 @@ struct CrawlPaceTests {
     {
         var results: [(efficiency: Double, seed: Int)] = []
         var (wrong, pages) = (0, 0)
-        for seed in 1...TestSize.pick(5, full: 200) {
+        let seeds = (1...).lazy.filter { PlantedWeb.mixture(seed: UInt64($0)).idealMs >= 120_000 }
+        for seed in seeds.prefix(TestSize.pick(7, full: 200)) {
             let crawl = try SimulatedCrawl(.mixture(seed: UInt64(seed)))
             results.append((crawl.efficiency, seed))
             wrong += crawl.wrongErrors

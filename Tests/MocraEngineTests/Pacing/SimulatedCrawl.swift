@@ -58,6 +58,7 @@ final class SimulatedCrawl {
     private var connectedUntilMs: [Int]
     private var addresses: [Substring: Int] = [:]
     private var events: [Int: [() -> Void]] = [:]
+    private var dueMs = MinHeap<Int>()
     private var pagesLeft = 0
     private var random: SeededRandom
     private let start = LoopInstant(nanoseconds: 1_000_000_000_000)
@@ -99,9 +100,11 @@ final class SimulatedCrawl {
         }
         for lane in lanes { pump(lane) }
         while pagesLeft > 0, elapsedMs < 7_200_000 {
-            elapsedMs += 1
+            let tickMs = SimulatedLink<Fetch>.tickMs
+            elapsedMs = min(dueMs.first ?? .max, (elapsedMs / tickMs + 1) * tickMs)
+            while dueMs.first == elapsedMs { _ = dueMs.removeFirst() }
             while let due = events.removeValue(forKey: elapsedMs) { for event in due { event() } }
-            guard elapsedMs % SimulatedLink<Fetch>.tickMs == 0 else { continue }
+            guard elapsedMs % tickMs == 0 else { continue }
             for fetch in link.tick(at: now) { responded(fetch, status: 200) }
             continueWindow()
             if elapsedMs % 1_000 == 0 {
@@ -112,7 +115,9 @@ final class SimulatedCrawl {
     }
 
     private func after(ms: Int, _ event: @escaping () -> Void) {
-        events[elapsedMs + max(1, ms), default: []].append(event)
+        let atMs = elapsedMs + max(1, ms)
+        if events[atMs] == nil { dueMs.insert(atMs) }
+        events[atMs, default: []].append(event)
     }
 
     // MARK: Lanes
@@ -167,7 +172,8 @@ final class SimulatedCrawl {
 
     private func putBack(_ fetch: Fetch) {
         fetch.lane.frontier.fetchEnded(fetch.id, sentAt: now)
-        fetch.lane.frontier.putBack(fetch.id)
+        fetch.lane.frontier.retry(
+            fetch.id, notBefore: now.advanced(byMs: ResponseClassifier.localRetryMs), after: .machine)
         fetch.lane.inFlight -= 1
         fetch.lane.facts.busyWorkers -= 1
     }

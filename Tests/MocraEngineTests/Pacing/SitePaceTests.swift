@@ -7,7 +7,9 @@ struct SitePaceTests {
         var web = PlantedWeb(delayMs: 1_000, lanes: 2)
         web.add(blogs, pages: pages, platform: "blogs") { $0 % 10 == 3 ? .always(status: 429) : nil }
         let crawl = try SimulatedCrawl(web)
-        #expect(crawl.efficiency >= 0.5)
+        // The group's one experiment may cost a few seconds.
+        #expect(crawl.arrivalsMs.last ?? .max <= web.idealMs + 10_000)
+        #expect(crawl.wrongErrors == 0)
         #expect(crawl.elapsedMs <= 100_000)
     }
 
@@ -23,6 +25,13 @@ struct SitePaceTests {
             #expect(crawl.limited.refused * 9 <= crawl.limited.served)
             #expect(crawl.wrongErrors <= 1)
         }
+    }
+
+    @Test(arguments: [nil, 2_000])
+    func `hosts behind a slow shared limit do not also slow down on their own`(windowMs: Int?) throws {
+        var web = PlantedWeb(delayMs: 1_000, concurrency: 4, lanes: 2)
+        web.add(20, pages: 36, limit: .init(perSecond: 3, windowMs: windowMs))
+        #expect(try SimulatedCrawl(web).efficiency >= 0.7)
     }
 
     @Test(arguments: [(429, 0.05), (503, 0.1)])

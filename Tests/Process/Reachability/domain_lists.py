@@ -4,8 +4,9 @@ import gzip
 
 import pytest
 from Commands.formats import zipped, zstd
+from harness import site_module
 from Reachability.frontier import Web, flat, warning
-from Reachability.network import run
+from Reachability.network import Reply, run
 
 SHOPS = [f"shop{number}.mall.test" for number in range(3)]
 
@@ -60,7 +61,7 @@ def test_a_run_that_lost_its_suffix_list_warns(lab, name_list):
 
 
 def test_an_idle_node_takes_a_new_suffix_list_when_it_starts(lab, name_list):
-    node = lab.node("one")
+    node = lab.node("one", {"modules": [site_module("site", lab.serve(lambda _: Reply("")).url)]})
     for rule in ("mall.test", "other.test"):
         path = name_list(rule)
         node.start()

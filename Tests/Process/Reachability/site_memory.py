@@ -1,5 +1,7 @@
 """What a resumed crawl still knows about its sites."""
 
+import time
+
 import pytest
 from Reachability.frontier import Web, page, warning
 from Reachability.network import Reply
@@ -33,3 +35,19 @@ def test_a_proven_mirror_stays_merged_after_a_resume(lab):
     web.resume("--max-pages", "-")
     assert web.pages("same.test") == before
     assert len(web.pages("www.same.test")) == 41
+
+
+@pytest.mark.slow
+@pytest.mark.reachability
+def test_a_resumed_list_waits_for_a_host_that_has_served_pages(lab):
+    def serve(host, path):
+        if path == "/robots.txt":
+            return None
+        return Reply(status=503) if host == "down.test" and time.monotonic() < back_at else page(path)
+
+    names, back_at = ["down.test", "up.test"], 0
+    web = Web(lab, names, serve)
+    (lab.directory / "list").write_text("".join(web.url(name, f"/{n}\n") for name in names for n in range(8)))
+    web.crawl("--from", "list", "--list", "--state", "state", "--delay", "300", "--max-pages", "6", code=4)
+    back_at = time.monotonic() + 70
+    assert web.resume("--max-pages", "-")["status_classes"] == {"2xx": 16}

@@ -7,6 +7,7 @@ import MocraFastPath
 /// "site/" | host without "www." | " r" | URL of a robots.txt:
 ///     agent | time received (signed ms) | patterns | start, end and flags of each rule
 /// "site/" | host without "www." | " m" | `Mirrors.Verdict.site` (8 bytes): 1 if the name with www stays
+/// "site/" | host without "www." | " s" | host: 1, once it has served a page
 /// ```
 struct StoredSite: Sendable {
     /// The last robots.txt of an origin that could be read.
@@ -40,6 +41,7 @@ struct StoredSite: Sendable {
     typealias Row = (key: [UInt8], value: [UInt8])
 
     private(set) var mirrors: [Mirrors.Verdict] = []
+    private(set) var hasServed: Bool = false
     private var robots: [(home: WebURL, file: Robots)] = []
 
     init(_ host: String, in store: any Store) throws(StoreError) {
@@ -52,7 +54,9 @@ struct StoredSite: Sendable {
         }
         // The crawl learns again what an unreadable row would have told it.
         for (name, value) in rows {
-            if name.first == UInt8(ascii: "m") {
+            if name.elementsEqual("s\(host)".utf8) {
+                hasServed = true
+            } else if name.first == UInt8(ascii: "m") {
                 let site: UInt64 = name.dropFirst().reduce(0) { $0 << 8 | UInt64($1) }
                 mirrors.append(Mirrors.Verdict(site: site, keepsWWW: value == [1]))
             } else if let home = try? WebURL(String(decoding: name.dropFirst(), as: UTF8.self)),
@@ -92,6 +96,8 @@ struct StoredSite: Sendable {
         name.sortable(verdict.site)
         return (prefix(host) + name.bytes, [verdict.keepsWWW ? 1 : 0])
     }
+
+    static func row(served host: Substring) -> Row { (prefix(host) + "s\(host)".utf8, [1]) }
 
     private static func prefix(_ host: Substring) -> [UInt8] {
         Array("site/\(host.dropFirst(host.hasPrefix("www.") ? 4 : 0)) ".utf8)

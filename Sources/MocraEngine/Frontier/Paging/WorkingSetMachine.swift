@@ -104,7 +104,8 @@ struct WorkingSetMachine: Sendable {
     private var admissions: Int = 0
     /// Above one step, the lane is short of CPU. It falls slowly, since longer visits relieve that shortage.
     private var cpuPressure: Int = 0
-    private var dismissesLateMember: Bool = false
+    /// Each late member adds the share of the set that is too much. At 1, a member leaves.
+    private var surplus: Double = 0
 
     /// - Parameters:
     ///   - poolSize: The loop's connections; nil for round robin with any number of hosts.
@@ -304,16 +305,17 @@ struct WorkingSetMachine: Sendable {
     // MARK: Helpers
 
     /// Whether a member should leave because it was late twice in a row. The set is then too large, and
-    /// servers close idle connections. Only every second such member leaves, since the rest may then be on
-    /// time.
+    /// servers close idle connections. As many stay as could be served on time, and at most half.
     private mutating func isSurplus(_ host: Int, dueAt: LoopInstant, at now: LoopInstant) -> Bool {
         let isLate = now > dueAt.advanced(byMs: Self.lateMs)
         let wasLate = exchange(&hosts[host].wasLate, with: isLate)
         let isBehindSink = now < growth.heldUntil && roundRobinHosts != .max
         let membersMin = min(roundRobinHosts, isBehindSink ? GrowthLimitMachine.membersMin : .max)
         guard isLate, wasLate, memberCount > membersMin else { return false }
-        dismissesLateMember.toggle()
-        return dismissesLateMember
+        surplus += max(0.5, 1 - Double(Self.lateMs) / Double(dueAt.milliseconds(to: now)))
+        guard surplus >= 1 else { return false }
+        surplus -= 1
+        return true
     }
 
     /// Whether to extend a short visit to `visitPages`. A handshake costs the CPU time of several pages, so

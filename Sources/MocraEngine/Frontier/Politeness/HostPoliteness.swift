@@ -189,6 +189,12 @@ struct HostPoliteness: Sendable, Equatable {
         if let rest { block(until: rest) }
     }
 
+    /// A group has taken the blame for the host's refusals, and searches for the rate in its place.
+    mutating func endRateSearch() {
+        rateSearch = RateSearchMachine()
+        adapt()
+    }
+
     /// Fails everything that waits for the host.
     mutating func abandon(_ failure: FetchFailure, at now: LoopInstant) { breaker.abandon(failure, at: now) }
 

@@ -5,9 +5,9 @@ import MocraFastPath
 /// A *round* lasts until refusals pile up and a later request is served. The next round starts a little below
 /// the rate at which that one was served, and then speeds up, slowly at first.
 ///
-/// Each slowdown is an experiment. A real limit serves at about the same rate in every round. If the rate
-/// keeps falling while scattered refusals go on, they do not depend on it: the interval is dropped, and that
-/// share of refusals is tolerated for some thousand responses.
+/// Each slowdown is an experiment. A real limit serves at about the same rate in every round. If scattered
+/// refusals go on well below a rate that was served, they do not depend on it: the interval is dropped, and
+/// that share of refusals is tolerated for some thousand responses.
 struct RateSearchMachine: Sendable, Equatable {
     private struct Round: Sendable, Equatable {
         var served: Double = 0
@@ -48,8 +48,8 @@ struct RateSearchMachine: Sendable, Equatable {
     private var overAt: LoopInstant?
     private var overMs: Double = 0
     private var unanswered: Int = 0
-    /// The pace of the fastest of several rounds with scattered refusals, and the sum of those rounds.
-    private var trialMs: Double?
+    /// The pace of the fastest of several rounds with scattered refusals, and their decaying sum.
+    private var trialMs: Double = .infinity
     private var trial: Round = Round()
 
     /// - Parameter askedMs: The delay that applies without any refusal.
@@ -114,23 +114,25 @@ struct RateSearchMachine: Sendable, Equatable {
         let wasClose =
             firstMs > 0 && round.served >= Self.step.pages && round.busyMs >= stepMs
             && (overAt ?? now).milliseconds(to: now) < 3_000
-        return min(measured, wasClose ? 1.3 * overMs : 4 * max(overMs, 250), 60_000)
+        let factorMax: Double = round.refused < 0.55 * round.served ? 1.5 : 4
+        return min(measured, wasClose ? 1.3 * overMs : factorMax * max(overMs, 250), 60_000)
+    }
+
+    private mutating func judgeSlowdown() {
+        trial.served = 0.8 * trial.served + round.served
+        trial.refused = 0.8 * trial.refused + round.refused
+        trial.series = 0.8 * trial.series + round.series
+        if trial.isScattered, overMs >= 1.2 * trialMs {
+            toleratedShare = trial.refused / trial.served
+            intervalMs = 0
+        }
+        trialMs = min(trialMs, round.msPerPage)
     }
 
     private mutating func beginRound(refusedMs: Double, at now: LoopInstant) {
         // A round without an interval may have spent a burst allowance, so its rate is no baseline.
-        if !round.isScattered || firstMs == 0 {
-            trialMs = nil
-        } else if let fastest = trialMs, round.msPerPage >= fastest {
-            trial.served += round.served
-            trial.refused += round.refused
-            if round.msPerPage >= 1.7 * fastest {
-                toleratedShare = trial.refused / trial.served
-                (intervalMs, trialMs) = (0, nil)
-            }
-        } else {
-            (trialMs, trial) = (round.msPerPage, round)
-        }
+        if firstMs > 0 { judgeSlowdown() }
+        if firstMs == 0 || !trial.isScattered { (trialMs, trial) = (.infinity, Round()) }
         isGuess = round.served < 8 && firstMs == 0
         firstMs = intervalMs
         stepMs = min(max(Self.step.ms, refusedMs), 120_000)

@@ -37,6 +37,7 @@ struct SiteMachine: Sendable {
             failureBudget?.busy(until: host.politeness.delayEnd(after: now))
         }
         let isShared = isGroupRefusal(response, from: &host, freeAttemptsUsed: entry.localRetries, at: now)
+        if isShared { host.politeness.endRateSearch() }
         switch step {
         // Where the retry policy does not retry a 429 at all, that stands.
         case .retry where isShared, .status where isShared && entry.retries > 0:

@@ -49,10 +49,11 @@ struct HostRecords {
         durable.submit(host: home.host) { _, batch in batch.put(.meta, row.key, row.value) }
     }
 
-    func loaded(_ site: StoredSite, _ frontier: inout LaneFrontier) {
+    func loaded(_ site: StoredSite, of name: String, _ frontier: inout LaneFrontier) {
+        guard let host = frontier.hosts.indicesByName[name[...]] else { return }
+        if site.hasServed { frontier.hosts[host].isWorthWaiting = true }
         for verdict in site.mirrors { mirrors?.restore(verdict) }
         for (home, rules) in site.fallbacks(for: agent, at: .now()) {
-            let host = frontier.hostIndex(of: home)
             let origin = frontier.hosts[host].originIndex(of: home, obeysRobots: true)
             frontier.hosts[host].origins[origin].robotsMemory.restore(rules)
         }

@@ -303,7 +303,7 @@ final class PersistentCommitPath: CommitPath {
             context.coordinator.removeOutstanding(1)
         case .delivery(.result(let result)):
             for (name, row, domain, site) in result.hosts {
-                hosts.loaded(site, &lane.frontier)
+                hosts.loaded(site, of: name, &lane.frontier)
                 hosts.loaded(name, row, domain, &lane.frontier)
             }
             pager.loaded(result, &lane.frontier)

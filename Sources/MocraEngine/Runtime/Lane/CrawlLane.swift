@@ -207,7 +207,8 @@ import MocraFastPath
     }
 
     var mayWaitForWindow: Bool {
-        loop?.windowState.map { $0.limit != nil || 2 * statistics.inFlight > $0.share } ?? false
+        loop?.hasWindowQueue == true
+            || loop?.windowState.map { $0.limit != nil || 2 * statistics.inFlight > $0.share } ?? false
     }
 
     /// Arranges a `pump` for the end of a hold, unless its cause does that.

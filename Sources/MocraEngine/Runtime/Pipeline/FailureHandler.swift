@@ -14,7 +14,7 @@ struct FailureHandler: Sendable {
         _ attempt: Attempt, _ failure: FetchFailure, _ provisional: ProvisionalFailure?,
         on lane: isolated CrawlLane
     ) async -> Verdict {
-        // The run is being aborted, or the request was withheld. The page stays queued.
+        // The run is being aborted, and the page stays queued as if it had not begun.
         if failure.kind == .cancelled { return .putBack() }
         if failure.concernsSite, let verdict = await lane.pipeline.failed(failure, attempt) { return verdict }
         let (progress, random) = (lane.attempts(attempt.id), lane.random.next())

@@ -121,6 +121,9 @@ struct PageFetcher: Sendable {
 
     @inline(never)
     func failed(_ attempt: Attempt, _ error: FetchError, on lane: isolated CrawlLane) async -> Verdict {
+        let wasWithheld =
+            error.kind == .cancelled && !lane.isStopping && !lane.frontier.maySend(attempt.id, at: .now())
+        let error = wasWithheld ? .hostBlocked : error
         let id = attempt.id
         let host = attempt.entry.host
         let failure = FetchFailure(error)

@@ -28,6 +28,12 @@ struct ResponsePolicy: Sendable {
             status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
         let answer = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: attempt.startedAt)
+        if 200..<300 ~= status, context.politeness.failureBudget != nil,
+            !lane.frontier.hosts[attempt.entry.host].isWorthWaiting
+        {
+            let row = StoredSite.row(served: attempt.url.host)
+            attempt.changes.append { _, batch, _ in batch.put(.meta, row.key, row.value) }
+        }
         var (step, pauseMs) = lane.frontier.amend(verdict.step, of: id, after: answer, at: now)
         if let pauseMs { lane.hold(attempt.url, forMs: pauseMs, from: now) }
         switch step {

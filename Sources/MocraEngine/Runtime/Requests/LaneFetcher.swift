@@ -138,13 +138,11 @@ final class LaneFetcher {
         }
     }
 
-    /// Blocks the host. The error is a local one, which costs the page no attempt.
+    /// Blocks the host.
     @inline(never)
     private func backOff(from url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
         lane.frontier.block(hostOf: url, until: until)
-        return FetchError(
-            kind: .internal, code: "HOST_BLOCKED", message: "the host told another fetch to back off",
-            isRetryable: true)
+        return .hostBlocked
     }
 
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
@@ -182,6 +180,13 @@ final class LaneFetcher {
 }
 
 extension FetchError {
+    /// A local error, which costs the page no attempt.
+    static var hostBlocked: FetchError {
+        FetchError(
+            kind: .internal, code: "HOST_BLOCKED", message: "the host told another fetch to back off",
+            isRetryable: true)
+    }
+
     /// For a fetch that was not sent, because its task was cancelled or its lane has stopped.
     static var cancellation: FetchError {
         FetchError(
