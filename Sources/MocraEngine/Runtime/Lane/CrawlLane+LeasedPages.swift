@@ -74,6 +74,14 @@ extension CrawlLane {
             linkingTo: links)
     }
 
+    /// Looks for a queue that all responses share, which matters only if hosts have an order.
+    func noteResponseTime(of download: borrowing Download, at now: LoopInstant) {
+        let timing = download.timing
+        guard context.politeness.weights != nil, download.origin != .cache, timing.totalUs > 0 else { return }
+        admission.process.load.responded(
+            firstByteMs: timing.firstByteUs / 1_000, running: workers.busyCount, at: now)
+    }
+
     func countResponse(_ record: FetchRecord) { commitPath.countResponse(record, in: &statistics.counters) }
 
     /// Adds a failure to the run's notices.

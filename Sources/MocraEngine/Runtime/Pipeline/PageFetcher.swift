@@ -87,10 +87,7 @@ struct PageFetcher: Sendable {
                 id, sentAt: timing.requestLeft(before: now), HostReport(download, at: now))
         }
         notePenalty(host, before: penaltyMs, on: lane)
-        if context.politeness.weights != nil, download.origin != .cache, timing.totalUs > 0 {
-            lane.admission.process.load.responded(
-                firstByteMs: timing.firstByteUs / 1_000, running: lane.workers.busyCount, at: now)
-        }
+        lane.noteResponseTime(of: download, at: now)
         // Behind proxies all hosts would seem to be at one address.
         if context.fetchRouter.proxies(of: module) == nil {
             lane.frontier.found(host, at: download.remoteAddress)

@@ -79,6 +79,8 @@ struct RobotsFetcher: Sendable {
         on lane: isolated CrawlLane
     ) -> RobotsCache.Response? {
         lane.statistics.inFlight -= 1
+        // Otherwise new hosts would flood a shared queue with handshakes before any page shows it.
+        lane.noteResponseTime(of: download, at: .now())
         // No page waits for these writes.
         _ = lane.pipeline.received(download, for: fetchRequest(ticket, on: lane))
         lane.frontier.robotsFetchEnded(
