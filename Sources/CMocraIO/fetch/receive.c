@@ -419,6 +419,7 @@ static void deliver_decrypted(mocra_loop *loop, connection *item) {
 void receive_handshake(mocra_loop *loop, connection *item) {
     fetch *owner = fetch_at(loop, item->fetch);
     int result = mocra_tls_handshake(item->tls, owner->response.reason, sizeof(owner->response.reason));
+    if (result == MOCRA_OK && loop->window.path != NULL && owner->proxy == NULL) window_secured(loop, item);
     if (result == MOCRA_OK)
         connection_event(loop, item,
                          (mocra_connection_event){.type = MOCRA_EVENT_HANDSHAKEN,

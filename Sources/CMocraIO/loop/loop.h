@@ -282,7 +282,8 @@ struct connection {
     handshake_list *handshakes;       // where it is listed, or NULL
     connection *next_handshake;
     connection *previous_handshake;
-    uint64_t handshake_ns;  // when its handshake began
+    uint64_t handshake_ns;       // when its handshake began
+    uint64_t handshake_busy_us;  // the loop's busy time until then
 };
 
 typedef struct buffer_table {
@@ -324,6 +325,8 @@ typedef struct window_share {
     mocra_window_sample sample;
     uint32_t unanswered;    // connection attempts
     mocra_address nearest;  // that of `sample.handshake_ns`
+    uint32_t secured;       // TLS handshakes, and the shortest wait for one
+    uint64_t secured_ns;
     uint32_t witness_count;
     mocra_address witnesses[WINDOW_WITNESSES];
 } window_share;

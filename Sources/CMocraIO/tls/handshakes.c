@@ -32,6 +32,7 @@ static void start(mocra_loop *loop, connection *item) {
     // A busy loop may have learned late of the connection, so the handshake gets a timeout of its own.
     fetch_set_phase(loop, fetch_at(loop, item->fetch), PHASE_CONNECT);
     item->handshake_ns = loop->now;
+    item->handshake_busy_us = mocra_loop_busy_us(loop);
     append(&loop->handshakes_young, item);
     connection_handshake(loop, item);
 }

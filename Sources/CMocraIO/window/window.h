@@ -44,11 +44,15 @@ struct window_path {
     mocra_address source;
     uint64_t bytes_per_s;  // 0: no cap
 
-    pthread_mutex_t lock;  // guards the next four
+    pthread_mutex_t lock;  // guards the rest of this group
     mocra_window machine;
     mocra_window_sample sample;
     window_prober prober;
     window_nearest nearest;
+    // The slow TLS handshakes in a row, the latest wait, and when that ended.
+    uint32_t slow_count;
+    uint64_t slow_wait_ns;
+    uint64_t slow_ns;
 
     // Copies of the machine's state.
     _Atomic uint32_t size;
@@ -93,6 +97,7 @@ void window_nearest_close(window_nearest *nearest);
 
 // window_sample.c
 void window_connected(mocra_loop *loop, const connection *item);
+void window_secured(mocra_loop *loop, const connection *item);
 void window_received(mocra_loop *loop, uint64_t bytes);
 void window_count_result(mocra_loop *loop, const fetch *item, int error);
 // Takes a sample if one is due.

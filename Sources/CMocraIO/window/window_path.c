@@ -7,6 +7,9 @@
 #define CREDIT_NS 200000000u
 // The cap is for the wire, which also carries packet headers and retransmissions.
 #define PAYLOAD_SHARE 0.93
+// This many TLS handshakes in a row that wait this long, beyond their round trips, share a queue.
+#define SLOW_COUNT 32u
+#define SLOW_NS 1000000000ull
 
 static pthread_mutex_t all_lock = PTHREAD_MUTEX_INITIALIZER;
 static window_path *all;
@@ -78,6 +81,26 @@ static void merge(mocra_window_sample *sum, const mocra_window_sample *part) {
     sum->recoveries += part->recoveries;
 }
 
+static void count_slow_handshakes(window_path *path, const window_share *own, uint64_t now) {
+    if (own->secured == 0) return;
+    bool is_slow = own->secured_ns > SLOW_NS + 2 * path->nearest.round_trip_ns;
+    path->slow_count = is_slow ? path->slow_count + own->secured : 0;
+    path->slow_wait_ns = own->secured_ns;
+    path->slow_ns = now;
+}
+
+// A server or a firewall that is short of CPU accepts connections at once, and queues their TLS handshakes.
+// Each that times out wastes its work and is repeated, so the window must take that queue for the path's.
+// Without many fetches in flight, the wait is not of our making.
+static void add_handshake_queue(const window_path *path, mocra_window_sample *sample, uint64_t now) {
+    if (path->slow_count < SLOW_COUNT || sample->in_flight < MOCRA_WINDOW_START ||
+        now >= path->slow_ns + 5 * SLOW_NS)
+        return;
+    if (sample->connects > sample->connects_late) sample->handshake_ns += path->slow_wait_ns;
+    sample->has_retest = true;
+    sample->retest_ns = path->slow_wait_ns;
+}
+
 bool window_path_report(mocra_loop *loop, uint32_t transfers) {
     window_share *own = &loop->window;
     window_path *path = own->path;
@@ -88,6 +111,7 @@ bool window_path_report(mocra_loop *loop, uint32_t transfers) {
         window_prober_add_witness(&path->prober, &own->witnesses[i], loop->now);
     if (own->sample.connects > own->sample.connects_late)
         window_nearest_offer(&path->nearest, &own->nearest, own->sample.handshake_ns, loop->now);
+    count_slow_handshakes(path, own, loop->now);
     window_prober_count(&path->prober, own->unanswered, own->unanswered + own->sample.connects, loop->now);
     // A loop's samples are at least a step apart, but it may read the clock a little earlier each time.
     if (loop->now >= path->machine.stepped_ns + MOCRA_WINDOW_STEP_NS / 10 * 9) {
@@ -98,6 +122,7 @@ bool window_path_report(mocra_loop *loop, uint32_t transfers) {
         sample.is_blocked = path->prober.is_blocked;
         sample.debt_ns = window_path_debt_ns(path, loop->now);
         window_nearest_read(&path->nearest, &sample);
+        add_handshake_queue(path, &sample, loop->now);
         mocra_window_step(&path->machine, &sample, loop->now);
         if (path->machine.retest_asked_ns == loop->now) window_nearest_retest(&path->nearest, loop);
         publish(path, loop->now);
@@ -105,7 +130,7 @@ bool window_path_report(mocra_loop *loop, uint32_t transfers) {
     bool is_probing = path->prober.began_ns != 0 || path->nearest.fd >= 0;
     pthread_mutex_unlock(&path->lock);
     own->sample = (mocra_window_sample){.transfers = transfers};
-    own->witness_count = own->unanswered = 0;
+    own->witness_count = own->unanswered = own->secured = 0;
     return is_probing;
 }
 

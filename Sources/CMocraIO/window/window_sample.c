@@ -34,6 +34,14 @@ void window_connected(mocra_loop *loop, const connection *item) {
     sample->connects++;
 }
 
+void window_secured(mocra_loop *loop, const connection *item) {
+    window_share *own = &loop->window;
+    uint64_t busy_ns = 1000 * (mocra_loop_busy_us(loop) - item->handshake_busy_us);
+    uint64_t elapsed_ns = loop->now - item->handshake_ns;
+    uint64_t wait_ns = elapsed_ns > busy_ns ? elapsed_ns - busy_ns : 0;
+    if (own->secured++ == 0 || wait_ns < own->secured_ns) own->secured_ns = wait_ns;
+}
+
 void window_received(mocra_loop *loop, uint64_t bytes) {
     loop->window.sample.bytes += bytes;
     if (loop->window.path->bytes_per_s > 0) window_path_pay(loop->window.path, bytes, loop->now);

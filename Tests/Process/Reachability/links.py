@@ -1,10 +1,13 @@
 """Crawls through a link, a NAT or a firewall that is the limit. No live site may get an error row."""
 
 import collections
+import contextlib
 import fcntl
 import json
 import os
 import queue
+import socket
+import ssl
 import struct
 import subprocess
 import threading
@@ -12,6 +15,7 @@ import time
 from pathlib import Path
 
 import pytest
+from Reachability.authority import Certificate
 from Reachability.network import (
     Crawl,
     Reply,
@@ -68,6 +72,32 @@ def test_a_full_link_fails_no_site(lab):
     summary = json.loads(run(lab, "crawl", *flags, "--set", "download_config.timeout=3", "--json").stdout)
     assert outcomes(lab) == {200: 150}
     assert summary["limited_by"] == "link" and not summary["warnings"], summary
+
+
+@isolated
+@pytest.mark.slow
+def test_a_server_that_queues_its_handshakes_is_not_flooded(lab):
+    def serve():
+        while True:
+            peer = listener.accept()[0]
+            accepted.append(peer)
+            time.sleep(0.02)
+            with contextlib.suppress(OSError), context.wrap_socket(peer, server_side=True) as secured:
+                secured.recv(4096)
+                secured.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+
+    authority, context, accepted = Certificate("root"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), []
+    (lab.directory / "leaf.pem").write_bytes(authority.leaf(["*.shared.test"]).with_key())
+    (lab.directory / "root.pem").write_bytes(authority.pem)
+    context.load_cert_chain(lab.directory / "leaf.pem")
+    listener = socket.create_server(("0.0.0.0", 443), backlog=4096)
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    threading.Thread(target=serve, daemon=True).start()
+    resolver = Resolver(lab, {f"s{n}.shared.test": f"127.1.{n // 250}.{n % 250 + 1}" for n in range(1000)})
+    urls = write_list(lab, [f"https://{name}/" for name in resolver.addresses])
+    run(lab, "crawl", "--from", urls, *LIST, *resolver.flags, "--ca-file", "root.pem", "--robots", "ignore")
+    assert len(accepted) <= 1100, len(accepted)
+    assert outcomes(lab) == {200: 1000}
 
 
 @isolated

@@ -105,8 +105,10 @@ struct SiteMachine: Sendable {
         for index in stride(from: 0, to: hosts.indices.count, by: 1 + hosts.indices.count / 2_048) {
             let politeness = hosts[index].politeness
             guard hosts[index].waitingCount + politeness.active > 0 else { continue }
-            let isSlowed = politeness.distanceMs > politeness.askedMs || hosts[index].groupTurnAt > now
-            if hosts[index].isFailing || isSlowed
+            let turn = hosts[index].groupTurnAt
+            let hasWaitedForGroup =
+                turn.nanoseconds > 0 && turn.advanced(byMs: politeness.askedMs + 5_000) > now
+            if hosts[index].isFailing || politeness.distanceMs > politeness.askedMs || hasWaitedForGroup
                 || politeness.active == 0 && !hosts[index].hasDueRequest(at: now)
             {
                 hasFailing = true
