@@ -61,7 +61,8 @@ def test_a_run_that_lost_its_suffix_list_warns(lab, name_list):
 
 
 def test_an_idle_node_takes_a_new_suffix_list_when_it_starts(lab, name_list):
-    node = lab.node("one", {"modules": [site_module("site", lab.serve(lambda _: Reply("")).url)]})
+    port = lab.serve(lambda _: Reply("")).port
+    node = lab.node("one", {"modules": [site_module("site", f"http://127.0.0.1:{port}/")]})
     for rule in ("mall.test", "other.test"):
         path = name_list(rule)
         node.start()
