@@ -327,6 +327,7 @@ typedef struct window_share {
     mocra_address nearest;  // that of `sample.handshake_ns`
     uint32_t secured;       // TLS handshakes, and the shortest wait for one
     uint64_t secured_ns;
+    bool has_tls_timeout;
     uint32_t witness_count;
     mocra_address witnesses[WINDOW_WITNESSES];
 } window_share;

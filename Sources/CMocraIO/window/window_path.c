@@ -8,7 +8,7 @@
 // The cap is for the wire, which also carries packet headers and retransmissions.
 #define PAYLOAD_SHARE 0.93
 // This many TLS handshakes in a row that wait this long, beyond their round trips, share a queue.
-#define SLOW_COUNT 32u
+#define SLOW_COUNT 16u
 #define SLOW_NS 1000000000ull
 
 static pthread_mutex_t all_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -82,6 +82,8 @@ static void merge(mocra_window_sample *sum, const mocra_window_sample *part) {
 }
 
 static void count_slow_handshakes(window_path *path, const window_share *own, uint64_t now) {
+    // In a queue that is longer than the timeout, none ends. Timeouts alone may come from dead hosts.
+    if (own->has_tls_timeout) path->slow_ns = now;
     if (own->secured == 0) return;
     bool is_slow = own->secured_ns > SLOW_NS + 2 * path->nearest.round_trip_ns;
     path->slow_count = is_slow ? path->slow_count + own->secured : 0;
@@ -93,7 +95,7 @@ static void count_slow_handshakes(window_path *path, const window_share *own, ui
 // Each that times out wastes its work and is repeated, so the window must take that queue for the path's.
 // Without many fetches in flight, the wait is not of our making.
 static void add_handshake_queue(const window_path *path, mocra_window_sample *sample, uint64_t now) {
-    if (path->slow_count < SLOW_COUNT || sample->in_flight < MOCRA_WINDOW_START ||
+    if (path->slow_count < SLOW_COUNT || sample->in_flight < 2 * SLOW_COUNT ||
         now >= path->slow_ns + 5 * SLOW_NS)
         return;
     if (sample->connects > sample->connects_late) sample->handshake_ns += path->slow_wait_ns;
@@ -131,6 +133,7 @@ bool window_path_report(mocra_loop *loop, uint32_t transfers) {
     pthread_mutex_unlock(&path->lock);
     own->sample = (mocra_window_sample){.transfers = transfers};
     own->witness_count = own->unanswered = own->secured = 0;
+    own->has_tls_timeout = false;
     return is_probing;
 }
 

@@ -61,6 +61,9 @@ void window_count_result(mocra_loop *loop, const fetch *item, int error) {
     case MOCRA_ERR_TOTAL_TIMEOUT:
         if (is_transfer(item)) own->sample.stalls++;
         return;
+    case MOCRA_ERR_TLS_TIMEOUT:
+        own->has_tls_timeout = true;
+        return;
     case MOCRA_ERR_CONNECT_REFUSED:
     case MOCRA_ERR_CONNECT_UNREACHABLE:
     case MOCRA_ERR_CONNECT_FAILED:

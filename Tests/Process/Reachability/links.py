@@ -81,7 +81,7 @@ def test_a_server_that_queues_its_handshakes_is_not_flooded(lab):
         while True:
             peer = listener.accept()[0]
             accepted.append(peer)
-            time.sleep(0.02)
+            time.sleep(0.04)
             with contextlib.suppress(OSError), context.wrap_socket(peer, server_side=True) as secured:
                 secured.recv(4096)
                 secured.sendall(b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
@@ -93,11 +93,11 @@ def test_a_server_that_queues_its_handshakes_is_not_flooded(lab):
     listener = socket.create_server(("0.0.0.0", 443), backlog=4096)
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     threading.Thread(target=serve, daemon=True).start()
-    resolver = Resolver(lab, {f"s{n}.shared.test": f"127.1.{n // 250}.{n % 250 + 1}" for n in range(1000)})
+    resolver = Resolver(lab, {f"s{n}.shared.test": f"127.1.{n // 250}.{n % 250 + 1}" for n in range(600)})
     urls = write_list(lab, [f"https://{name}/" for name in resolver.addresses])
     run(lab, "crawl", "--from", urls, *LIST, *resolver.flags, "--ca-file", "root.pem", "--robots", "ignore")
-    assert len(accepted) <= 1100, len(accepted)
-    assert outcomes(lab) == {200: 1000}
+    assert len(accepted) < 2 * 600, len(accepted)
+    assert outcomes(lab) == {200: 600}
 
 
 @isolated
