@@ -114,7 +114,7 @@ struct RateSearchMachine: Sendable, Equatable {
         let wasClose =
             firstMs > 0 && round.served >= Self.step.pages && round.busyMs >= stepMs
             && (overAt ?? now).milliseconds(to: now) < 3_000
-        let factorMax: Double = round.refused < 0.55 * round.served ? 1.5 : 4
+        let factorMax: Double = round.refused < max(overMs < 1_000 ? 0 : 4, 0.55 * round.served) ? 1.5 : 4
         return min(measured, wasClose ? 1.3 * overMs : factorMax * max(overMs, 250), 60_000)
     }
 
@@ -126,7 +126,9 @@ struct RateSearchMachine: Sendable, Equatable {
             toleratedShare = trial.refused / trial.served
             intervalMs = 0
         }
-        trialMs = min(trialMs, round.msPerPage)
+        // A round that something else has slowed, such as a full link, must not justify ever longer
+        // intervals.
+        trialMs = min(trialMs, round.msPerPage, 1.5 * max(overMs, 1_000))
     }
 
     private mutating func beginRound(refusedMs: Double, at now: LoopInstant) {
