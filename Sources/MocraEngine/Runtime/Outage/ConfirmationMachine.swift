@@ -103,10 +103,12 @@ struct ConfirmationMachine: Sendable {
         -> Verdict
     {
         fade(at: now)
-        // A list that has had dead hosts from its start needs no more proof than an idle path that works.
+        // A list that has had a few dead hosts from its start needs no more proof than an idle path that
+        // works. Many may be behind one fault of ours, such as a firewall's rule.
         let isIdle = respondedAt.map { startedAt >= $0.advanced(byMs: Self.retryMs) } ?? false
         let isProven =
             isPathTested && isIdle && recoveries == 0 && cluster != nil && cluster?.usualShare == nil
+            && failedSites.count < Self.recent.count
         if let clusteredAt, startedAt <= clusteredAt, !isProven {
             guard freeAttemptsLeft > 0 else { return cluster?.usualShare == nil ? .confirmed : .unconfirmed }
             // The waits grow, and the last one ends with the cluster's time.
