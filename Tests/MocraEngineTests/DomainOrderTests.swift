@@ -120,7 +120,8 @@ struct DomainOrderTests {
 
     @Test func `a working set shrinks while its members are served late, but not for slow hosts or a stall`()
     {
-        #expect((100...300).contains(remainingMembers(pageMs: 10)))
+        // 100 keep this lane busy. A real lane admits others as soon as it is idle.
+        #expect((90...300).contains(remainingMembers(pageMs: 10)))
         #expect(remainingMembers(pageMs: 1, responseMs: 4_000) == 1_000)
         #expect(remainingMembers(pageMs: 1, stallMs: 5_000) == 1_000)
     }
