@@ -96,6 +96,7 @@ package struct RunShards {
             batch.deleteRange(table, from: lower, below: upper)
         }
         try forEachHost(in: file.shard) { table, key, _ in batch.delete(table, key) }
+        IndexRow.deleteAll(&batch)
         let entry = AbsentShards.Entry(queued: summary.queued, checksum: file.checksum)
         batch.put(.meta, AbsentShards.key(file.shard), entry.bytes)
         try store.write(batch, durably: true)
@@ -124,6 +125,7 @@ package struct RunShards {
             batch.removeAll()
         }
         batch.delete(.meta, AbsentShards.key(file.shard))
+        IndexRow.deleteAll(&batch)
         // Steps may have been removed in the meantime.
         batch.delete(.meta, LostNodes.key)
         try store.write(batch, durably: true)

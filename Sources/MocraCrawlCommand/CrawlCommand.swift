@@ -120,6 +120,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         options.history.adoptsRows = changeOptions.adoptRows
+        if !reporting.quiet { options.onStartProgress = { Terminal.printError("mocra: \($0)") } }
         options.hostOrders = try state.map { HostOrders(try CrawlOverrides(state: $0.path).read()) }
         do {
             let configuration = try plan.engineConfiguration(over: try plan.settings(), state: state?.path)

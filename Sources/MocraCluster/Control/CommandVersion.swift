@@ -30,8 +30,10 @@ package enum CommandVersion {
     /// Introduced the priority and start time of a stream's task, cancellation with results, and batches of
     /// tasks in the broker.
     package static let scheduledTasks: UInt8 = 5
+    /// Introduced submitted jobs, and votes between shards.
+    package static let jobs: UInt8 = 6
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 5
+    package static let supported: UInt8 = 6
 
     /// The version that a node with these settings reports.
     package static func allowed(by raft: RaftConfiguration) -> UInt8 {

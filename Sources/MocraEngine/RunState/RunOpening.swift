@@ -19,6 +19,7 @@ package struct RunOpening {
     /// Merges the rows that several partitions left, once the total is written with it. Nil without any.
     let merge: StoreBatch?
     package let absent: AbsentShards
+    let index: IndexState
     let modules: ModuleNumbers
     /// The sinks' delivery positions.
     var outbox: Outbox.Position
@@ -68,6 +69,7 @@ package struct RunOpening {
             batch.put(.meta, Self.runKey, writer.bytes)
             batch.put(.meta, Self.defaultsKey, [separatesWork ? 2 : 1])
             SuffixListRow.put(&batch)
+            IndexState.mark(nil, &batch)
         }
         var stored =
             try Self.row(store, StoredModules.key, "modules") { bytes throws(RowError) in
@@ -89,6 +91,7 @@ package struct RunOpening {
         }
         counts.outOfScope = try OutOfScopeHosts(store)
         self.counts = counts
+        index = isNew ? IndexState() : try IndexState(store, counts, absent)
         var outbox =
             try Self.row(store, Outbox.key, "outbox") { bytes throws(RowError) in
                 try Outbox.Position(bytes)

@@ -57,6 +57,7 @@ package struct RunRebuild {
         var row = RowWriter()
         counts.write(to: &row)
         batch.append(contentsOf: try PartitionRows.merge(in: store))
+        IndexRow.deleteAll(&batch)
         batch.put(.meta, StoredCounts.key, row.bytes)
         try store.write(batch, durably: true)
     }

@@ -88,7 +88,9 @@ package final class StoredRun: Sendable {
     /// The run's identity.
     package var run: RunIdentifier { opening.run }
     /// Its ledger when it was opened.
-    package var ledger: LedgerCounts { opening.counts.ledger }
+    package var ledger: LedgerCounts {
+        (frontier.isIndexed ? opening.index.sum.applied(to: opening.counts) : opening.counts).ledger
+    }
 
     // MARK: Reading
 
@@ -144,13 +146,17 @@ package final class StoredRun: Sendable {
             let queued = try frontier.queuedRow(key)
             last = queued?.lastLog ?? last
             isDemoted = queued?.priority == WasteMachine.demotedPriority && queued?.request.priority == 0
-            fate = .queued(notBefore: queued?.notBefore, tries: queued?.tries.starts ?? 0)
+            let hold = frontier.isIndexed ? try HostQueue.stored(key.host, in: store)?.hold : nil
+            isDeferred = hold != nil
+            fate =
+                hold.map { .filtered($0.skip) }
+                ?? .queued(notBefore: queued?.notBefore, tries: queued?.tries.starts ?? 0)
         }
         let referrers = try extend(ReferrerChain(from: row.parentLog))
         var history = URLHistory(url: url, module: module, fate: fate, depth: row.depth, referrers: referrers)
         (history.isDeferred, history.isDemoted) = (isDeferred, isDemoted)
         let domain = DomainBudgets.domain(ofHost: url.host)
-        history.domain = DomainSummary(domain, try StoredDomain(domain, in: store))
+        history.domain = try domains.summary(of: domain)
         while last > 0, history.fetches.count < Self.stepsMax {
             guard let fetch = try frontier.crawlLog.row(last) else {
                 history.rowsDropped = try frontier.crawlLog.readCut().count

@@ -163,7 +163,8 @@ actor OpenShard {
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
             storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs,
-            keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes, linkBase: store.linkBase)
+            keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes,
+            sendsVotes: run.commandVersion ?? 0 >= CommandVersion.jobs, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
         let session = PartSession(plan, share, context, lostUntilMs: lost?.atMs)
         let task = Task {

@@ -11,6 +11,8 @@ struct BlockList: Sendable {
 
     /// Sorted.
     private var hashes: [UInt64] = []
+    /// Identifies its entries.
+    private(set) var digest: UInt64 = 0
     /// Describes the rules that were skipped because they do not block whole domains.
     private(set) var skippedRules: String?
     /// False for a file with no text at all, even if it is compressed.
@@ -50,6 +52,7 @@ struct BlockList: Sendable {
             "\($0) is not a block of a whole domain (\(HumanText.count(skippedCount, "rule")) skipped)"
         }
         hashes.sort()
+        digest = hashes.reduce(0, &+)
     }
 
     var isEmpty: Bool { hashes.isEmpty }

@@ -22,6 +22,20 @@ struct HostRules: Sendable {
     /// The budget that an operator has given a registrable domain.
     func budget(of domain: String) -> Int? { domains[domain[...]]?.maxPages }
 
+    /// Identifies the blocks, in every process.
+    var blocksDigest: UInt64 {
+        var digest: UInt64 = lists.map(\.digest).reduce(0, &+)
+        for (name, order) in hosts where order.isDropped { digest &+= "=\(name)"[...].stableHash }
+        for (name, order) in domains where order.isDropped { digest &+= name.stableHash }
+        return digest
+    }
+
+    /// Identifies the budgets, in every process.
+    var budgetsDigest: UInt64 {
+        domains.compactMap { name, order in order.maxPages.map { "\(name) \($0)"[...].stableHash } }.reduce(
+            0, &+)
+    }
+
     /// Combines the rules for a host. The most specific delay and pause apply, and the host is dropped if any
     /// rule drops it.
     func order(for host: Substring) -> FrontierOrder {

@@ -83,6 +83,7 @@ final class DomainBudgets: Sendable {
 
 /// The budget of one domain. Lanes that start pages at the same moment can exceed it by one each.
 final class DomainBudget: Sendable {
+    let name: String
     private let rowKey: [UInt8]
     /// Its key in `weights`.
     private let key: UInt64
@@ -95,7 +96,10 @@ final class DomainBudget: Sendable {
     private let hasRow: Mutex<Bool>
 
     init(_ domain: String, pagesMax: Int, weights: DomainWeights?, isLoaded: Bool) {
-        (rowKey, key, self.weights) = (StoredDomain.key(domain), domain[...].stableHash, weights)
+        name = domain
+        rowKey = StoredDomain.key(domain)
+        key = domain[...].stableHash
+        self.weights = weights
         self.pagesMax = Atomic(pagesMax)
         hasRow = Mutex(isLoaded)
     }
@@ -131,10 +135,12 @@ final class DomainBudget: Sendable {
         }
     }
 
-    /// Counts a committed page, and adds the domain's updated row to its batch.
-    func commitPage(partition: Int, _ batch: inout StoreBatch) {
+    /// Counts a committed page, and adds the domain's updated row to its batch. Returns the count.
+    @discardableResult
+    func commitPage(partition: Int, _ batch: inout StoreBatch) -> Int {
         let pages = committedPages.add(1, ordering: .relaxed).newValue
         StoredDomain(pages: pages, standing: weights?[key]).put(at: rowKey, partition: partition, &batch)
+        return pages
     }
 
     fileprivate func setBudget(_ pages: Int) { pagesMax.store(pages, ordering: .relaxed) }

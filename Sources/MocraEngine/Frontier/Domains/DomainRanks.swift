@@ -6,7 +6,7 @@ package import MocraFastPath
 /// ```
 /// meta row "ranks/" | number (8 bytes): entries of 8 bytes, in ascending order
 /// ```
-package struct DomainRanks: Sendable {
+package struct DomainRanks: Sendable, Equatable {
     /// A worse rank would hardly change a domain's weight.
     private static let rankMax: Int = 2_000_000
     private static let rankMask: UInt64 = 1 << 24 - 1

@@ -31,13 +31,16 @@ struct DomainStanding: Sendable {
     /// The domain with the lowest rank is visited next.
     var rank: Float { (Float(spent) + 3) / weight }
 
-    mutating func addVoter(_ hash: UInt64) {
+    /// Returns whether the weight has grown.
+    @discardableResult
+    mutating func addVoter(_ hash: UInt64) -> Bool {
         let bit = Int(hash >> 32) % Self.voterBits
         let mask: UInt64 = 1 << UInt64(bit % 64)
-        guard voters[bit / 64] & mask == 0 else { return }
+        guard voters[bit / 64] & mask == 0 else { return false }
         let before = voterCount
         voters[bit / 64] |= mask
         weight += voterCount - before
+        return true
     }
 
     mutating func raiseInitialWeight(to initial: Float) { weight = max(weight, initial + voterCount) }
@@ -61,8 +64,7 @@ struct DomainStanding: Sendable {
 /// Shares a crawl's effort between registrable domains, by their ranks and the number of addresses that link
 /// to them. Counting linking domains instead would reward link farms, whose domains share few servers.
 ///
-/// It only orders hosts. A domain's standing is stored with its pages, so one that has had none loses its
-/// links when it is forgotten, as all are at a restart.
+/// It only orders hosts. In a persistent run it caches the standings in the domains' rows.
 ///
 /// Isolation: any thread. Memory: at most half a million domains, in about 60 MB.
 final class DomainWeights: Sendable {
@@ -113,25 +115,39 @@ final class DomainWeights: Sendable {
         domains.update(domain, default: initial(domain)) { $0.raiseInitialWeight(to: Self.seedWeight) }
     }
 
-    func restore(_ stored: DomainStanding, of domain: UInt64) {
-        domains.update(domain, default: initial(domain)) { $0.merge(stored) }
+    /// Returns the domain's standing, now with the stored one.
+    @discardableResult
+    func restore(_ stored: DomainStanding, of domain: UInt64) -> DomainStanding {
+        domains.update(domain, default: initial(domain)) { standing in
+            standing.merge(stored)
+            return standing
+        }
+    }
+
+    /// Returns whether the domain's weight has grown.
+    func addVoter(_ voter: UInt64, to domain: UInt64) -> Bool {
+        domains.update(domain, default: initial(domain)) { $0.addVoter(voter) }
     }
 
     func charge(_ domain: UInt64, _ cost: Int) {
         domains.update(domain, default: initial(domain)) { $0.spent = Int32(clamping: Int($0.spent) + cost) }
     }
 
-    /// Counts a page, and its links to other hosts.
+    /// Counts a page, and its links to other hosts. Returns those that have raised a weight.
     ///
     /// - Parameter address: Nil behind a proxy, where the page's domain votes instead.
-    func count(_ page: WebURL, of domain: UInt64, at address: InternetAddress?, linkingTo links: [WebURL]) {
+    @discardableResult
+    func count(_ page: WebURL, of domain: UInt64, at address: InternetAddress?, linkingTo links: [WebURL])
+        -> [(link: WebURL, voter: UInt64)]
+    {
+        var votes: [(link: WebURL, voter: UInt64)] = []
         let voter = address?.networkHash ?? domain
         var last: Substring?
         for link in links where link.host != last {
             last = link.host
             let target = domainsByHost.update(link.host.stableHash, default: link.domainKey) { $0 }
             guard target != domain else { continue }
-            domains.update(target, default: initial(target)) { $0.addVoter(voter) }
+            if addVoter(voter, to: target) { votes.append((link, voter)) }
             if !hasOtherDomains.load(ordering: .relaxed) { hasOtherDomains.store(true, ordering: .relaxed) }
         }
         pages.add(1, ordering: .relaxed)
@@ -139,9 +155,10 @@ final class DomainWeights: Sendable {
             standing.pages = Int32(clamping: Int(standing.pages) + 1)
             return Int(standing.pages)
         }
-        guard count.isMultiple(of: 32) else { return }
+        guard count.isMultiple(of: 32) else { return votes }
         let name = String(page.registrableDomain ?? page.host)
         leader.withLock { if count > $0.pages { $0 = Leader(name: name, pages: count) } }
+        return votes
     }
 
     /// Set if one domain has taken most of the crawl.

@@ -5,8 +5,8 @@
 /// the window is consumed, the next rows are read.
 ///
 /// A host is *warm* while it has URLs in memory. A *cold* host has all its rows on disk and waits in a queue,
-/// until there is memory and the working set is short of candidates. Hosts that do not fit that queue have no
-/// window at all: `HostCursorMachine` finds them in the store.
+/// until there is memory and the working set is short of candidates. That queue is short. The other hosts
+/// have no window at all, and wait in the store's index.
 ///
 /// Events arrive in the order of the store thread. A commit that precedes a read is thus reported before the
 /// read's result, which includes its rows. Later commits are reported after the result.
@@ -40,6 +40,10 @@ struct FrontierWindowMachine: Sendable {
         var isCold = false
         /// Whether the reading in flight is its first since it was cold.
         var isWarming = false
+        /// Set once a block or a budget has refused one of its URLs. It then loads no more.
+        var refusal: SkipReason?
+        /// Whether a URL was refused during the read in flight, whose end must then not become the tail.
+        var isRewound: Bool = false
 
         /// The URLs in memory that are not postponed. Only these count against the window's capacity.
         var going: Int { count - waiting }
@@ -56,6 +60,12 @@ struct FrontierWindowMachine: Sendable {
     /// Hosts in the first read after a handover.
     static let resumeHosts: Int = 32
 
+    /// The most cold hosts that queue without the index, and the fewest that a scan asks it for.
+    private static let coldMax: Int = 256
+    private static let scanMin: Int = 64
+
+    /// Refused hosts that have left memory. The caller removes them, and holds them in the store.
+    var refused: [(host: UInt64, reason: SkipReason)] = []
     /// The target number of URLs in memory. Memory and reads in flight may exceed it by half.
     var budget: Int
     /// The cap for one host. Windows are not shrunk, so it leaves capacity for hosts that are found later.
@@ -71,7 +81,7 @@ struct FrontierWindowMachine: Sendable {
     private var cold = FirstInFirstOut<UInt64>()
     /// Windows that are cold. `cold` also has stale entries, of hosts that were expedited.
     private var coldCount = 0
-    /// The most warm hosts, and the most cold ones.
+    /// The most warm hosts.
     private let hostsMax: Int
     private var cursor = HostCursorMachine()
     /// How many more hosts may become warm before the next `promote`.
@@ -106,6 +116,9 @@ struct FrontierWindowMachine: Sendable {
     /// Whether any host may be waiting to become warm.
     var hasWaitingHosts: Bool { coldCount > 0 || cursor.isActive }
 
+    /// Whether they wait for capacity, and not only for a read.
+    var isOverfull: Bool { coldCount > 0 || cursor.isActive && (cursor.hasMore || !canWarmHost) }
+
     /// How many URLs are in memory.
     var heldCount: Int { held.count }
 
@@ -114,11 +127,9 @@ struct FrontierWindowMachine: Sendable {
 
     private var warmCount: Int { hostCount - coldCount }
     private var canWarmHost: Bool { demand > 0 && warmCount < hostsMax && !isCrowded }
-    private var scanCount: Int { min(hostsMax / 4, 1_024) }
 
-    /// While the cursor runs, the queue takes other hosts only below the level that starts a scan. They can
-    /// therefore never keep the cursor from advancing.
-    private var canQueueHost: Bool { coldCount < (cursor.isActive ? scanCount / 2 : hostsMax) }
+    /// No host may overtake those in the index.
+    private var canQueueHost: Bool { !cursor.isActive && coldCount < Self.coldMax }
 
     /// Whether memory is too full for more URLs.
     private var isCrowded: Bool {
@@ -158,11 +169,10 @@ struct FrontierWindowMachine: Sendable {
             return Window()
         }
         if canQueueHost {
-            // While the cursor runs, the host may have earlier rows.
-            windows[key.host] = Window(tail: cursor.isActive ? Self.start(key.host) : key)
+            windows[key.host] = Window(tail: key)
             enqueue(key.host)
         } else {
-            cursor.leftHost()
+            cursor.leave(key.host)
         }
         return nil
     }
@@ -191,6 +201,27 @@ struct FrontierWindowMachine: Sendable {
         return more(key.host)
     }
 
+    /// Removes a URL that stays queued, because its whole host is refused. Returns the reads to start.
+    mutating func refuse(_ key: FrontierKey, _ reason: SkipReason) -> [Reading] {
+        guard held.remove(key.sequence) != nil, let index = windows.index(forKey: key.host) else {
+            preconditionFailure("a URL that is not in memory was refused")
+        }
+        windows.values[index].count -= 1
+        if waiting.remove(key.sequence) != nil { windows.values[index].waiting -= 1 }
+        windows.values[index].refusal = reason
+        windows.values[index].isRewound = windows.values[index].readingFrom != nil
+        windows.values[index].tail = Self.start(key.host)
+        return more(key.host)
+    }
+
+    /// Lets the refused hosts that are still in memory load again, because the rules have changed.
+    mutating func withdrawRefusals() -> [Reading] {
+        windows.filter { $0.value.refusal != nil }.keys.flatMap { host in
+            windows[host]?.refusal = nil
+            return more(host)
+        }
+    }
+
     /// Takes the result of a read. `next` is the key after `keys`, or nil at the end of the host's rows.
     /// Returns for each key whether to load it into memory. Call `more` afterwards.
     mutating func read(_ keys: [FrontierKey], host: UInt64, next: FrontierKey?) -> [Bool] {
@@ -201,7 +232,7 @@ struct FrontierWindowMachine: Sendable {
         window.count += isNew.count { $0 }
         window.filled = window.going
         // A URL that was committed meanwhile may have moved the tail back, and that tail must stay.
-        if window.tail == window.readingFrom { window.tail = next }
+        if !exchange(&window.isRewound, with: false), window.tail == window.readingFrom { window.tail = next }
         awaited -= window.awaited
         window.awaited = 0
         window.readingFrom = nil
@@ -245,7 +276,7 @@ struct FrontierWindowMachine: Sendable {
     }
 
     /// Records that a host's visit ended and these URLs left memory. Do not call it while `isReading`.
-    mutating func unload(_ host: UInt64, _ keys: [FrontierKey]) {
+    mutating func unload(_ host: UInt64, _ keys: [FrontierKey], pauseMs: Int = 0) {
         guard var window = windows[host] else { return }
         precondition(window.readingFrom == nil, "a host was unloaded while its rows are being read")
         for key in keys where held.remove(key.sequence) != nil {
@@ -253,14 +284,16 @@ struct FrontierWindowMachine: Sendable {
             if waiting.remove(key.sequence) != nil { window.waiting -= 1 }
             window.tail = min(window.tail ?? key, key)
         }
+        // These URLs may include retries, which a budget still allows.
+        window.refusal = nil
         windows[host] = window
-        if window.going == 0 { chill(host) }
+        if window.going == 0 { chill(host, pauseMs: pauseMs) }
     }
 
-    /// Called if the store has rows from an earlier process. Activates the cursor and rewinds all windows.
-    mutating func resume() {
-        cursor.leftHost()
-        for host in Array(windows.keys) { windows[host]?.tail = Self.start(host) }
+    /// Called if the index has hosts from an earlier process, or has released the given ones.
+    mutating func resume(_ hosts: [UInt64]? = nil) {
+        cursor.activate()
+        for host in hosts ?? Array(windows.keys) { windows[host]?.tail = Self.start(host) }
     }
 
     /// After `resume`: reads these hosts at once, and only a few others.
@@ -270,18 +303,21 @@ struct FrontierWindowMachine: Sendable {
         return hosts.flatMap { expedite($0) }
     }
 
-    /// The scan that refills the queue of cold hosts, if one is due.
-    mutating func scan() -> HostCursorMachine.Scan? {
-        coldCount < scanCount ? cursor.scan(count: scanCount) : nil
+    /// The hosts to put back into the index, and then how many to take from it, if any.
+    mutating func scan() -> (left: [HostCursorMachine.LeftHost], count: Int?) {
+        let count = min(max(demand, Self.scanMin), hostsMax / 4, Self.standbyMax)
+        let (left, scans) = cursor.next(wantsHosts: coldCount < count / 2)
+        return (left, scans ? count : nil)
     }
 
-    /// A scan found these hosts of the lane. `promote` follows.
-    mutating func scanned(_ hosts: [UInt64], next: UInt64?) {
+    /// A scan has taken these hosts, of which the `misplaced` go back. `promote` follows.
+    mutating func scanned(_ hosts: [UInt64], misplaced: [UInt64] = [], hasMore: Bool) {
+        for host in misplaced where windows[host] == nil { cursor.leave(host) }
         for host in hosts where windows[host] == nil {
             windows[host] = Window(tail: Self.start(host))
             enqueue(host)
         }
-        cursor.scanned(next: next)
+        cursor.scanned(hasMore: hasMore)
     }
 
     // MARK: Helpers
@@ -310,7 +346,13 @@ struct FrontierWindowMachine: Sendable {
     }
 
     private mutating func reading(_ host: UInt64, isItsTurn: Bool) -> Reading? {
-        guard let window = windows[host], window.readingFrom == nil, !window.isCold else { return nil }
+        guard let window = windows[host], window.readingFrom == nil else { return nil }
+        if let reason = window.refusal, window.count == 0 {
+            if window.isCold { coldCount -= 1 }
+            windows[host] = nil
+            refused.append((host, reason))
+        }
+        guard window.refusal == nil, !window.isCold else { return nil }
         guard let tail = window.tail else {
             if window.count == 0 { windows[host] = nil }
             return nil
@@ -329,12 +371,12 @@ struct FrontierWindowMachine: Sendable {
         return Reading(host: host, from: tail, count: count)
     }
 
-    /// Makes a host cold. If the cold queue is full, an empty window is dropped and left to the cursor.
-    private mutating func chill(_ host: UInt64) {
+    /// Makes a host cold. If the cold queue is full, an empty window is dropped and left to the index.
+    private mutating func chill(_ host: UInt64, pauseMs: Int = 0) {
         guard let window = windows[host], !window.isCold else { return }
-        if window.count > 0 || canQueueHost { return enqueue(host) }
+        if window.count > 0 || canQueueHost && pauseMs == 0 { return enqueue(host) }
         windows[host] = nil
-        cursor.leftHost()
+        cursor.leave(host, pauseMs: pauseMs)
     }
 
     private mutating func enqueue(_ host: UInt64) {

@@ -1,38 +1,43 @@
-/// Finds the hosts that wait only in the store, by walking the frontier table in key order.
-///
-/// The walk runs in rounds. It stops after a round during which no host was left in the store, because
-/// every host that has rows is then known in memory again.
+/// Tracks whether hosts wait only in the store's index, and those that the lane has left to it.
 struct HostCursorMachine: Sendable {
-    /// Asks for up to `count` hosts with rows, starting at the key `from`.
-    struct Scan: Sendable, Equatable {
-        var from: UInt64
-        var count: Int
+    struct LeftHost: Sendable, Equatable {
+        var host: UInt64
+        /// For how long it must get no request.
+        var pauseMs: Int = 0
     }
 
     /// Whether the store may have rows of hosts that are unknown in memory.
-    private(set) var isActive = false
-    private var position: UInt64 = 0
-    private var isScanning = false
-    private var needsAnotherRound = false
+    private(set) var isActive: Bool = false
+    /// Whether the last scan stopped before the end of the index.
+    private(set) var hasMore: Bool = false
+    private var left: [LeftHost] = []
+    private var isScanning: Bool = false
+    private var needsAnotherScan: Bool = false
 
-    /// Records that a host with rows was left only in the store, so that another round must find it.
-    mutating func leftHost() {
+    /// Records that the index has gained hosts.
+    mutating func activate() {
         isActive = true
-        needsAnotherRound = true
+        needsAnotherScan = true
     }
 
-    /// The next scan; nil if none is needed, or one is in flight.
-    mutating func scan(count: Int) -> Scan? {
-        guard isActive, !isScanning else { return nil }
+    mutating func leave(_ host: UInt64, pauseMs: Int = 0) {
+        activate()
+        if left.last?.host != host || pauseMs > 0 { left.append(LeftHost(host: host, pauseMs: pauseMs)) }
+    }
+
+    /// The hosts to put back into the index now, and whether to take its next ones afterwards.
+    mutating func next(wantsHosts: Bool) -> (left: [LeftHost], scans: Bool) {
+        guard wantsHosts, isActive, !isScanning else {
+            return (left.count < 256 ? [] : exchange(&left, with: []), false)
+        }
         isScanning = true
-        if position == 0 { needsAnotherRound = false }
-        return Scan(from: position, count: count)
+        needsAnotherScan = false
+        return (exchange(&left, with: []), true)
     }
 
-    /// - Parameter next: The first host after those that the scan found; nil at the end of the table.
-    mutating func scanned(next: UInt64?) {
+    mutating func scanned(hasMore: Bool) {
+        self.hasMore = hasMore
         isScanning = false
-        position = next ?? 0
-        if next == nil { isActive = needsAnotherRound }
+        isActive = hasMore || needsAnotherScan
     }
 }

@@ -100,8 +100,6 @@ struct WorkingSetMachine: Sendable {
     private var growth: GrowthLimitMachine
     private var sweepAt = LoopInstant(nanoseconds: 0)
     private var ranksAt: LoopInstant = LoopInstant(nanoseconds: 0)
-    /// Visits begun since the waiting hosts were last ranked.
-    private var admissions: Int = 0
     /// Above one step, the lane is short of CPU. It falls slowly, since longer visits relieve that shortage.
     private var cpuPressure: Int = 0
     /// Each late member adds the share of the set that is too much. At 1, a member leaves.
@@ -189,9 +187,7 @@ struct WorkingSetMachine: Sendable {
     mutating func released(_ host: Int) {
         hosts[host].leased -= 1
         if hosts[host].state == .finishing, hosts[host].leased == 0 {
-            // With weights, `rank` chooses which hosts leave memory, unless there are too few to choose from.
-            let stays = weights != nil && waitingCount >= FrontierWindowMachine.standbyMax / 2
-            endVisit(host, unloads: hasHostsOnDisk && !stays)
+            endVisit(host, unloads: hasHostsOnDisk)
         }
     }
 
@@ -219,26 +215,15 @@ struct WorkingSetMachine: Sendable {
         let robots = canFetchRobots ? Self.first(&waitingForRobots, hosts, weights) : nil
         guard var first = page ?? robots else { return nil }
         if let robots, robots < first { first = robots }
-        admissions += 1
         expedite(first.host)
         return first.host
     }
 
-    /// Sorts the waiting hosts by their current ranks. If others wait on disk, the last ones make way for
-    /// them, so that the important hosts stay in memory while the rest pass through.
+    /// Sorts the waiting hosts by their current ranks.
     private mutating func rank(at now: LoopInstant) {
-        var entries: [Entry] = []
-        for host in hosts.indices where hosts[host].state == .waiting { entries.append(entry(for: host)) }
-        entries.sort()
-        let isCrowded = hasHostsOnDisk && entries.count >= FrontierWindowMachine.standbyMax / 2
-        let leaving = isCrowded ? min(2 * admissions, entries.count / 4) : 0
-        for entry in entries.suffix(leaving) {
-            dequeue(entry.host)
-            endVisit(entry.host, unloads: true)
-        }
         (waitingForPage.entries, waitingForRobots.entries) = (MinHeap(), MinHeap())
-        for entry in entries.dropLast(leaving) { insert(entry) }
-        (admissions, ranksAt) = (0, now.advanced(byMs: max(500, hosts.count / 20)))
+        for host in hosts.indices where hosts[host].state == .waiting { insert(entry(for: host)) }
+        ranksAt = now.advanced(byMs: max(500, hosts.count / 20))
     }
 
     /// Updates `cpuPressure`. Call it once a second.

@@ -34,6 +34,17 @@ struct FailureBudget: Sendable {
     /// The crawl has other work, or cannot work at all, so this time counts against nobody.
     mutating func busy(until instant: LoopInstant) { busyUntil = max(busyUntil, instant) }
 
+    /// When to ask again for a robots.txt that has used up its retries on server errors. Nil once the crawl
+    /// has no other work, or after about half an hour.
+    func robotsRetryMs(afterRetries retries: Int, at now: LoopInstant) -> Int? {
+        let latest = max(busyUntil, LoopInstant(nanoseconds: shared.busyUntil.load(ordering: .relaxed)))
+        guard shared.hasSeveralSites.load(ordering: .relaxed), latest.nanoseconds > 0,
+            now < latest.advanced(byMs: 3_000),
+            1..<36 ~= retries
+        else { return nil }
+        return retries < 8 ? Self.waitMs / 2 : Self.waitMs
+    }
+
     /// Tells the other lanes of this one's progress, and returns the hosts whose time is over.
     mutating func takeExpired(at now: LoopInstant) -> [(host: Int, failure: FetchFailure)] {
         let latest = shared.busyUntil.max(busyUntil.nanoseconds, ordering: .relaxed).newValue

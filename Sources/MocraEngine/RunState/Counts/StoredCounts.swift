@@ -18,7 +18,7 @@ struct StoredCounts: Sendable, Equatable {
     var frontierSequence: UInt64 = 0
     var logSequence: UInt64 = 0
     var outboxSequence: UInt64 = 0
-    /// `queued` includes leased URLs, because leases do not survive the process.
+    /// `queued` includes leased URLs, because leases do not survive the process, and those of held hosts.
     var ledger = LedgerCounts()
     var skips: [SkipReason: Int] = [:]
     var counters = RunCounters()
@@ -138,12 +138,12 @@ struct StoredCounts: Sendable, Equatable {
 }
 
 extension RowWriter {
-    fileprivate mutating func share(_ count: Int) { number(UInt64(truncatingIfNeeded: count)) }
+    mutating func share(_ count: Int) { number(UInt64(truncatingIfNeeded: count)) }
 }
 
 extension RowReader {
     @_lifetime(self: copy self)
-    fileprivate mutating func share() throws(RowError) -> Int {
+    mutating func share() throws(RowError) -> Int {
         let count = Int(truncatingIfNeeded: try number())
         // No run counts that far, and sums of such values could overflow.
         guard count.magnitude < 1 << 48 else { throw RowError(reason: "count out of range", offset: offset) }

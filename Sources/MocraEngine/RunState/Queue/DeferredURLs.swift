@@ -4,6 +4,7 @@ import MocraFastPath
 ///
 /// ```
 /// meta row: the reason's name | "/" | frontier key: the frontier row
+/// meta row "~m" | the reason's name: a digest of settings that refuse all those rows (8 bytes)
 /// ```
 package struct DeferredURLs {
     package enum Reason: String, CaseIterable, Sendable {
@@ -16,6 +17,8 @@ package struct DeferredURLs {
             guard let reason = Self.allCases.first(where: { $0.skip == skip }) else { return nil }
             self = reason
         }
+
+        var checkKey: [UInt8] { IndexRow.mark.key() + rawValue.utf8 }
 
         var skip: SkipReason {
             switch self {
@@ -40,15 +43,20 @@ package struct DeferredURLs {
         var row = RowWriter()
         frontier.frontierRow(candidate, RequestTries(), notBefore: nil).write(to: &row)
         batch.put(.meta, name(key), row.bytes)
+        // The URL patterns are those of the last check, but the other settings may have changed since.
+        if reason != .excluded { batch.delete(.meta, reason.checkKey) }
     }
 
     /// Moves URLs back into the frontier. Call it before the lanes start.
-    func requeue(_ writer: StoreWriter, where isWanted: (WebURL) throws(StoreError) -> Bool)
+    func requeue(
+        _ writer: StoreWriter, _ progress: StartProgress, where isWanted: (WebURL) throws(StoreError) -> Bool
+    )
         async throws(StoreError)
     {
         var last: FrontierKey?
         while case (let chosen, let end?) = try choose(after: last, where: isWanted) {
             last = end
+            progress.report("checking the deferred URLs", at: end.host)
             guard !chosen.isEmpty else { continue }
             try await writer.commit { [self, chosen] batch throws(StoreError) in
                 _ = try requeue(chosen, &batch)
@@ -106,6 +114,7 @@ package struct DeferredURLs {
         var queued: [Row] = []
         for (key, row) in rows {
             batch.delete(.meta, name(key))
+            try frontier.countDeferred(-1, like: row.request.url)
             if let identity = row.identity {
                 // A link or an operator may have added the URL again since.
                 guard try frontier.seenRow(identity, of: row.request)?.fate == .filtered(reason.skip) else {

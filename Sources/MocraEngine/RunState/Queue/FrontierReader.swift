@@ -16,7 +16,8 @@ struct FrontierReader {
         var readings: [FrontierWindowMachine.Reading] = []
         /// Hosts whose own rows and whose domains' rows are wanted.
         var hosts: [String] = []
-        var scan: HostCursorMachine.Scan?
+        /// How many hosts to take from the index.
+        var scan: Int?
 
         var isEmpty: Bool { readings.isEmpty && hosts.isEmpty && scan == nil }
     }
@@ -25,14 +26,7 @@ struct FrontierReader {
     struct QueryResult: Sendable {
         var rows: [Rows] = []
         var hosts: [(name: String, row: StoredHost?, domain: StoredDomain?, site: StoredSite)] = []
-        var page: HostPage?
-    }
-
-    /// The keys of hosts that have queued URLs.
-    struct HostPage: Sendable {
-        var hosts: [UInt64] = []
-        /// Where the next scan starts; nil at the end of the table.
-        var next: UInt64?
+        var page: HostIndex.Page?
     }
 
     private let frontier: FrontierStore
@@ -50,7 +44,9 @@ struct FrontierReader {
             result.hosts.append((name, row, domain, try StoredSite(name, in: frontier.store)))
         }
         if let scan = query.scan {
-            result.page = try hosts(scan) { frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane }
+            result.page = try frontier.index?.take(scan) {
+                frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane
+            }
         }
         return result
     }
@@ -58,6 +54,7 @@ struct FrontierReader {
     /// Reads a host's rows in fetch order.
     private func rows(_ reading: FrontierWindowMachine.Reading) throws(StoreError) -> Rows {
         var rows = Rows(host: reading.host)
+        guard try frontier.index?.isHeld(reading.host) != true else { return rows }
         try frontier.table.scan(from: reading.from) { key, value throws(StoreError) in
             guard key.host == reading.host else { return false }
             guard rows.queued.count < reading.count else {
@@ -68,38 +65,6 @@ struct FrontierReader {
             return true
         }
         return rows
-    }
-
-    /// Rows of one host that a scan steps over before it seeks to the next host instead.
-    private static var stepsPerSeek: Int { 16 }
-
-    private func hosts(_ scan: HostCursorMachine.Scan, isOwn: (UInt64) -> Bool) throws(StoreError) -> HostPage
-    {
-        var page = HostPage()
-        var start: UInt64? = scan.from
-        var current: UInt64?
-        var (hosts, steps) = (0, 0)
-        while let from = start.take() {
-            try frontier.table.scan(from: FrontierKey(host: from, order: 0, depth: 0, sequence: 0)) {
-                key, _ throws(StoreError) in
-                if key.host == current {
-                    steps += 1
-                    guard steps >= Self.stepsPerSeek else { return true }
-                    if key.host < .max { start = key.host + 1 }
-                    return false
-                }
-                guard hosts < scan.count else {
-                    page.next = key.host
-                    return false
-                }
-                current = key.host
-                hosts = hosts + 1
-                steps = 0
-                if isOwn(key.host) { page.hosts.append(key.host) }
-                return true
-            }
-        }
-        return page
     }
 
     /// Errors: `corrupt` unless the frontier has exactly `expected` rows.

@@ -15,36 +15,6 @@ final class FrontierStore: @unchecked Sendable {
     /// A page's plain links, with the reason why their lane refuses them all, if it does.
     typealias FoundLinks = (links: PlainLinks, refusal: SkipReason?)
 
-    /// The result of admitting URLs.
-    struct Admission: Sendable {
-        /// The URLs that are newly queued or now have a smaller depth, with their keys.
-        var queued: [QueuedURL] = []
-        /// How many of them are new.
-        var newCount = 0
-        /// Seeds that were refused, to be reported to the user.
-        var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
-        /// The inputs that completed joins and follower steps have queued.
-        var started: [(task: StoredStepInput, place: StoredStepInput.Place)] = []
-        /// Inputs that now wait for approval.
-        var held: [HeldInput] = []
-        /// What other partitions must apply once this is written.
-        var transfers: [Transfer] = []
-        /// Notes from other shards, for a feature to apply in the same batch.
-        var notes: [[UInt8]] = []
-        /// When it was written.
-        var endedAt: LoopInstant?
-
-        /// The URLs that are new, or that another partition may find to be.
-        var discovered: [WebURL] {
-            let all = queued.flatMap { sequence(first: $0, next: \.next) }
-            var urls = all.filter { !$0.isMoved }.map(\.candidate.url)
-            for case .links(let links) in transfers.map(\.content) {
-                urls += links.filter { $0.refusal == nil }.map(\.candidate.url)
-            }
-            return urls
-        }
-    }
-
     /// The outcome of a queued URL.
     enum Settlement: Sendable, Equatable {
         case done
@@ -76,6 +46,9 @@ final class FrontierStore: @unchecked Sendable {
     let outbox: LinkOutbox
     let crawlLog: CrawlLog
     let seen: SeenTable
+    /// Nil while the stored index is out of date. A crawl builds it first, and other users do without.
+    var index: HostIndex?
+    var voteRouter: VoteRouter = VoteRouter()
     /// The sequence of the last row applied from each other shard, as far as it has been read.
     var appliedSequences: [Int: UInt64] = [:]
     private var countsKey = StoredCounts.key
@@ -88,6 +61,9 @@ final class FrontierStore: @unchecked Sendable {
     /// The pages of the run's earlier starts. Any thread may read it.
     var pagesAtOpening: Int { opening.counts.counters.pages }
 
+    /// Whether reports can use the stored index.
+    var isIndexed: Bool { opening.index.isReadable }
+
     convenience init(_ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool = true) {
         self.init(
             opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth,
@@ -95,6 +71,7 @@ final class FrontierStore: @unchecked Sendable {
             sequences: RowSequences(after: opening.counts))
         counts = opening.counts
         merge = opening.merge
+        if opening.index.isCurrent { index = HostIndex(store, opening.index, nil) }
     }
 
     private init(
@@ -125,13 +102,15 @@ final class FrontierStore: @unchecked Sendable {
         precondition(router.count == 1 && merge == nil, "a run is split once, after `RunOpening.prepare`")
         let (whole, seenBytes) = (counts, seen.bytesMax / count)
         if count > 1 { seen.dropLogs() }
-        return (0..<count).map { index in
+        return (0..<count).map { [hosts = index] index in
             let part =
                 index == 0
                 ? self
                 : FrontierStore(
                     opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth, letters: letters,
                     sequences: sequences)
+            part.index = hosts?.part(index, of: count)
+            part.voteRouter = voteRouter
             part.trace = trace
             part.maxURLLength = maxURLLength
             part.settingsVersions = settingsVersions
@@ -214,6 +193,7 @@ final class FrontierStore: @unchecked Sendable {
             row, like: nil, host: layout.hostKey(of: row.request.url), depth: ordersByDepth ? row.depth : nil,
             number: sequences.nextFrontier(&counts), &batch)
         table.flush(&batch)
+        try index?.add(1, to: key.host, like: row.request.url, isSeed: false)
         guard let identity = row.identity else { return key }
         let fate = SeenRow.Fate(queuedAt: key)
         try putSeen(
@@ -250,6 +230,7 @@ final class FrontierStore: @unchecked Sendable {
     ) throws(StoreError) {
         let (links, refusal) = plain
         let (depth, wanted) = (links.template.depth, improvable(by: refusal))
+        var joinedCount = 0
         for index in indices.lazy.map(Int.init) {
             let key = SeenTable.Key(links.links[index].identity, host: host)
             let known = try seen.lookUp(key, wanted: wanted)
@@ -269,6 +250,7 @@ final class FrontierStore: @unchecked Sendable {
                     try admitNew(link, parentLog: parentLog, &batch, &admission)
                     continue
                 }
+                joinedCount += 1
                 admission.newCount += 1
                 counts.ledger.discovered += 1
                 counts.ledger.queued += 1
@@ -280,6 +262,7 @@ final class FrontierStore: @unchecked Sendable {
                     QueuedURL(links, index, at: StoredPlace(key: at, parentLog: parentLog)))
             }
         }
+        try index?.add(joinedCount, to: host, like: links.template.url, isSeed: false)
     }
 
     private func admitNew(
@@ -347,6 +330,7 @@ final class FrontierStore: @unchecked Sendable {
                 number: number(), &batch)
         }
         try markQueued(link, at: key, parentLog: parentLog, &batch)
+        try index?.add(1, to: link.host, like: candidate.url, isSeed: candidate.depth == 0)
         let place = StoredPlace(key: key, parentLog: parentLog, lastLog: 0, deaths: 0)
         admission.queued.append(QueuedURL(candidate, at: place, notBefore: notBefore))
     }
@@ -416,6 +400,7 @@ final class FrontierStore: @unchecked Sendable {
     /// Deletes a URL's row in the queue. The caller counts it.
     func remove(at place: StoredPlace, _ batch: inout StoreBatch) throws(StoreError) {
         try table.set(place.key, nil, &batch)
+        try index?.removeURL(of: place.key.host)
         crawlLog.settled(place)
     }
 
@@ -468,6 +453,7 @@ final class FrontierStore: @unchecked Sendable {
     /// Adds what lanes counted, and writes the counters and the seen set's changes. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
         seen.flush(&batch)
+        index?.flush(sequence: counts.frontierSequence, &batch)
         if let merge = merge.take() { batch.append(contentsOf: merge) }
         var delta = delta
         if !delta.warnings.isEmpty {

@@ -3,15 +3,18 @@ import MocraFastPath
 /// What a run has fetched of a registrable domain, and what waits.
 package struct DomainSummary: Codable, Sendable {
     package var domain: String
-    /// As of its latest page. Nil before its first, and in a crawl without weights.
+    /// Nil in a crawl without weights.
     package var weight: Double?
     package var pages: Int = 0
     package var queued: Int = 0
     package var deferred: Int = 0
 
-    init(_ domain: String, _ row: StoredDomain?) {
-        (self.domain, pages) = (domain, row?.pages ?? 0)
-        weight = row?.standing.map { (Double($0.weight) * 10).rounded() / 10 }
+    init(_ domain: String, _ tally: DomainTally) {
+        self.domain = domain
+        weight = tally.standing.map { (Double($0.weight) * 10).rounded() / 10 }
+        pages = tally.pages
+        queued = tally.queued
+        deferred = tally.deferred
     }
 }
 
@@ -19,9 +22,14 @@ package struct DomainSummary: Codable, Sendable {
 package enum DomainOrder: String, Sendable, CaseIterable {
     case pages, weight, queued, deferred
 
+    /// The start of its keys among the index's top rows.
+    var key: [UInt8] { IndexRow.top.key() + rawValue.utf8.prefix(1) }
+
     package func first(_ count: Int, of domains: [DomainSummary]) -> [DomainSummary] {
         Array(
-            domains.sorted { (value($0), $0.pages, $1.domain) > (value($1), $1.pages, $0.domain) }.prefix(
+            domains.sorted {
+                (value($0), $0.pages, $0.queued, $1.domain) > (value($1), $1.pages, $1.queued, $0.domain)
+            }.prefix(
                 count))
     }
 
@@ -35,90 +43,91 @@ package enum DomainOrder: String, Sendable, CaseIterable {
     }
 }
 
-/// Finds the top domains of a stored run. Memory: the domains of one of 256 shards.
+/// Lists the domains of a stored run.
 package struct DomainReport: Sendable {
+    /// The most domains that a listing compares. The index sorts them only by powers of two.
+    private static let candidatesMax: Int = 10_000
+
     let queue: QueueReport
 
-    /// Complexity: O(fetched domains), plus 1/256 of the waiting URLs for each result. By `queued` or
-    /// `deferred`, O(waiting URLs).
-    package func top(_ limit: Int, by order: DomainOrder) throws(StoreError) -> [DomainSummary] {
-        var top: [DomainSummary] = []
-        if order == .pages || order == .weight { top = try topRows(limit, by: order) }
-        // A stream has no domain rows, nor has a run before its first page.
-        guard !top.isEmpty else { return try topWaiting(limit, by: order == .deferred ? order : .queued) }
-        for (hosts, indices) in Dictionary(grouping: top.indices, by: { queue.hostKeys(of: top[$0].domain) })
-        {
-            let counts = try counts(in: hosts)
-            for index in indices {
-                (top[index].queued, top[index].deferred) = counts[top[index].domain] ?? (0, 0)
-            }
-        }
-        guard top.count < limit else { return top }
-        let unfetched = try topWaiting(2 * limit, by: .queued).filter { $0.pages == 0 }
-        return top
-            + unfetched.filter { new in !top.contains { $0.domain == new.domain } }.prefix(limit - top.count)
-    }
+    private var store: any Store { queue.frontier.store }
 
-    private func topRows(_ limit: Int, by order: DomainOrder) throws(StoreError) -> [DomainSummary] {
+    package func top(_ limit: Int, by order: DomainOrder) throws(StoreError) -> [DomainSummary] {
+        let names = queue.frontier.isIndexed ? try leaders(limit, by: order) : []
         var top: [DomainSummary] = []
-        try queue.frontier.store.scanMeta(StoredDomain.prefix) { name, value throws(RowError) in
-            let summary = DomainSummary(StoredDomain.name(inKey: name), try StoredDomain(value))
-            if let last = top.last, last.domain == summary.domain {
-                if summary.pages > last.pages { top[top.count - 1] = summary }
-                return true
+        for name in names { top.append(try summary(of: name)) }
+        if names.count < limit {
+            try forEach { summary in
+                if !names.contains(summary.domain) { top.append(summary) }
+                return top.count < Self.candidatesMax || !queue.frontier.isIndexed
             }
-            if top.count > 2 * limit + 64 { top = order.first(limit, of: top) }
-            top.append(summary)
-            return true
         }
         return order.first(limit, of: top)
     }
 
-    private func topWaiting(_ limit: Int, by order: DomainOrder) throws(StoreError) -> [DomainSummary] {
-        let shards: [ClosedRange<UInt64>] = (0...UInt64(255)).map { $0 << 56...$0 << 56 | UInt64.max >> 8 }
-        var top: [DomainSummary] = []
-        for hosts in queue.frontier.layout == .sharded ? shards : [0...UInt64.max] {
-            for (domain, counts) in try counts(in: hosts) {
-                var summary = DomainSummary(domain, nil)
-                (summary.queued, summary.deferred) = counts
-                top.append(summary)
-            }
-            top = order.first(limit, of: top)
+    /// Visits all domains that have had a page or have URLs, until `visit` returns false.
+    package func forEach(_ visit: (DomainSummary) -> Bool) throws(StoreError) {
+        guard !queue.frontier.isIndexed else {
+            return try DomainTally.scan(nil, in: store) { visit(DomainSummary($0, $1)) }
         }
-        return try top.map { waiting throws(StoreError) in
-            var summary = DomainSummary(
-                waiting.domain, try StoredDomain(waiting.domain, in: queue.frontier.store))
-            (summary.queued, summary.deferred) = (waiting.queued, waiting.deferred)
-            return summary
-        }
+        for (name, tally) in try countAll() where !visit(DomainSummary(name, tally)) { return }
     }
 
-    private func counts(in hosts: ClosedRange<UInt64>) throws(StoreError) -> [String: (
-        queued: Int, deferred: Int
-    )] {
-        var counts: [String: (queued: Int, deferred: Int)] = [:]
-        for reason in [nil] + DeferredURLs.Reason.allCases.map(Optional.init) {
-            var host: UInt64? = nil
-            var domain: String = ""
-            var count: Int = 0
-            func endHost() {
-                guard count > 0 else { return }
-                let known = counts[domain] ?? (0, 0)
-                counts[domain] =
-                    reason == nil
-                    ? (known.queued + count, known.deferred) : (known.queued, known.deferred + count)
+    /// Without an index, it has no counts of URLs.
+    func summary(of domain: String) throws(StoreError) -> DomainSummary {
+        var tally = DomainTally()
+        if queue.frontier.isIndexed {
+            try DomainTally.scan(domain, in: store) { _, sum in
+                tally = sum
+                return false
             }
-            try queue.scan(reason, hosts) { key, value throws(RowError) in
-                if key.host != host {
-                    endHost()
+        } else if let row = try StoredDomain(domain, in: store) {
+            tally = DomainTally(pages: row.pages, standing: row.standing)
+        }
+        return DomainSummary(domain, tally)
+    }
+
+    /// The domains that may be among the first. It takes some more, since a domain whose hosts are in several
+    /// partitions is sorted by its largest share.
+    private func leaders(_ limit: Int, by order: DomainOrder) throws(StoreError) -> Set<String> {
+        var names: Set<String> = []
+        var lastLevel: UInt8 = 0
+        try IndexRow.top.scan(store, from: order.key, below: order.key + [0xFF]) { key, _ throws(RowError) in
+            var reader = RowReader(key)
+            _ = try reader.byte()
+            let level = try reader.byte()
+            if names.count < limit { lastLevel = level }
+            names.insert(DomainTally.name(inKey: key.extracting(droppingFirst: 2)))
+            return names.count < (level == lastLevel ? Self.candidatesMax : limit + 256)
+        }
+        return names
+    }
+
+    /// Reads a whole run that has no index until its next resume.
+    private func countAll() throws(StoreError) -> [String: DomainTally] {
+        var tallies: [String: DomainTally] = [:]
+        try store.scanMeta(StoredDomain.prefix) { key, value throws(RowError) in
+            let (name, row) = (StoredDomain.name(inKey: key), try StoredDomain(value))
+            if row.pages > tallies[name]?.pages ?? 0 {
+                tallies[name] = DomainTally(pages: row.pages, standing: row.standing)
+            }
+            return true
+        }
+        for reason in [nil] + DeferredURLs.Reason.allCases.map(Optional.init) {
+            var last: (host: UInt64?, domain: String) = (nil, "")
+            try queue.scan(reason, 0...UInt64.max) { key, value throws(RowError) in
+                if key.host != last.host {
                     let url = try FrontierRow(value).request.url
-                    (host, domain, count) = (key.host, String(url.registrableDomain ?? url.host), 0)
+                    last = (key.host, String(url.registrableDomain ?? url.host))
                 }
-                count += 1
+                if reason == nil {
+                    tallies[last.domain, default: DomainTally()].queued += 1
+                } else {
+                    tallies[last.domain, default: DomainTally()].deferred += 1
+                }
                 return true
             }
-            endHost()
         }
-        return counts
+        return tallies
     }
 }

@@ -22,6 +22,10 @@ package struct QueueQuery: Sendable {
 
     package init() {}
 
+    fileprivate func covers(_ host: Substring) -> Bool {
+        domain.map { host.domainSuffixes.contains($0[...]) } ?? true
+    }
+
     /// Continues after a `WaitingURL.position`. Returns false for any other text.
     package mutating func resume(after position: String) -> Bool {
         let numbers = position.split(separator: "-").compactMap { UInt64($0, radix: 16) }
@@ -39,25 +43,57 @@ package struct QueueReport: Sendable {
 
     package func urls(_ query: QueueQuery) throws(StoreError) -> [WaitingURL] {
         let hosts = query.domain.map(hostKeys) ?? 0...UInt64.max
-        var found: [WaitingURL] = []
-        for reason in query.isDeferred ? DeferredURLs.Reason.allCases.map(Optional.init) : [nil] {
-            let countMax = found.count + query.limit
-            var otherHost: UInt64?
-            try scan(reason, hosts, from: query.after) { key, value throws(RowError) in
-                guard key != query.after, key.host != otherHost else { return true }
-                let row = try FrontierRow(value)
-                if let domain = query.domain, !row.request.url.host.domainSuffixes.contains(domain[...]) {
-                    otherHost = key.host
-                    return true
-                }
-                found.append(
-                    WaitingURL(
-                        url: row.request.url.withoutCredentials.href, depth: row.depth,
-                        priority: row.priority, reason: reason?.skip.rawValue, position: Self.text(of: key)))
-                return found.count < countMax
+        var found: [WaitingURL] = frontier.isIndexed ? try urlsByHost(query, hosts) : []
+        if query.isDeferred {
+            for reason in DeferredURLs.Reason.allCases {
+                found += try urls(query, reason, hosts, as: reason.skip)
             }
+        } else if !frontier.isIndexed {
+            found = try urls(query, nil, hosts, as: nil)
         }
         return Array(found.sorted { $0.position < $1.position }.prefix(query.limit))
+    }
+
+    /// Reads the queue of only the held hosts, or only the others.
+    private func urlsByHost(_ query: QueueQuery, _ hosts: ClosedRange<UInt64>) throws(StoreError)
+        -> [WaitingURL]
+    {
+        var found: [WaitingURL] = []
+        var rest: ClosedRange<UInt64>? = ((query.after?.host ?? 0)...UInt64.max).clamped(to: hosts)
+        while let range = rest {
+            let page = try HostQueue.stored(range, in: frontier.store)
+            for (host, queue) in page.rows
+            where (queue.hold != nil) == query.isDeferred && query.covers(queue.name[...]) {
+                found += try urls(query, nil, host...host, as: queue.hold?.skip)
+                guard found.count < query.limit else { return found }
+            }
+            rest = page.rest
+        }
+        return found
+    }
+
+    private func urls(
+        _ query: QueueQuery, _ source: DeferredURLs.Reason?, _ hosts: ClosedRange<UInt64>,
+        as reason: SkipReason?
+    )
+        throws(StoreError) -> [WaitingURL]
+    {
+        var found: [WaitingURL] = []
+        var otherHost: UInt64?
+        try scan(source, hosts, from: query.after) { key, value throws(RowError) in
+            guard key != query.after, key.host != otherHost else { return true }
+            let row = try FrontierRow(value)
+            guard query.covers(row.request.url.host) else {
+                otherHost = key.host
+                return true
+            }
+            found.append(
+                WaitingURL(
+                    url: row.request.url.withoutCredentials.href, depth: row.depth, priority: row.priority,
+                    reason: reason?.rawValue, position: Self.text(of: key)))
+            return found.count < query.limit
+        }
+        return found
     }
 
     /// Whether the run keeps a skipped URL, and so fetches it once the reason is gone.

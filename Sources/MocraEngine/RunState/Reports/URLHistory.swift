@@ -28,7 +28,7 @@ package struct URLHistory: Sendable {
     var isDeferred: Bool = false
     /// Whether it was put behind its host's other URLs.
     var isDemoted: Bool = false
-    /// The URL's domain. Its `queued` and `deferred` counts are not filled in.
+    /// The URL's domain.
     var domain: DomainSummary?
 
     /// A readable report of several lines, without a final line feed.

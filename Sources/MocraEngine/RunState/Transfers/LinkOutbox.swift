@@ -4,6 +4,8 @@ import MocraFastPath
 struct RemoteShards {
     let map: ShardMap
     let outbox: ShardOutbox
+    /// False if nodes of version 0.4.0 may own other shards.
+    var takesVotes: Bool = true
 }
 
 /// Commits the links and step inputs that a partition does not own as rows of table `queue`, in the batch of
@@ -117,6 +119,13 @@ final class LinkOutbox {
     /// Sends a feature's note to another shard.
     func send(note: [UInt8], to shard: Int, _ counts: inout StoredCounts, _ batch: inout StoreBatch) {
         put(ShardMessage.value(note: note), count: 1, to: shard, &counts, &batch)
+    }
+
+    func send(_ votes: [Vote], to shard: Int, _ counts: inout StoredCounts, _ batch: inout StoreBatch) {
+        for start in stride(from: 0, to: votes.count, by: Self.linksPerRowMax) {
+            let value = ShardMessage.value(votes: votes[start...].prefix(Self.linksPerRowMax))
+            put(value, count: 1, to: shard, &counts, &batch)
+        }
     }
 
     // MARK: Destinations

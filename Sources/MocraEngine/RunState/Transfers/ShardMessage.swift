@@ -7,12 +7,14 @@ import MocraFastPath
 /// 2 (1 byte) | the module's first step | origins, each as text
 /// 3 (1 byte) | a `TransferRow` of links from the shard of their idempotency keys
 /// 4 (1 byte) | a feature's note
+/// 5 (1 byte) | votes, each as its host and voter (8 bytes)
 /// ```
 enum ShardMessage: Sendable {
     case work(links: [FrontierStore.Found], steps: StepInputs, parentLog: UInt64, areKeysChecked: Bool)
     /// Origins of seed URLs, which receive a module's credentials.
     case origins([String], module: Int)
     case note([UInt8])
+    case votes([Vote])
 
     /// A parent log row of at least this value is in another shard. Bits 48 and up hold that shard plus 1.
     static let remoteLogMin: UInt64 = 1 << 48
@@ -22,6 +24,16 @@ enum ShardMessage: Sendable {
     }
 
     static func value(note: [UInt8]) -> [UInt8] { [4] + note }
+
+    static func value(votes: ArraySlice<Vote>) -> [UInt8] {
+        var writer = RowWriter()
+        writer.byte(5)
+        for vote in votes {
+            writer.text(vote.host)
+            writer.sortable(vote.voter)
+        }
+        return writer.bytes
+    }
 
     static func value(origins: [String], firstStep: Int) -> [UInt8] {
         var writer = RowWriter()
@@ -49,6 +61,12 @@ enum ShardMessage: Sendable {
             while !reader.isAtEnd { origins.append(try reader.text()) }
             self = .origins(origins, module: module)
         case 4: self = .note(Array(value.dropFirst()))
+        case 5:
+            var votes: [Vote] = []
+            while !reader.isAtEnd {
+                votes.append(Vote(host: try reader.text(), voter: try reader.sortable64()))
+            }
+            self = .votes(votes)
         default: throw RowError(reason: "an unknown kind of message", offset: 0)
         }
     }

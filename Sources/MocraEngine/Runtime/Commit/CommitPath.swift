@@ -73,6 +73,13 @@ protocol CommitPath: AnyObject {
     /// The frontier dropped a request whose priority it has lowered. It is queued again with that.
     func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier)
 
+    /// Takes a leased request that its host's block or budget refuses, and holds the host with its queue
+    /// intact. Returns false if the lane must skip the request instead.
+    func hold(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) -> Bool
+
+    /// Called when the blocks or budgets of a domain, or with nil of any host, may have changed.
+    func recheckHolds(of domain: String?, on lane: isolated CrawlLane)
+
     /// Queues the lane's URLs that were deferred for this reason, if it no longer applies to them.
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane)
 
@@ -135,7 +142,20 @@ typealias LaneFrontier = FrontierMachine<PendingRequest>
 enum FrontierUpdate: Sendable {
     /// From a lane of an in-memory run.
     case candidates([FrontierCandidate<PendingRequest>])
-    case delivery(DurableRun.Delivery)
-    /// The store has queued URLs from an earlier process.
-    case resumed
+    case delivery(StoreDelivery)
+    /// The store has queued URLs from an earlier process. It counts as one piece of outstanding work.
+    case resumed(hasHeldHosts: Bool)
+}
+
+/// A message to a lane about its hosts' queue rows. Messages arrive in the order of the store thread.
+enum StoreDelivery: Sendable {
+    /// URLs that were committed as new, or with a smaller depth.
+    case queued([QueuedURL])
+    /// What another partition made of a page's transfer. It counts as one piece of outstanding work.
+    indirect case transferred(FrontierStore.Admission)
+    /// The response to the lane's query.
+    indirect case result(FrontierReader.QueryResult)
+    /// The keys of hosts whose hold has begun or ended.
+    case held([UInt64])
+    case released([UInt64])
 }

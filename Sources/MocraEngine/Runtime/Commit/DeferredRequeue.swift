@@ -35,10 +35,7 @@ struct DeferredRequeue: Sendable {
                 guard KeyLayout.lane(ofHost: url.host, count: laneCount) == lane else { return false }
                 return try check.allows(url, deferredFor: reason)
             }
-            // A row without an identity waits for a resume, since two concurrent scans could both queue it.
-            return (
-                rows.filter { $0.row.identity != nil && frontier.modules.isRegistered($0.row.node) }, last
-            )
+            return (rows.filter { frontier.modules.isRegistered($0.row.node) }, last)
         }
     }
 

@@ -8,16 +8,6 @@ import Synchronization
 final class DurableRun: Sendable {
     typealias Candidate = FrontierStore.Candidate
 
-    /// A message to a lane about its hosts' queue rows. Messages arrive in the order of the store thread.
-    enum Delivery: Sendable {
-        /// URLs that were committed as new, or with a smaller depth.
-        case queued([QueuedURL])
-        /// What another partition made of a page's transfer. It counts as one piece of outstanding work.
-        indirect case transferred(FrontierStore.Admission)
-        /// The response to the lane's query.
-        indirect case result(FrontierReader.QueryResult)
-    }
-
     /// If more links than this are in transit between partitions, a page waits for its transfers.
     private static let transitMax: Int = 16_384
 
@@ -28,7 +18,7 @@ final class DurableRun: Sendable {
     private let partitions: StorePartitions
     private let coordinator: RunCoordinator
     /// The lanes' mailboxes, by lane.
-    private let lanes = Mutex<[@Sendable (Delivery) -> Void]>([])
+    private let lanes = Mutex<[@Sendable (StoreDelivery) -> Void]>([])
     private let transit: Atomic<Int> = Atomic(0)
     private let isRetrying: Atomic<Bool> = Atomic(false)
     /// Releases outbox rows to the sinks in sequence. Partitions commit in any order, and a sink's position
@@ -54,7 +44,7 @@ final class DurableRun: Sendable {
 
     /// Sets the lanes' mailboxes, before the first change. Pass an empty array at the end, to break the
     /// reference cycle with the lanes.
-    func connect(_ lanes: [@Sendable (Delivery) -> Void]) {
+    func connect(_ lanes: [@Sendable (StoreDelivery) -> Void]) {
         self.lanes.withLock { $0 = lanes }
         // A run that is cancelled at its start has not opened its partitions, so calls may still be waiting.
         if lanes.isEmpty { partitions.open() }
@@ -87,7 +77,13 @@ final class DurableRun: Sendable {
         coordinator.addOutstanding(admission.newCount)
         let lanes = lanes.withLock { $0 }
         guard !lanes.isEmpty else { return }
-        lanes[frontier.layout.lane(ofHostKey: first.key.host, count: lanes.count)](.queued(admission.queued))
+        let lane = frontier.layout.lane(ofHostKey: first.key.host, count: lanes.count)
+        let index = partitions.all[lane].frontier.index
+        lanes[lane](.queued(index?.withoutHeld(admission.queued) ?? admission.queued))
+    }
+
+    func send(_ delivery: StoreDelivery, to lane: Int) {
+        lanes.withLock { $0.dropFirst(lane).first }?(delivery)
     }
 
     // MARK: Changes
@@ -521,7 +517,7 @@ final class DurableRun: Sendable {
                 candidate.payload.place?.lastLog = log
             }
             try frontier.update(candidate, page.tries, notBefore: notBefore, &batch)
-            page.chargeBudgets(in: frontier, &batch)
+            try page.chargeBudgets(in: frontier, &batch)
             frontier.count(page.delta, &batch)
         } then: { [self] in
             rewriteCookies(of: page)
@@ -561,7 +557,7 @@ final class DurableRun: Sendable {
 
     /// Commits a change and its transfers, and waits for them. `afterFirst` runs once the change itself is
     /// written, on its partition's thread.
-    private func admit(
+    func admit(
         to owner: Int, on executor: (any TaskExecutor)?,
         _ change: @escaping StorePartitions.Change<FrontierStore.Admission>,
         afterFirst: (@Sendable () -> Void)? = nil
@@ -582,7 +578,7 @@ final class DurableRun: Sendable {
         return total.value ?? FrontierStore.Admission()
     }
 
-    private func submit(
+    func submit(
         to owner: Int = 0, _ change: @escaping StorePartitions.Change<Void>,
         then: @escaping @Sendable () -> Void = {}
     ) {

@@ -86,8 +86,9 @@ package final class FrontierMeter: @unchecked Sendable {
         var windows = FrontierWindowMachine(
             budget: (FrontierConfiguration().memoryBudgetMb << 20) / RunContext.heldBytes)
         windows.resume()
-        if let page = try FrontierReader(frontier).run(FrontierReader.Query(scan: windows.scan())).page {
-            windows.scanned(page.hosts, next: page.next)
+        if let page = try FrontierReader(frontier).run(FrontierReader.Query(scan: windows.scan().count)).page
+        {
+            windows.scanned(page.hosts, hasMore: page.hasMore)
         }
         let query = FrontierReader.Query(readings: windows.promote(standby: 0))
         for rows in try FrontierReader(frontier).run(query).rows {

@@ -2,6 +2,11 @@ import MocraFastPath
 
 /// Moves queued URLs between the store and a lane's frontier, as `FrontierWindowMachine` decides.
 struct FrontierPager {
+    /// A host with a shorter pause keeps its rank, and waits in memory if its turn comes first.
+    private static let pauseMsMin: Int = 10_000
+
+    /// Nil until the lane has needed them.
+    private(set) var holds: HoldRules?
     private let durable: DurableRun
     private let lane: Int
     private let layout: KeyLayout
@@ -15,6 +20,8 @@ struct FrontierPager {
     /// What to read next, once no query is in flight.
     private var query = FrontierReader.Query()
     private var isQuerying = false
+    /// Hosts whose hold is not written yet. URLs that were committed before it must stay on disk.
+    private var holding: Set<UInt64> = []
     /// The key sequences of suspended modules' rows, which this process no longer counts as outstanding.
     private var setAsideRows: Set<UInt64> = []
 
@@ -49,6 +56,7 @@ struct FrontierPager {
         var refused: FrontierKey?
         for index in rows.indices {
             let key = rows[index].key
+            if !holding.isEmpty, holding.contains(key.host) { continue }
             if rows[index].isMoved {
                 // It may be settled by now.
                 if windows.holds(key) { restore(rows[index], &frontier) }
@@ -79,19 +87,39 @@ struct FrontierPager {
             for (row, isNew) in zip(rows.queued, isNew) where isNew { load(row, &frontier) }
             read(windows.more(rows.host), &frontier)
         }
-        if let page = result.page { windows.scanned(page.hosts, next: page.next) }
+        if let page = result.page {
+            windows.scanned(page.hosts, misplaced: page.misplaced, hasMore: page.hasMore)
+        }
         isQuerying = false
     }
 
+    mutating func held(_ hosts: [UInt64]) { holding.subtract(hosts) }
+
+    mutating func released(_ hosts: [UInt64]) { windows.resume(hosts) }
+
     // MARK: Events from the lane
+
+    /// A block or a budget has refused a request, which has left memory. Its row stays.
+    mutating func refuse(_ pending: PendingRequest, _ reason: SkipReason, _ frontier: inout LaneFrontier) {
+        guard let place = pending.place else { preconditionFailure("a request without a place in the store") }
+        read(windows.refuse(place.key, reason), &frontier)
+    }
+
+    /// Applies changed blocks or budgets.
+    mutating func setHolds(_ rules: HoldRules, _ frontier: inout LaneFrontier) {
+        holds = rules
+        read(windows.withdrawRefusals(), &frontier)
+    }
 
     mutating func setBudget(_ urls: Int) { windows.budget = urls }
 
     /// Loads waiting hosts if the working set has capacity for them.
     mutating func refill(_ frontier: inout LaneFrontier) {
         let readings = windows.promote(standby: frontier.workingSet.waitingCount)
-        if let scan = windows.scan() { query.scan = scan }
-        frontier.workingSet.hasHostsOnDisk = windows.hasWaitingHosts
+        let (left, count) = windows.scan()
+        if !left.isEmpty { HostChanges(durable: durable, lane: lane).putBack(left) }
+        if let count { query.scan = count }
+        frontier.workingSet.hasHostsOnDisk = windows.isOverfull
         read(readings, &frontier)
     }
 
@@ -100,7 +128,10 @@ struct FrontierPager {
         let key = layout.hostKey(frontier.hosts[host].name[...])
         guard !windows.isReading(key) else { return }
         let requests = frontier.unload(host)
-        windows.unload(key, requests.compactMap { $0.payload.place?.key })
+        let pauseMs = LoopInstant.now().milliseconds(to: frontier.hosts[host].politeness.nextStart)
+        windows.unload(
+            key, requests.compactMap { $0.payload.place?.key },
+            pauseMs: pauseMs < Self.pauseMsMin ? 0 : pauseMs)
     }
 
     /// A request has left memory, so more of its host's URLs may be loaded.
@@ -137,6 +168,11 @@ struct FrontierPager {
     /// Sends readings to the store, with whatever else is due. One query is in flight at a time, because each
     /// ends the writer's batch.
     private mutating func read(_ readings: [FrontierWindowMachine.Reading], _ frontier: inout LaneFrontier) {
+        if !windows.refused.isEmpty, let holds {
+            let refused = exchange(&windows.refused, with: [])
+            holding.formUnion(refused.map(\.host))
+            HostChanges(durable: durable, lane: lane).hold(refused, under: holds)
+        }
         if !readings.isEmpty { query.readings += readings }
         guard !isQuerying, !query.isEmpty || !frontier.hosts.namesToLoad.isEmpty else { return }
         swap(&query.hosts, &frontier.hosts.namesToLoad)

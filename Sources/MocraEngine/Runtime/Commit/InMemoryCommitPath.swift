@@ -216,6 +216,8 @@ final class InMemoryCommitPath: CommitPath {
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}
     func demote(_ entry: RequestEntry<PendingRequest>, _ frontier: inout LaneFrontier) {}
     func save(_ rules: RobotsRules, of home: WebURL) {}
+    func hold(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) -> Bool { false }
+    func recheckHolds(of domain: String?, on lane: isolated CrawlLane) {}
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {}
     func requestsPostponed(_ frontier: inout LaneFrontier) {}
     func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {}

@@ -31,6 +31,7 @@ final class PageCommit: @unchecked Sendable {
     var participant: (any CommitParticipant)?
     var found: [FrontierStore.Found] = []
     var plain: FrontierStore.FoundLinks?
+    var votes: [Vote] = []
     /// The duplicates that the lane has dropped.
     var known: Int = 0
     /// A second fingerprint of the page. The commit marks it as done, unless the seen set already has it.
@@ -65,6 +66,7 @@ final class PageCommit: @unchecked Sendable {
         let own = try participant?.join(self, frontier, &batch)
         let log = try settle(in: frontier, &batch)
         admission = try frontier.admit(found, plain: plain, known: known, parentLog: log, &batch)
+        try frontier.credit(votes, &batch)
         taskPlaces = routed.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
         let steps = StepInputs(parts: routed.parts, followers: routed.followers, held: routed.held)
         try frontier.accept(steps, parentLog: log, &batch, &admission)
@@ -107,16 +109,18 @@ final class PageCommit: @unchecked Sendable {
             let row = SeenRow(fate: .done, depth: candidate.depth, parentLog: place.parentLog, lastLog: log)
             try frontier.putSeen(alias, of: plain, row, &batch)
         }
-        chargeBudgets(in: frontier, &batch)
+        try chargeBudgets(in: frontier, &batch)
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
         if settlement == .done, let record, record.status > 0 { frontier.count(page: record) }
         for change in changes { try change(frontier, &batch, &items) }
         return log
     }
 
-    func chargeBudgets(in frontier: FrontierStore, _ batch: inout StoreBatch) {
+    func chargeBudgets(in frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
         if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
-        domain?.commitPage(partition: frontier.outbox.router.partition, &batch)
+        guard let domain else { return }
+        let pages = domain.commitPage(partition: frontier.outbox.router.partition, &batch)
+        try frontier.index?.domains.update(domain.name) { $0.pages = pages }
     }
 
     func log(_ end: LogRow.End, in frontier: FrontierStore, _ batch: inout StoreBatch) -> UInt64? {

@@ -19,6 +19,9 @@ final class PersistentCommitPath: CommitPath {
     private var watched: [Int: CrashWatch.Entry] = [:]
     /// The modules whose first seed origins `announce` has sent.
     private var announced: Set<Int> = []
+    private let holdsHosts: Bool
+    /// The latest check of deferred URLs or held hosts.
+    private var lastCheck: Task<Void, Never>?
 
     init(_ durable: DurableRun, _ board: LeaseBoard?, lane: Int, _ context: RunContext) {
         self.context = context
@@ -27,6 +30,7 @@ final class PersistentCommitPath: CommitPath {
         router = StepRouter(context, encodesInputs: true)
         pager = FrontierPager(durable, lane: lane, context)
         hosts = HostRecords(durable, context.politeness, mirrors: context.urlRules.mirrors)
+        holdsHosts = context.plan.holdsHosts
         submitted = SubmittedURLs(context.limits)
         leases = board.map(ModuleLeases.init)
     }
@@ -101,9 +105,11 @@ final class PersistentCommitPath: CommitPath {
             let key = page.page.place?.key
         {
             let candidate = commit.candidate
-            commit.changes.append { frontier, batch, _ in
+            let change: PageCommit.Change = { frontier, batch, _ throws(StoreError) in
+                try frontier.countDeferred(1, like: candidate.url)
                 DeferredURLs(frontier: frontier, reason: kept).add(candidate, at: key, &batch)
             }
+            commit.changes.append(change)
         }
         durable.settle(commit)
     }
@@ -164,12 +170,13 @@ final class PersistentCommitPath: CommitPath {
         let source = context.itemSource(entry.payload, step: page.output.itemStep)
         var candidates = FoundRequests()
         var routed = RoutedInputs()
+        var votes: [Vote] = []
         if !page.output.isFinished {
             candidates = links(of: page, RequestLineages(parent: source.page))
             routed = router.route(page, from: entry)
             lane.statistics.count(candidates.errors)
             lane.statistics.count(routed)
-            lane.countVotes(of: page, for: candidates.outbound)
+            votes = lane.countVotes(of: page, for: candidates.outbound)
         }
         lane.statistics.count(page.output)
         if let redirect = page.next {
@@ -182,6 +189,7 @@ final class PersistentCommitPath: CommitPath {
         if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
         let commit = makeCommit(entry, .done, page.record, on: lane)
         commit.isRetryable = page.record.isTransient && page.next == nil && canRetryLater(page)
+        commit.votes = votes
         commit.items = page.output.items
         commit.items.source = source
         (commit.changes, commit.routed, commit.known) = (page.changes, routed, candidates.known)
@@ -296,7 +304,12 @@ final class PersistentCommitPath: CommitPath {
     func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
         switch update {
         case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
-        case .resumed: pager.resume(with: context.lifeCycle.inheritedRobots?.recentHosts ?? [])
+        case .resumed(let hasHeldHosts):
+            pager.resume(with: context.lifeCycle.inheritedRobots?.recentHosts ?? [])
+            if hasHeldHosts { recheck(holdRules(of: lane), of: nil, on: lane) }
+            context.coordinator.removeOutstanding(1)
+        case .delivery(.held(let hosts)): pager.held(hosts)
+        case .delivery(.released(let hosts)): pager.released(hosts)
         case .delivery(.queued(let queued)): pager.committed(queued, &lane.frontier)
         case .delivery(.transferred(let admission)):
             followUp(admission, on: lane)
@@ -379,17 +392,61 @@ final class PersistentCommitPath: CommitPath {
         pager.settled(entry.payload, &frontier)
     }
 
+    func hold(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) -> Bool {
+        guard holdsHosts, HoldReason(reason) != nil else { return false }
+        let page = lane.frontier.entry(id).payload
+        // The refusal of a next page, a form or a refetch is reported on its own.
+        guard page.fallsBackFor == 0, !page.request.has(.nextPage), !page.request.has(.urgent) else {
+            return false
+        }
+        if pager.holds == nil { pager.setHolds(holdRules(of: lane), &lane.frontier) }
+        if page.isStart { lane.statistics.note(seed: page.request.url, skipped: reason) }
+        lane.frontier.setAside(id)
+        pager.refuse(page, reason, &lane.frontier)
+        return true
+    }
+
+    func recheckHolds(of domain: String?, on lane: isolated CrawlLane) {
+        guard let old = pager.holds, case let new = holdRules(of: lane), new.digests != old.digests else {
+            return
+        }
+        recheck(new, of: domain, on: lane)
+    }
+
     func requeueDeferred(_ reason: DeferredURLs.Reason, of domain: String?, on lane: isolated CrawlLane) {
+        let requeue = DeferredRequeue(
+            reason: reason, domain: domain, durable: durable, lane: lane.index, laneCount: lane.peers.count)
+        let check = holdRules(of: lane).check
+        startCheck(on: lane) { () throws(StoreError) in try await requeue.run(check) }
+    }
+
+    private func holdRules(of lane: isolated CrawlLane) -> HoldRules {
+        let settings = context.plan.configuration.frontier
+        return HoldRules(
+            DeferralCheck(settings, lane.frontier.hosts.rules, durable.frontier), isEnabled: holdsHosts)
+    }
+
+    private func recheck(_ rules: HoldRules, of domain: String?, on lane: isolated CrawlLane) {
+        pager.setHolds(rules, &lane.frontier)
+        let changes = HostChanges(durable: durable, lane: lane.index)
+        startCheck(on: lane) { [coordinator = context.coordinator] () throws(StoreError) in
+            try await changes.recheck(rules, of: domain) {
+                coordinator.stopCause == nil && !coordinator.hasEnded
+            }
+        }
+    }
+
+    /// Runs `body` beside the crawl, after the earlier checks.
+    private func startCheck(
+        on lane: isolated CrawlLane, _ body: @escaping @Sendable () async throws(StoreError) -> Void
+    ) {
         let coordinator = context.coordinator
         guard !lane.isStopping, coordinator.addOutstandingFromOutside() else { return }
         coordinator.began()
-        let requeue = DeferredRequeue(
-            reason: reason, domain: domain, durable: durable, lane: lane.index, laneCount: lane.peers.count)
-        let settings = context.plan.configuration.frontier
-        let check = DeferralCheck(settings, lane.frontier.hosts.rules, durable.frontier)
-        Task.detached {
+        lastCheck = Task.detached { [lastCheck] in
+            await lastCheck?.value
             do throws(StoreError) {
-                try await requeue.run(check)
+                try await body()
             } catch {
                 coordinator.end(.failed(.store(error)))
             }

@@ -83,12 +83,19 @@ final class StorePartitions: Sendable {
     /// Commits a change. `then` gets the error that kept it from the disk, or nil.
     func submit(to index: Int, _ change: @escaping Change<Void>, then: @escaping StoreWriter.Then) {
         let frontier = all[index].frontier
+        // The URLs of held hosts are not outstanding. The count must not pass zero on its way.
+        let newlyHeld = Box<Int>()
         whenOpen { [self] in
             all[index].writer.submit { batch throws(StoreError) in
+                let before = frontier.index?.totals.held ?? 0
                 try self.apply(change, frontier, &batch)
-            } then: { error in
-                if error == nil { frontier.outbox.batchWasWritten() }
-                then(error)
+                newlyHeld.value = (frontier.index?.totals.held ?? 0) - before
+            } then: { [coordinator] error in
+                guard error == nil, let held = newlyHeld.value else { return then(error) }
+                frontier.outbox.batchWasWritten()
+                if held < 0 { coordinator.addOutstanding(-held) }
+                then(nil)
+                coordinator.removeOutstanding(held)
             }
         }
     }
@@ -119,7 +126,9 @@ final class StorePartitions: Sendable {
         var total = StoredCounts()
         for partition in all {
             let counts = await withCheckedContinuation { continuation in
-                let read: @Sendable () -> Void = { continuation.resume(returning: partition.frontier.counts) }
+                let read: @Sendable () -> Void = {
+                    continuation.resume(returning: partition.frontier.reportedCounts)
+                }
                 // Once the writer has ended, the counts no longer change and any thread may read them.
                 if !partition.writer.perform(read) { read() }
             }

@@ -66,12 +66,16 @@ extension CrawlLane {
             account: context.account)
     }
 
-    /// Credits the domains that a page links to.
-    func countVotes(of page: Attempt, for links: [WebURL]) {
+    /// Credits the domains that a page links to. Returns the new votes for hosts in scope.
+    @discardableResult
+    func countVotes(of page: Attempt, for links: [WebURL]) -> [Vote] {
+        guard let weights = context.politeness.weights else { return [] }
         let host = page.entry.host
-        context.politeness.weights?.count(
+        let votes = weights.count(
             page.url, of: frontier.workingSet.domain(of: host), at: frontier.hosts[host].address.value,
             linkingTo: links)
+        return votes.filter { context.isInScope($0.link, module: page.module, isSeed: false) }
+            .map { Vote(host: String($0.link.host), voter: $0.voter) }
     }
 
     /// Looks for a queue that all responses share, which matters only if hosts have an order.

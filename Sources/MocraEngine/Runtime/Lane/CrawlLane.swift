@@ -24,6 +24,9 @@ import MocraFastPath
         var isLedgerRight = true
     }
 
+    /// After skipping this many URLs in a row, a worker leaves the loop to its connections.
+    private static let skipsMax: Int = 512
+
     nonisolated let lane: any DownloadLane
     nonisolated let pulse = LanePulse()
     let index: Int
@@ -324,7 +327,7 @@ import MocraFastPath
     private func chooseJob() -> Job? {
         if let input = generator.next() { return .generate(input) }
         frontier.holdsNewHosts = reachability.holdsNewHosts
-        while true {
+        for _ in 0..<Self.skipsMax {
             if let (id, failure) = unreported.popLast() { return .report(id, failure) }
             let now = LoopInstant.now()
             pacedTurn = nil
@@ -351,7 +354,8 @@ import MocraFastPath
                     setAside(entry.payload)
                 }
             case .fetchRobots(let ticket): return .robots(ticket)
-            case .skip(let id, let reason): end(attempt(id), .filter(reason))
+            case .skip(let id, let reason):
+                if !commitPath.hold(id, reason, on: self) { end(attempt(id), .filter(reason)) }
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
             case .lookup(let url, let host): return .lookup(url, host: host)
             case .wait(let instant):
@@ -360,6 +364,8 @@ import MocraFastPath
             case .idle: return nil
             }
         }
+        hostAlarm.set(at: LoopInstant.now().advanced(byMs: 1))
+        return nil
     }
 
     /// Whether a module's request may go now. Sets `pacedTurn`.

@@ -99,6 +99,12 @@ struct RobotsFetcher: Sendable {
             var free = ticket
             free.localRetries += 1
             step = .fetch(free, afterMs: 0, blocksHost: false)
+        } else if step == .disallowAll,
+            let afterMs = sites.failureBudget?.robotsRetryMs(afterRetries: ticket.retries, at: .now())
+        {
+            var next = ticket
+            next.retries += 1
+            step = .fetch(next, afterMs: afterMs, blocksHost: false)
         }
         var found = Found(freshMs: freshMs(download), isShared: download.origin == .network)
         if step == .readRules { found.rules = readRules(download) }

@@ -18,9 +18,10 @@ struct DeferralCheck: Sendable {
 
     /// Queues what a resumed run allows. Call it before the lanes start.
     ///
-    /// Complexity: O(blocked and over-budget hosts + excluded URLs), plus the URLs that it queues.
+    /// Rows that were checked under the same settings are not read again.
     static func requeue(
-        _ plan: RunPlan, _ orders: [String: HostOrder], _ frontier: FrontierStore, _ writer: StoreWriter
+        _ plan: RunPlan, _ orders: [String: HostOrder], _ frontier: FrontierStore, _ writer: StoreWriter,
+        _ progress: StartProgress
     ) async throws(StoreError) {
         var rules = HostRules(lists: plan.blockLists?.current ?? [])
         for (name, order) in orders {
@@ -28,10 +29,38 @@ struct DeferralCheck: Sendable {
         }
         var check = DeferralCheck(plan.configuration.frontier, rules, frontier)
         for reason in DeferredURLs.Reason.allCases where reason != .trap || !check.settings.trapGuard {
-            try await DeferredURLs(frontier: frontier, reason: reason).requeue(writer) {
-                url throws(StoreError) in try check.allows(url, deferredFor: reason)
+            let (key, digest) = (reason.checkKey, LogRow.key(check.digest(reason)))
+            guard try frontier.store.value(.meta, key) != digest else { continue }
+            var hasRows = false
+            try await DeferredURLs(frontier: frontier, reason: reason).requeue(writer, progress) {
+                url throws(StoreError) in
+                hasRows = true
+                return try check.allows(url, deferredFor: reason)
+            }
+            if hasRows || reason == .excluded && !check.filter.isEmpty {
+                try await writer.commit { $0.put(.meta, key, digest) }
             }
         }
+    }
+
+    /// Identifies the settings that decide about one reason.
+    func digest(_ reason: DeferredURLs.Reason) -> UInt64 {
+        let budgets: [Int?] = [
+            settings.maxPagesPerDomain, settings.maxPagesPerHost, settings.maxBytesPerHost,
+            settings.maxTimeMsPerHost,
+        ]
+        let text: String =
+            switch reason {
+            case .trap: "\(settings.trapGuard)"
+            case .excluded: "\(settings.include) \(settings.exclude)"
+            case .blocked: "\(rules.blocksDigest)"
+            case .budget: "\(rules.budgetsDigest) \(budgets.map { $0 ?? -1 })"
+            }
+        return text[...].stableHash
+    }
+
+    func allows(_ host: Substring, heldFor reason: HoldReason) throws(StoreError) -> Bool {
+        reason == .budget ? try hasBudget(host) : !rules.order(for: host).isDropped
     }
 
     mutating func allows(_ url: WebURL, deferredFor reason: DeferredURLs.Reason) throws(StoreError) -> Bool {

@@ -55,6 +55,8 @@ public struct RunOptions: Sendable, Equatable {
     package var replacedFiles: [String] = []
     /// Called if the outputs fail their check at the start, which leaves them and their records unchanged.
     package var onOutputsRefused: (@Sendable () -> Void)?
+    /// Gets a line now and then during long work before the first fetch, such as a migration.
+    package var onStartProgress: (@Sendable (String) -> Void)?
     /// Further directories whose disks `store.disk_reserve` covers.
     package var outputDirectories: [String] = []
     /// Whether a failure that our own network may have caused waits for a check, and then for recovery.

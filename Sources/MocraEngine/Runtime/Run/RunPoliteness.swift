@@ -50,10 +50,11 @@ final class RunPoliteness: Sendable {
             fetchesMax: addressLimits.concurrency, delayMs: addressLimits.delayMs, restartedAt: restartedAt)
         addressLimiter = options.runtime?.addresses
         self.robotsCache = robotsCache
-        let isOpen = modules.contains { $0.listsPages && !$0.isList && $0.scope.isOpen }
-        let (frontier, ranks) = (configuration.frontier, state?.ranks ?? options.domainRanks)
-        let hasWeights = (isOpen || ranks != nil) && options.standing == nil && frontier.maxDepth != 0
-        let weights = hasWeights ? DomainWeights(ranks: ranks, isOpen: isOpen) : nil
+        let frontier = configuration.frontier
+        let weights =
+            if let state { state.weights } else {
+                Self.weights(configuration, modules, options, options.domainRanks)
+            }
         self.weights = weights
         domains =
             options.standing == nil && (state != nil || frontier.maxPagesPerDomain != nil)
@@ -71,6 +72,17 @@ final class RunPoliteness: Sendable {
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt
         hasModuleRates = modules.contains { $0.pace != nil }
+    }
+
+    static func weights(
+        _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
+        _ ranks: DomainRanks?
+    ) -> DomainWeights? {
+        let isOpen = modules.contains { $0.listsPages && !$0.isList && $0.scope.isOpen }
+        guard isOpen || ranks != nil, options.standing == nil, configuration.frontier.maxDepth != 0 else {
+            return nil
+        }
+        return DomainWeights(ranks: ranks, isOpen: isOpen)
     }
 
     /// Whether robots.txt applies to a module's requests.

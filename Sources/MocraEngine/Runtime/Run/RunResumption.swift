@@ -3,7 +3,7 @@ import MocraFastPath
 /// Hands the work in a run's store to its lanes: that of an earlier process, or the seeds of a new run.
 struct RunResumption: Sendable {
     /// If more URLs than this are queued, only `mocra verify` counts their rows.
-    private static let rowsCountedMax = 1_000_000
+    private static let rowsCountedMax = 20_000
 
     let state: RunState
     let lanes: [CrawlLane]
@@ -52,13 +52,17 @@ struct RunResumption: Sendable {
 
     private func start(_ tasks: [(place: StoredStepInput.Place, task: StoredStepInput)]) throws(StoreError) {
         let coordinator = context.coordinator
-        coordinator.addOutstanding(queued + tasks.count)
-        if coordinator.isByteBudgetUsed, queued + tasks.count > 0 {
+        let count = queued - state.heldCount + tasks.count
+        coordinator.addOutstanding(count)
+        if coordinator.isByteBudgetUsed, count > 0 {
             _ = coordinator.noteStop(.maxBytes)
             for lane in lanes { lane.requestStop() }
             return
         }
-        if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
+        for lane in lanes where queued > 0 {
+            coordinator.addOutstanding(1)
+            lane.post(.frontier(.resumed(hasHeldHosts: state.heldCount > 0)))
+        }
         for (place, task) in tasks { try restore(task, at: place) }
         context.lifeCycle.resumed(context)
     }

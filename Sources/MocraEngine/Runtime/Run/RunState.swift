@@ -9,6 +9,8 @@ struct RunState: Sendable {
     let partitions: [StorePartition]
     /// The ledger at the opening.
     let ledger: LedgerCounts
+    /// Those of its queued URLs whose hosts are held.
+    let heldCount: Int
     /// The URLs that had ended with a fetch by then.
     let fetched: Int
     /// Nil for a store that is no directory.
@@ -24,7 +26,7 @@ struct RunState: Sendable {
     let sessions: SessionCookies?
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
-    let ranks: DomainRanks?
+    let weights: DomainWeights?
     /// The inputs of a new run, whose store has no other work. Nil if the store must be read.
     let firstInputs: [(place: StoredStepInput.Place, task: StoredStepInput)]?
     /// Nil for a shard, whose sinks belong to its node.
@@ -205,6 +207,7 @@ struct RunStateOpener {
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
             frontier.outbox.remote = try lifeCycle.remoteShards(opening, writer)
+            let weights = try await openIndex(opening, frontier, writer)
             // Wait for the commit if there are several lanes, since another store thread's rows could reach
             // the disk first. Also wait if there is module code, since a crash in it is counted in its
             // input's row.
@@ -212,8 +215,7 @@ struct RunStateOpener {
                 writer, frontier, modules, startsAgain: options.startsAgain,
                 waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await recover(frontier, writer) }
-            if let ranks = options.domainRanks { try await writer.commit { ranks.put(&$0) } }
-            let ranks = opening.isNew ? options.domainRanks : try DomainRanks(in: store)
+            if opening.isNew, let ranks = options.domainRanks { try await writer.commit { ranks.put(&$0) } }
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)
             let watchesCrashes = lifeCycle.isReplicated && options.hasCode
@@ -237,12 +239,13 @@ struct RunStateOpener {
             // The counts are safe to read here, because nothing changes them before the lanes start.
             return RunState(
                 store: store, names: names, opening: opening, partitions: partitions,
-                ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,
+                ledger: frontier.counts.ledger, heldCount: frontier.index?.totals.held ?? 0,
+                fetched: frontier.counts.fetched, board: board,
                 crashWatch: crashWatch, restedMs: restedMs,
                 intake: intake,
                 retention: RetentionSchedule(writer, frontier, configuration.store, isNew: opening.isNew),
                 sessions: sessions,
-                seedScope: seedScope, ranks: ranks,
+                seedScope: seedScope, weights: weights,
                 firstInputs: opening.isNew && counted.isEmpty && crashWatch == nil ? inputs : nil)
         } catch {
             await writer.stop()
@@ -250,13 +253,33 @@ struct RunStateOpener {
         }
     }
 
+    /// Brings the index of hosts up to date, and returns the weights that order it.
+    private func openIndex(_ opening: RunOpening, _ frontier: FrontierStore, _ writer: StoreWriter)
+        async throws(StoreError) -> DomainWeights?
+    {
+        let stored = opening.isNew ? nil : try DomainRanks(in: opening.store)
+        let weights = RunPoliteness.weights(
+            configuration, plan.modules, options, options.domainRanks ?? stored)
+        if !opening.index.isCurrent, !plan.isStanding,
+            let rows = try FrontierReader(frontier).missingDomainRows()
+        {
+            try await writer.commit { $0.append(contentsOf: rows) }
+        }
+        let builder = IndexBuilder(
+            frontier: frontier, writer: writer, progress: StartProgress(options.onStartProgress))
+        try await builder.open(opening.index, weights)
+        if !opening.isNew, let ranks = options.domainRanks, ranks != stored {
+            try await builder.applyRanks()
+            try await writer.commit { ranks.put(&$0) }
+        }
+        return weights
+    }
+
     /// Completes what an earlier process left half done, and queues the deferred URLs that are allowed now.
     private func recover(_ frontier: FrontierStore, _ writer: StoreWriter) async throws(StoreError) {
         try await TransferRecovery(frontier: frontier).run(writer)
-        if !plan.isStanding, let rows = try FrontierReader(frontier).missingDomainRows() {
-            try await writer.commit { $0.append(contentsOf: rows) }
-        }
-        try await DeferralCheck.requeue(plan, options.hostOrders?.all ?? [:], frontier, writer)
+        try await DeferralCheck.requeue(
+            plan, options.hostOrders?.all ?? [:], frontier, writer, StartProgress(options.onStartProgress))
     }
 
     /// Counts the crash marks of an earlier process, and begins a new board. Also returns how long the run

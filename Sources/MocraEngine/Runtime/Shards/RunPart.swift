@@ -74,6 +74,7 @@ package final class RunPart: Sendable {
     let storesHostLogs: Bool
     /// False if nodes of version 0.2.0, whose URLs have no routes after `#`, may own other shards.
     let keepsRoutes: Bool
+    let sendsVotes: Bool
     /// See `ShardStore.linkBase`.
     let linkBase: UInt64
     let store: any Store
@@ -83,12 +84,13 @@ package final class RunPart: Sendable {
     package init(
         run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
         separatesWork: Bool = true, storesHostLogs: Bool = true, keepsRoutes: Bool = true,
-        linkBase: UInt64 = 0
+        sendsVotes: Bool = true, linkBase: UInt64 = 0
     ) {
         (self.storesHostLogs, self.keepsRoutes) = (storesHostLogs, keepsRoutes)
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
         self.onlyDelivers = onlyDelivers
         self.separatesWork = separatesWork
+        self.sendsVotes = sendsVotes
         self.linkBase = linkBase
     }
 

@@ -34,7 +34,7 @@ struct ShardLifeCycle: RunLifeCycle {
             } then: { _ in
             }
         }
-        return RemoteShards(map: part.shards, outbox: outbox)
+        return RemoteShards(map: part.shards, outbox: outbox, takesVotes: part.sendsVotes)
     }
 
     func makeCalls(_ plan: RunPlan) -> ShardCalls? {

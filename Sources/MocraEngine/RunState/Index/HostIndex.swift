@@ -1,0 +1,217 @@
+import MocraFastPath
+
+/// A partition's hosts with queued URLs: how many each has, and whether it waits for a visit or is *held* by
+/// a block or a budget. Holding and releasing a host changes its row, and moves no URL.
+///
+/// It is written in the batches that change the queue. Apart from votes, `IndexBuilder` can derive all of it
+/// from the run's other rows.
+///
+/// Isolation: the partition's store thread.
+final class HostIndex {
+    /// The next hosts for a lane.
+    struct Page: Sendable {
+        var hosts: [UInt64] = []
+        /// Hosts whose position is out of date. The lane returns them without a visit.
+        var misplaced: [UInt64] = []
+        var hasMore: Bool = false
+    }
+
+    private final class Entry {
+        let host: UInt64
+        let domain: String
+        var row: HostQueue
+        var written: HostQueue?
+        var isChanged: Bool = false
+
+        init(_ host: UInt64, _ row: HostQueue) {
+            self.host = host
+            self.row = row
+            domain = DomainBudgets.domain(ofHost: row.name[...])
+        }
+    }
+
+    var domains: DomainTallies
+    /// This partition's part of the run's totals. That of partition 0 includes earlier processes.
+    private(set) var totals: IndexTotals
+    private let store: any Store
+    private let partition: Int
+    /// The partitions' rows. Only its own is kept up to date.
+    private var shares: [Int: IndexTotals]
+    private var share: IndexTotals
+    private var order: WaitingOrder = WaitingOrder()
+    private var cache: RowCache<Entry> = RowCache()
+    private var changed: [Entry] = []
+    private var mayHaveHolds: Bool
+
+    convenience init(_ store: any Store, _ state: IndexState, _ weights: DomainWeights?) {
+        self.init(store, state.shares, state.sum, weights, partition: 0, of: 1)
+    }
+
+    private init(
+        _ store: any Store, _ shares: [Int: IndexTotals], _ sum: IndexTotals, _ weights: DomainWeights?,
+        partition: Int, of count: Int
+    ) {
+        self.store = store
+        self.shares = shares
+        self.partition = partition
+        share = shares[partition] ?? IndexTotals()
+        totals = partition == 0 ? sum : IndexTotals()
+        mayHaveHolds = sum.held > 0
+        domains = DomainTallies(
+            store, weights, partition: partition, hasOtherPartitions: max(count, shares.count) > 1)
+    }
+
+    /// The index of one of `count` partitions that replace this one. Its changes must have been written.
+    func part(_ partition: Int, of count: Int) -> HostIndex {
+        count == 1 ? self : HostIndex(store, shares, totals, domains.weights, partition: partition, of: count)
+    }
+
+    // MARK: URLs
+
+    func add(_ count: Int, to host: UInt64, like url: WebURL, isSeed: Bool) throws(StoreError) {
+        guard count > 0 else { return }
+        let known = try entry(host)
+        let entry =
+            known ?? Entry(host, HostQueue(name: String(url.host), position: .waiting(bucket: 0, ticket: 0)))
+        if isSeed { domains.weights?.addSeed(entry.domain[...].stableHash) }
+        if entry.row.count == 0 {
+            cache.insert(entry, host)
+            entry.row.position = order.last(in: try domains.bucket(of: entry.domain))
+        } else if isSeed {
+            try promote(entry)
+        }
+        try add(count, to: entry)
+    }
+
+    func removeURL(of host: UInt64) throws(StoreError) {
+        guard let entry = try entry(host), entry.row.count > 0 else {
+            throw IndexRow.corrupt(store, "a queued URL has no host")
+        }
+        try add(-1, to: entry)
+    }
+
+    // MARK: Order
+
+    /// Takes the next hosts. Each stays taken until `putBack`, or until the next process.
+    func take(_ count: Int, isOwn: (UInt64) -> Bool) throws(StoreError) -> Page {
+        let (due, first) = try order.take(count, from: store, isOwn: isOwn)
+        var page = Page(misplaced: due, hasMore: order.hasMore)
+        for (host, bucket) in first {
+            // Other hosts of its domain may have been fetched since it got its position.
+            if domains.weights != nil, let entry = try entry(host),
+                try domains.bucket(of: entry.domain) > bucket + 1
+            {
+                page.misplaced.append(host)
+            } else {
+                page.hosts.append(host)
+            }
+        }
+        return page
+    }
+
+    /// Makes sure that `take` returns a host again, if it has URLs and is not held.
+    func putBack(_ left: HostCursorMachine.LeftHost) throws(StoreError) {
+        guard let entry = try entry(left.host), entry.row.count > 0,
+            case .waiting(let bucket, let ticket) = entry.row.position
+        else { return }
+        if left.pauseMs > 0 {
+            try move(entry, to: order.paused(forMs: left.pauseMs))
+        } else if order.isTaken(left.host, bucket: bucket, ticket: ticket) {
+            try move(entry, to: order.last(in: try domains.bucket(of: entry.domain)))
+        }
+    }
+
+    /// Stores the new weight of a host's domain, and moves the host forward if it has earned that.
+    func credit(_ host: UInt64, named name: Substring) throws(StoreError) {
+        let entry = try entry(host)
+        try domains.update(entry?.domain ?? DomainBudgets.domain(ofHost: name)) { _ in }
+        if let entry, entry.row.count > 0 { try promote(entry) }
+    }
+
+    private func promote(_ entry: Entry) throws(StoreError) {
+        guard case .waiting(let old, _) = entry.row.position, old != WaitingOrder.paused,
+            case let new = try domains.bucket(of: entry.domain), new < old
+        else { return }
+        try move(entry, to: order.last(in: new))
+    }
+
+    // MARK: Holds
+
+    func isHeld(_ host: UInt64) throws(StoreError) -> Bool {
+        guard mayHaveHolds else { return false }
+        return try queue(of: host)?.hold != nil
+    }
+
+    /// Drops the URLs of held hosts from those that the last batch has queued.
+    func withoutHeld(_ urls: [QueuedURL]) -> [QueuedURL] {
+        mayHaveHolds ? urls.filter { cache.row($0.key.host)?.row.hold == nil } : urls
+    }
+
+    func queue(of host: UInt64) throws(StoreError) -> HostQueue? {
+        try entry(host).flatMap { $0.row.count > 0 ? $0.row : nil }
+    }
+
+    /// No URL of the host may be in a lane's memory.
+    func hold(_ host: UInt64, for reason: HoldReason, rules: UInt64) throws(StoreError) {
+        guard let entry = try entry(host), entry.row.count > 0 else { return }
+        mayHaveHolds = true
+        try move(entry, to: .held(reason, rules: rules))
+    }
+
+    func release(_ host: UInt64) throws(StoreError) {
+        guard let entry = try entry(host) else { return }
+        try move(entry, to: order.last(in: try domains.bucket(of: entry.domain)))
+    }
+
+    // MARK: Rows
+
+    /// Adds the changed rows to the batch.
+    ///
+    /// - Parameter sequence: The partition's last frontier sequence.
+    func flush(sequence: UInt64, _ batch: inout StoreBatch) {
+        for entry in changed {
+            entry.isChanged = false
+            let new = entry.row.count > 0 ? entry.row : nil
+            let old = exchange(&entry.written, with: new)
+            guard old != new else { continue }
+            if old?.position != new?.position {
+                if let old { batch.delete(.meta, old.position.key(of: entry.host)) }
+                if let new { batch.put(.meta, new.position.key(of: entry.host), []) }
+            }
+            let key = HostQueue.key(entry.host)
+            if let new { batch.put(.meta, key, new.bytes) } else { batch.delete(.meta, key) }
+        }
+        changed.removeAll(keepingCapacity: true)
+        cache.trim(batch)
+        domains.flush(&batch)
+        share.sequence = max(share.sequence, sequence)
+        if shares.updateValue(share, forKey: partition) != share { share.put(partition: partition, &batch) }
+    }
+
+    private func move(_ entry: Entry, to position: HostQueue.Position) throws(StoreError) {
+        let count = entry.row.count
+        try add(-count, to: entry)
+        entry.row.position = position
+        try add(count, to: entry)
+    }
+
+    private func add(_ count: Int, to entry: Entry) throws(StoreError) {
+        let hold = entry.row.hold
+        entry.row.count += count
+        totals.add(count, hold)
+        share.add(count, hold)
+        try domains.update(entry.domain) {
+            if hold == nil { $0.queued += count } else { $0.deferred += count }
+        }
+        if !exchange(&entry.isChanged, with: true) { changed.append(entry) }
+    }
+
+    private func entry(_ host: UInt64) throws(StoreError) -> Entry? {
+        if let known = cache.row(host) { return known }
+        guard let row = try HostQueue.stored(host, in: store) else { return nil }
+        let entry = Entry(host, row)
+        entry.written = row
+        cache.insert(entry, host)
+        return entry
+    }
+}
