@@ -21,7 +21,7 @@ struct CacheOptions: ParsableArguments {
     func plan() throws -> CachePlan? {
         guard let cache else {
             if cacheTtl == nil { return nil }
-            throw Ending(Ending.wrongUse, "--cache-ttl requires --cache DIR")
+            throw ExitError(ExitError.wrongUse, "--cache-ttl requires --cache DIR")
         }
         // An absolute path, because the crawl may resume from another directory.
         return CachePlan(
@@ -42,7 +42,7 @@ struct CachePlan: Codable, Equatable {
         do throws(EngineError) {
             return try ResponseCache(path: path, options: options)
         } catch {
-            throw Ending(error.exitCode, "--cache: \(error)")
+            throw ExitError(error.exitCode, "--cache: \(error)")
         }
     }
 }
@@ -60,8 +60,8 @@ package enum TimeSpan {
         guard let number = Int(digits), number > 0, let unit = units.first(where: { $0.0 == suffix })?.1,
             number <= 366 * 86_400_000 / unit
         else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(flag): found \(text.debugDescription), accepted: a positive integer with a unit (ms, s,"
                     + " m, h or d), up to 366d")
         }

@@ -68,17 +68,17 @@ struct ChangePlan: Codable, Equatable {
         do {
             tracking.rules.selectors += try (ignoredSelectors ?? []).map { try HTMLSelector($0) }
         } catch {
-            throw Ending(Ending.wrongUse, "--ignore-selector: \(error)")
+            throw ExitError(ExitError.wrongUse, "--ignore-selector: \(error)")
         }
         do {
             tracking.rules.patterns += try (ignoredPatterns ?? []).map { try TextPattern($0) }
         } catch {
-            throw Ending(Ending.wrongUse, "--ignore-pattern: \(error)")
+            throw ExitError(ExitError.wrongUse, "--ignore-pattern: \(error)")
         }
         guard let revisit else { return tracking }
         guard let range = ChangeTracking.revisit(revisit) else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--revisit: found \(revisit.debugDescription), accepted: \(ChangeTracking.revisitAccepted)")
         }
         tracking.revisit = range
@@ -127,19 +127,20 @@ extension CrawlPlan {
         guard try tracksChanges() else { return }
         _ = try changes?.tracking()
         guard !checksLinks else {
-            throw Ending(Ending.wrongUse, "--check-links must see every page: omit --changes and --revisit")
+            throw ExitError(
+                ExitError.wrongUse, "--check-links must see every page: omit --changes and --revisit")
         }
         if changes?.ignoredSelectors != nil, module != nil || select?.isEmpty == false && content == nil {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--ignore-selector: --select and --module compare only fields; use --ignore-pattern"
             )
         }
         let fields = try declaredModules()?.filter { $0.changes != nil }.flatMap(\.ownFields)
         let names = fields ?? (select ?? []).map(SiteField.name(in:))
         if let taken = names.first(where: ChangeItem.fieldNames.contains) {
-            throw Ending(
-                Ending.wrongUse, "--changes writes the field \(taken): choose another name for yours")
+            throw ExitError(
+                ExitError.wrongUse, "--changes writes the field \(taken): choose another name for yours")
         }
     }
 }

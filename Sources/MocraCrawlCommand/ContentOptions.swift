@@ -66,12 +66,13 @@ package struct ContentPlan: Codable, Equatable {
     /// - Parameter index: Detects duplicate content. Nil if the result is only inspected.
     func content(index: SiteIndex?) throws -> SiteContent {
         guard let format else {
-            throw Ending(
-                Ending.wrongUse, "\(isWholePage ? "--whole-page" : "--drop-duplicates") requires --content")
+            throw ExitError(
+                ExitError.wrongUse, "\(isWholePage ? "--whole-page" : "--drop-duplicates") requires --content"
+            )
         }
         var content = SiteContent(format: try ContentFormat(option: format))
         guard markdownDirectory == nil || content.format == .markdown else {
-            throw Ending(Ending.wrongUse, "--markdown-dir cannot be combined with --content \(format)")
+            throw ExitError(ExitError.wrongUse, "--markdown-dir cannot be combined with --content \(format)")
         }
         (content.isWholePage, content.markdownDirectory) = (isWholePage, markdownDirectory)
         if dropsDuplicates { content.duplicates = index }
@@ -83,8 +84,9 @@ extension ContentFormat {
     /// Reads the value of `--content`.
     package init(option: String) throws {
         guard let format = ContentFormat(name: option) else {
-            throw Ending(
-                Ending.wrongUse, "--content: found \(option.debugDescription), accepted: text, markdown, html"
+            throw ExitError(
+                ExitError.wrongUse,
+                "--content: found \(option.debugDescription), accepted: text, markdown, html"
             )
         }
         self = format

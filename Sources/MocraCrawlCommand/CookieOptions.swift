@@ -50,11 +50,11 @@ struct CookieOptions: ParsableArguments {
         do throws(TextFileError) {
             file = CookieImport(try TextFile(path: path))
         } catch {
-            throw Ending(Ending.wrongUse, "--cookie-file \(error)")
+            throw ExitError(ExitError.wrongUse, "--cookie-file \(error)")
         }
         if file.cookies.isEmpty {
             if let first = file.problems.first {
-                throw Ending(Ending.wrongUse, "--cookie-file \(path), \(first)")
+                throw ExitError(ExitError.wrongUse, "--cookie-file \(path), \(first)")
             }
             Terminal.printError("mocra: \(path) contains no cookies; export it again while logged in")
         }
@@ -93,7 +93,7 @@ struct CookiePlan: Codable, Equatable {
                 let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
                 guard parts.count == 2 else {
                     // The message omits the argument, which may be a secret.
-                    throw Ending(Ending.wrongUse, "--cookie: missing =; use 'name=value'")
+                    throw ExitError(ExitError.wrongUse, "--cookie: missing =; use 'name=value'")
                 }
                 let (name, value) = (Self.trimmed(parts[0]), Self.trimmed(parts[1]))
                 for (host, isSecure) in isSecure.sorted(by: { $0.key < $1.key }) {
@@ -104,7 +104,7 @@ struct CookiePlan: Codable, Equatable {
         do throws(CookieFileError) {
             for text in saved { cookies += try CookieFile.cookies(in: text) }
         } catch {
-            throw Ending(Ending.disk, "the crawl's stored cookies are corrupt: \(error)")
+            throw ExitError(ExitError.disk, "the crawl's stored cookies are corrupt: \(error)")
         }
         return cookies
     }

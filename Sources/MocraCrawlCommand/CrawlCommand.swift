@@ -94,7 +94,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 Terminal.printError("mocra: failed URLs to retry: \(HumanText.count(count))")
             }
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 
@@ -111,7 +111,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         plan = plan.datingOutputs()
         if try plan.tracksChanges() { plan.hasHistory = true }
         guard !plan.starts.isEmpty || plan.module != nil else {
-            throw Ending(Ending.wrongUse, noSeeds)
+            throw ExitError(ExitError.wrongUse, noSeeds)
         }
         try check(plan)
         let engine: Engine
@@ -152,11 +152,11 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 if let scheduleDirectory { try sink.files.countParts(in: scheduleDirectory) }
             }
         } catch let error as EngineError {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         } catch let error as SinkError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         } catch let error as StoreError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
         try state?.begin(plan, suffixes: suffixes)
         if !goesOn { try state?.removeSpiderFiles() }
@@ -220,31 +220,33 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             return (plan, nil, false)
         }
         guard storage.state == nil || storage.resume == nil else {
-            throw Ending(Ending.wrongUse, "--state and --resume both set the state directory: use only one")
+            throw ExitError(
+                ExitError.wrongUse, "--state and --resume both set the state directory: use only one")
         }
         guard let path = try storage.state ?? storage.resume ?? plan.defaultState() else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 seeds.from.isEmpty
                     ? "no URL to crawl: pass a URL, a list with --from FILE, or --resume DIR" : noSeeds)
         }
         if storage.resume != nil, named.isEmpty, plan.module == nil, !CrawlState.exists(path) {
-            throw Ending(
-                Ending.wrongUse, "no crawl is stored in \(path): \(StatePath.known); pass a URL to start one")
+            throw ExitError(
+                ExitError.wrongUse,
+                "no crawl is stored in \(path): \(StatePath.known); pass a URL to start one")
         }
         // Check first, so that an invalid crawl leaves no directory. On resume, the stored plan may supply
         // what is missing.
         if storage.resume == nil { try check(plan) }
         if storage.resume == nil || storage.fresh, named.isEmpty, plan.module == nil {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 storage.resume == nil
                     ? noSeeds
                     : "--fresh starts a new crawl: pass the URLs again, or omit it to resume")
         }
         guard !RunDirectory(path).isShared, !RunDirectory(path).holdsSharedStore else {
-            throw Ending(
-                Ending.wrongUse, "\(path) belongs to a node: choose another directory with --state DIR")
+            throw ExitError(
+                ExitError.wrongUse, "\(path) belongs to a node: choose another directory with --state DIR")
         }
         let state = try held ?? CrawlState(path)
         try plan.prepareEncryption(of: path)
@@ -278,8 +280,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         if earlier.hasHistory == true {
             guard try plan.tracksChanges() else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "\(path) holds the history of a crawl with --changes: add that flag, discard the history"
                         + " with --fresh, or choose another directory with --state DIR")
             }
@@ -287,8 +289,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             plan.continuesArchives = true
         }
         guard earlier.isFinished || state.keepsHistory else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(path) holds a crawl that is not finished: run `mocra crawl --resume \(path)`, start"
                     + " again with --fresh, or choose another directory with --state DIR")
         }
@@ -314,14 +316,14 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
 
     private func checkNoState(_ plan: CrawlPlan) throws {
         guard storage.state == nil, storage.resume == nil, !storage.fresh else {
-            throw Ending(
-                Ending.wrongUse, "--no-state cannot be combined with --state, --resume or --fresh")
+            throw ExitError(
+                ExitError.wrongUse, "--no-state cannot be combined with --state, --resume or --fresh")
         }
         guard try schedule.every != nil || !plan.tracksChanges() else {
-            throw Ending(Ending.wrongUse, "changes are found in the state directory: omit --no-state")
+            throw ExitError(ExitError.wrongUse, "changes are found in the state directory: omit --no-state")
         }
         guard try plan.declaredModules()?.contains(where: \.asksPersons) != true else {
-            throw Ending(Ending.wrongUse, "approvals need a persistent crawl: omit --no-state")
+            throw ExitError(ExitError.wrongUse, "approvals need a persistent crawl: omit --no-state")
         }
     }
 
@@ -352,7 +354,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 Terminal.printError("mocra: \(error.description + Self.wayOn(error, state))")
                 _exit(error.exitCode)
             }
-            throw Ending(error.exitCode, error.description + Self.wayOn(error, state))
+            throw ExitError(error.exitCode, error.description + Self.wayOn(error, state))
         }
         await progress.end()
         if let pipe = engine.pipedInputs { summary.note(pipe.progress, state: state?.path) }
@@ -372,7 +374,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             (plan.outputs.contains("-") ? Terminal.printError : { print($0) })(links.text())
         }
         let code = links?.exitCode(after: summary) ?? summary.exitCode
-        if code != Ending.done { throw Ending(code) }
+        if code != ExitError.done { throw ExitError(code) }
     }
 
     private static func signals(stopping engine: Engine, isQuiet: Bool) -> Signals {
@@ -392,7 +394,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
                 }
             case 2: Self.breakOff(engine)
             default:
-                _exit(Ending.forced)
+                _exit(ExitError.forced)
             }
         }
     }
@@ -447,7 +449,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     /// Cancels the run, and exits after two seconds in case a blocked output ignores that.
     private static func breakOff(_ engine: Engine) {
         engine.cancel()
-        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(Ending.forced) }
+        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(ExitError.forced) }
     }
 
     private static func wayOn(_ error: EngineError, _ state: CrawlState?) -> String {
@@ -475,7 +477,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         }
         guard reporting.quiet else { return Terminal.printError(shown.text()) }
         for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
-        if shown.exitCode == Ending.failed {
+        if shown.exitCode == ExitError.failed {
             for notice in shown.notices {
                 let place = notice.url.isEmpty ? "" : "\(notice.url): "
                 Terminal.printError("mocra: \(place)\(notice.kind): \(notice.message)")
@@ -488,8 +490,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     /// Validates a plan, before anything is opened or deleted.
     func check(_ plan: CrawlPlan) throws {
         if reporting.json && plan.outputs.contains("-") {
-            throw Ending(
-                Ending.wrongUse, "--json and the items cannot share standard output: add -o FILE")
+            throw ExitError(
+                ExitError.wrongUse, "--json and the items cannot share standard output: add -o FILE")
         }
         try plan.checkList()
         try CrawlOutputs(plan).checkInputsAreKept(
@@ -500,10 +502,11 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         try Self.checkModules(plan)
         try plan.checkChanges()
         if changeOptions.confirmRemovals || plan.upsert == true, try !plan.tracksChanges() {
-            throw Ending(Ending.wrongUse, "--upsert and --confirm-removals require --changes or --revisit")
+            throw ExitError(
+                ExitError.wrongUse, "--upsert and --confirm-removals require --changes or --revisit")
         }
         if changeOptions.adoptRows, plan.upsert != true {
-            throw Ending(Ending.wrongUse, "--adopt-rows requires --upsert")
+            throw ExitError(ExitError.wrongUse, "--adopt-rows requires --upsert")
         }
         _ = try maxTimeMs()
     }
@@ -523,15 +526,15 @@ extension RunSummary {
     package var exitCode: Int32 {
         switch outcome {
         // No page succeeded, which a script that uses the output must notice.
-        case .completed where statusClasses[2] + (progress.changes?.notModified ?? 0) == 0: Ending.failed
-        case .completed where warnings.contains(where: { $0.code == "output_kept" }): Ending.failed
-        case .completed where ledger.dead > 0 || itemsRefused > 0: Ending.deadLetters
-        case .completed: warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
+        case .completed where statusClasses[2] + (progress.changes?.notModified ?? 0) == 0: ExitError.failed
+        case .completed where warnings.contains(where: { $0.code == "output_kept" }): ExitError.failed
+        case .completed where ledger.dead > 0 || itemsRefused > 0: ExitError.deadLetters
+        case .completed: warnings.contains { $0.severity == .limit } ? ExitError.limited : ExitError.done
         // Work remains for a resume.
-        case .suspended: Ending.limited
-        case .limited: Ending.limited
-        case .stopped: Ending.interrupted
-        case .cancelled: Ending.forced
+        case .suspended: ExitError.limited
+        case .limited: ExitError.limited
+        case .stopped: ExitError.interrupted
+        case .cancelled: ExitError.forced
         }
     }
 }
@@ -539,9 +542,9 @@ extension RunSummary {
 extension SinkError {
     package var exitCode: Int32 {
         switch self {
-        case .diskFull: Ending.disk
+        case .diskFull: ExitError.disk
         case .cannotOpen, .closedPipe, .stalled, .cannotWrite, .closed, .changed, .unfit, .refused:
-            Ending.failed
+            ExitError.failed
         }
     }
 }
@@ -551,9 +554,9 @@ extension EngineError {
         switch self {
         case .sink(let error): error.exitCode
         case .store(let error): error.exitCode
-        case .fetcher(let error): error.isWrongUse ? Ending.wrongUse : Ending.failed
-        case .configuration, .module: Ending.wrongUse
-        case .noModules, .moduleStep, .ledger, .stuck, .descriptors, .alreadyRun: Ending.failed
+        case .fetcher(let error): error.isWrongUse ? ExitError.wrongUse : ExitError.failed
+        case .configuration, .module: ExitError.wrongUse
+        case .noModules, .moduleStep, .ledger, .stuck, .descriptors, .alreadyRun: ExitError.failed
         }
     }
 }
@@ -561,9 +564,9 @@ extension EngineError {
 extension StoreError {
     package var exitCode: Int32 {
         switch self {
-        case .locked, .format, .foreign: Ending.wrongUse
-        case .corrupt, .full, .nearlyFull, .readOnly, .io: Ending.disk
-        case .closed: Ending.failed
+        case .locked, .format, .foreign: ExitError.wrongUse
+        case .corrupt, .full, .nearlyFull, .readOnly, .io: ExitError.disk
+        case .closed: ExitError.failed
         }
     }
 }

@@ -4,13 +4,13 @@ internal import MocraEngine
 
 extension CrawlPlan {
     /// The content of a plan's file, which may be encrypted. Nil if there is none.
-    static func stored(at path: String) throws(Ending) -> Data? {
+    static func stored(at path: String) throws(ExitError) -> Data? {
         do throws(SmallFile.Failure) {
             return Data(try SmallFile.read(path, bytesMax: .max))
         } catch {
             if error.code == ENOENT || error.code == ENOTDIR { return nil }
             let reason = "\(path) cannot be read (\(error.reason)): restore it, or start again with --fresh"
-            throw Ending(Ending.disk, error.cause?.description ?? reason)
+            throw ExitError(ExitError.disk, error.cause?.description ?? reason)
         }
     }
 
@@ -27,7 +27,7 @@ extension CrawlPlan {
             try DataDirectory.make(path)
             try DataDirectory.prepare(path, settings)
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 }

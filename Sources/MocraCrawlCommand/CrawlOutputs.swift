@@ -13,38 +13,40 @@ package struct CrawlOutputs {
     private var fieldTypes: [DeclaredFieldType] = []
     let plan: CrawlPlan
 
-    /// Errors: `Ending` for invalid or conflicting output options.
+    /// Errors: `ExitError` for invalid or conflicting output options.
     package init(_ plan: CrawlPlan) throws {
         self.plan = plan
         let rotateBytes = try plan.rotate.map(Self.rotateBytes)
         outputs = try plan.outputs.map { ($0, try Self.sink(for: $0, plan, rotateBytes: rotateBytes)) }
         if let twice = plan.outputs.indices.first(where: { plan.outputs[..<$0].contains(plan.outputs[$0]) }) {
-            throw Ending(Ending.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
+            throw ExitError(
+                ExitError.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
         }
         if let target = outputs.map(\.sink).repeatedUploadTarget {
-            throw Ending(Ending.wrongUse, "-o: two sinks write to \(target): give each its own key")
+            throw ExitError(ExitError.wrongUse, "-o: two sinks write to \(target): give each its own key")
         }
         let archives = outputs.filter { $0.sink.isLocal && $0.sink.format == "warc" }.map(\.path)
         localArchives = archives
         let indexes = archives.map(WARCFiles.indexPath)
         if let second = indexes.indices.first(where: { indexes[..<$0].contains(indexes[$0]) }) {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "-o \(archives[second]): two archives would share the index \(indexes[second]): rename one")
         }
         let selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
         let hasTable = outputs.contains { ["csv", "parquet"].contains($0.sink.format) }
         if fields != nil, !hasTable {
-            throw Ending(Ending.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
+            throw ExitError(
+                ExitError.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
         let usage = plan.purposes == nil ? [] : [UsageConfiguration.itemField]
         let own = plan.standardFields + selected + (try plan.featureFields()) + usage
         let listed = ListColumns(plan.listColumns ?? [], beside: own)
         let known = own + listed.fields
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--fields: found \(wrong.debugDescription), accepted: \(known.joined(separator: ", "))")
         }
         if plan.rotates,
@@ -53,7 +55,7 @@ package struct CrawlOutputs {
             })
         {
             let flag = plan.rotate == nil ? "--rotate-time" : "--rotate"
-            throw Ending(Ending.wrongUse, "\(flag) applies only to files: use -o FILE")
+            throw ExitError(ExitError.wrongUse, "\(flag) applies only to files: use -o FILE")
         }
         try checkServers()
         guard hasTable else { return }
@@ -77,20 +79,20 @@ package struct CrawlOutputs {
     private func checkServers() throws {
         let servers = outputs.filter { !$0.sink.isLocal && !$0.sink.uploads }
         if plan.outputSecret != nil, servers.count != 1 {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 servers.isEmpty
                     ? "--output-secret requires -o URL or -o postgres:TABLE"
                     : "--output-secret applies to one server: use only one -o server")
         }
         if plan.upsert == true, !outputs.contains(where: { Self.tableTypes.contains($0.sink.type) }) {
-            throw Ending(
-                Ending.wrongUse, "--upsert requires -o postgres:TABLE, -o mysql://… or -o FILE.sqlite")
+            throw ExitError(
+                ExitError.wrongUse, "--upsert requires -o postgres:TABLE, -o mysql://… or -o FILE.sqlite")
         }
         if plan.outputArray == true,
             !outputs.contains(where: { $0.sink.type == "http" || SinkDestination($0.path).namesJSONFile })
         {
-            throw Ending(Ending.wrongUse, "--output-array requires -o FILE.json, -o - or -o URL")
+            throw ExitError(ExitError.wrongUse, "--output-array requires -o FILE.json, -o - or -o URL")
         }
     }
 
@@ -119,8 +121,8 @@ package struct CrawlOutputs {
 
     private static func rotateBytes(_ text: String) throws -> Int {
         guard let bytes = ConfigurationKey.byteCount(text), 1_000...500_000_000_000 ~= bytes else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--rotate: found \(text.debugDescription), accepted: 1kB to 500GB, such as 100MB or 64Mi")
         }
         return bytes
@@ -129,8 +131,8 @@ package struct CrawlOutputs {
     private static func rotateMs(_ text: String) throws -> Int {
         let ms = try TimeSpan.milliseconds(text, flag: "--rotate-time")
         guard OutputFiles.partAgesMs.contains(ms) else {
-            throw Ending(
-                Ending.wrongUse, "--rotate-time: found \(text.debugDescription), accepted: 100ms to 24h")
+            throw ExitError(
+                ExitError.wrongUse, "--rotate-time: found \(text.debugDescription), accepted: 100ms to 24h")
         }
         return ms
     }
@@ -154,15 +156,16 @@ package struct CrawlOutputs {
             return try registry.sink(for: destination)
         } catch {
             // The message omits a remote URL, which may hold credentials.
-            throw Ending(Ending.wrongUse, "-o\(registry.isRemote(output) ? "" : " " + output): \(error)")
+            throw ExitError(
+                ExitError.wrongUse, "-o\(registry.isRemote(output) ? "" : " " + output): \(error)")
         }
     }
 
     private static func fields(_ text: String) throws -> [String] {
         let names = text.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
         guard names.allSatisfy({ !$0.isEmpty }), Set(names).count == names.count else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--fields: found \(text.debugDescription), accepted: unique, comma-separated names"
             )
         }

@@ -26,8 +26,8 @@ package struct CrawlOverrides: Sendable {
         let decoder = JSONDecoder()
         decoder.keyDecodingStrategy = .convertFromSnakeCase
         guard let orders = try? decoder.decode([String: HostOrder].self, from: Data(bytes)) else {
-            throw Ending(
-                Ending.disk, "\(path) is damaged: restore it, or delete it and set the overrides again")
+            throw ExitError(
+                ExitError.disk, "\(path) is damaged: restore it, or delete it and set the overrides again")
         }
         return orders
     }
@@ -37,7 +37,9 @@ package struct CrawlOverrides: Sendable {
         // A running schedule holds the lock of the directory itself.
         let lock = unsafe open(directory + "/hosts.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         defer { close(lock) }
-        guard flock(lock, LOCK_EX) == 0 else { throw Ending(Ending.disk, "\(directory) cannot be locked") }
+        guard flock(lock, LOCK_EX) == 0 else {
+            throw ExitError(ExitError.disk, "\(directory) cannot be locked")
+        }
         _ = try Self.access { () throws(StoreError) in try DataDirectory.unlock(directory) }
         var orders = try read()
         try change(&orders)
@@ -70,7 +72,7 @@ package struct CrawlOverrides: Sendable {
                     }
                     known = wanted
                 } catch {
-                    let reason = (error as? Ending)?.message ?? "\(error)"
+                    let reason = (error as? ExitError)?.message ?? "\(error)"
                     Terminal.printError("mocra: warning: \(reason); the earlier overrides still apply")
                 }
             }
@@ -81,7 +83,7 @@ package struct CrawlOverrides: Sendable {
         do throws(StoreError) {
             return try body()
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 }

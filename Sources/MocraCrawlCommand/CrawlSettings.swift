@@ -22,41 +22,42 @@ extension CrawlPlan {
         return layers
     }
 
-    /// As `layers`, but throws errors as an `Ending`.
+    /// As `layers`, but throws errors as an `ExitError`.
     package static func checkedLayers(_ file: String?) throws -> ConfigurationLayers {
         do throws(FileFaults) {
             return try layers(file)
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
     }
 
     /// The section `usage`, for a command that needs no other setting and so ignores their errors.
-    package static func usage(in file: String?) throws(Ending) -> UsageConfiguration {
+    package static func usage(in file: String?) throws(ExitError) -> UsageConfiguration {
         let layers = ConfigurationLayers(file: file)
         do throws(FileFaults) {
             return try layers.finish().usage
         } catch {
             if error.description.lowercased().contains("purpose") {
-                throw Ending(Ending.wrongUse, error.description)
+                throw ExitError(ExitError.wrongUse, error.description)
             }
             return layers.configuration.usage
         }
     }
 
     /// Refuses an unusable identity, and a purpose that would keep a link check from reading pages.
-    func checkIdentityAndPurposes(_ configuration: EngineConfiguration) throws(Ending) {
+    func checkIdentityAndPurposes(_ configuration: EngineConfiguration) throws(ExitError) {
         do throws(IdentityError) {
             _ = try RequestSigner.open(configuration.identity)
         } catch {
-            throw Ending(Ending.wrongUse, "\(identity == nil ? "identity.file" : "--identity"): \(error)")
+            throw ExitError(
+                ExitError.wrongUse, "\(identity == nil ? "identity.file" : "--identity"): \(error)")
         }
         guard purposes.map({ ["", "-"].contains($0) }) != true else {
-            throw Ending(Ending.wrongUse, "--purpose needs a value: ai-train, ai-input or search")
+            throw ExitError(ExitError.wrongUse, "--purpose needs a value: ai-train, ai-input or search")
         }
         guard configuration.usage.purposes.isEmpty || !checksLinks else {
-            throw Ending(
-                Ending.wrongUse, "--check-links must read every page: omit --purpose and usage.purpose")
+            throw ExitError(
+                ExitError.wrongUse, "--check-links must read every page: omit --purpose and usage.purpose")
         }
     }
 
@@ -74,13 +75,13 @@ extension CrawlPlan {
         let layers = try Self.checkedLayers(settingsFile)
         if config == nil, identity == nil { try layers.checkModuleHasNoIdentity() }
         guard layers.proxy == nil else {
-            throw Ending(Ending.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
+            throw ExitError(ExitError.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
         }
         var configuration: EngineConfiguration
         do throws(FileFaults) {
             configuration = try layers.finish()
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
         try applySpiderSettings(to: &configuration, layers)
         return configuration
@@ -101,8 +102,9 @@ extension CrawlPlan {
             do throws(ConfigurationError) {
                 try configuration.set(key, value)
             } catch {
-                throw Ending(
-                    Ending.wrongUse, "\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
+                throw ExitError(
+                    ExitError.wrongUse,
+                    "\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
             }
         }
         // A link check should not wait minutes for a dead host.
@@ -119,7 +121,7 @@ extension CrawlPlan {
             do throws(FetchError) {
                 configuration.download.fetch.proxy = try FetchProxy.fromEnvironment()
             } catch {
-                throw Ending(Ending.wrongUse, error.message)
+                throw ExitError(ExitError.wrongUse, error.message)
             }
         }
         // The pool must allow a host as many connections as it has concurrent fetches.
@@ -131,13 +133,15 @@ extension CrawlPlan {
     private static func set(_ text: String, in configuration: inout EngineConfiguration) throws {
         let (key, value) = setting(text)
         guard let value else {
-            throw Ending(Ending.wrongUse, "--set: an argument has no \"=\", accepted: KEY=VALUE")
+            throw ExitError(ExitError.wrongUse, "--set: an argument has no \"=\", accepted: KEY=VALUE")
         }
-        if let flag = keysOfFlags[key] { throw Ending(Ending.wrongUse, "--set \(key): use \(flag) instead") }
+        if let flag = keysOfFlags[key] {
+            throw ExitError(ExitError.wrongUse, "--set \(key): use \(flag) instead")
+        }
         do throws(ConfigurationError) {
             try configuration.set(key, value)
         } catch {
-            throw Ending(Ending.wrongUse, "--set: \(error)")
+            throw ExitError(ExitError.wrongUse, "--set: \(error)")
         }
     }
 }
@@ -154,10 +158,10 @@ extension ConfigurationLayers {
 
     /// Refuses an `identity.file` that the file sets. Call it for a `--module` file, which may come from
     /// someone other than the operator.
-    package func checkModuleHasNoIdentity() throws(Ending) {
+    package func checkModuleHasNoIdentity() throws(ExitError) {
         guard case .file(let name, let line) = source(of: "identity.file") else { return }
-        throw Ending(
-            Ending.wrongUse, "\(name):\(line): a module's file cannot choose the identity: use --identity")
+        throw ExitError(
+            ExitError.wrongUse, "\(name):\(line): a module's file cannot choose the identity: use --identity")
     }
 
     /// Each key with its value, secrets masked, and where that is from.
@@ -170,24 +174,24 @@ extension ConfigurationLayers {
     }
 
     /// Applies `--set`, which is the last source, and then reports every error.
-    package mutating func set(_ settings: [String]) throws(Ending) {
+    package mutating func set(_ settings: [String]) throws(ExitError) {
         try assign(settings)
         do throws(FileFaults) {
             _ = try finish()
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
     }
 
-    mutating func assign(_ settings: [String]) throws(Ending) {
+    mutating func assign(_ settings: [String]) throws(ExitError) {
         for text in settings {
             guard case (let key, let value?) = CrawlPlan.setting(text) else {
-                throw Ending(Ending.wrongUse, "--set: missing =, accepted: KEY=VALUE")
+                throw ExitError(ExitError.wrongUse, "--set: missing =, accepted: KEY=VALUE")
             }
             do throws(ConfigurationError) {
                 try set(key, value, flag: "--set")
             } catch {
-                throw Ending(Ending.wrongUse, "--set: \(error)")
+                throw ExitError(ExitError.wrongUse, "--set: \(error)")
             }
         }
     }
@@ -195,12 +199,12 @@ extension ConfigurationLayers {
 
 extension CrawlCommand {
     /// Refuses an identity file in the state directory, and warns about one that others can read.
-    static func checkPlace(ofIdentity path: String?, state: String?) throws(Ending) {
+    static func checkPlace(ofIdentity path: String?, state: String?) throws(ExitError) {
         guard let file = path.map(IdentityFile.init) else { return }
         do throws(IdentityError) {
             if let state { try file.checkIsOutside(state) }
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
         if let warning = file.exposureWarning { Terminal.printError("mocra: warning: \(warning)") }
     }

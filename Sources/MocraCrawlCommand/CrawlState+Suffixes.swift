@@ -11,7 +11,7 @@ extension CrawlState {
             }
             return list
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 
@@ -21,7 +21,7 @@ extension CrawlState {
         do throws(StoreError) {
             try suffixes?.save()
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 }

@@ -281,22 +281,22 @@ package final class CrawlState {
         self.path = path
         let failure = Self.makeDirectory(path)
         guard failure == 0 else {
-            throw Ending(
-                Ending.disk,
+            throw ExitError(
+                ExitError.disk,
                 "\(path) cannot be created (\(unsafe String(cString: strerror(failure)))): choose another"
                     + " with --state DIR, or use --no-state")
         }
         lock = unsafe open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard lock >= 0 else {
-            throw Ending(
-                Ending.disk,
+            throw ExitError(
+                ExitError.disk,
                 "\(path) cannot be written (\(unsafe String(cString: strerror(errno)))): choose another"
                     + " with --state DIR, or use --no-state")
         }
         guard flock(lock, LOCK_EX | LOCK_NB) == 0 else {
             close(lock)
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(path) is in use by another mocra process: stop that one first, or choose another with"
                     + " --state DIR")
         }
@@ -324,26 +324,26 @@ package final class CrawlState {
         do {
             var plan = try JSONDecoder().decode(CrawlPlan.self, from: data)
             guard plan.format == CrawlPlan().format else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "\(planPath) has format \(plan.format), this version supports"
                         + " \(CrawlPlan().format): use the version that wrote it, or another directory")
             }
             if let checksum = plan.checksum {
                 plan.checksum = nil
                 guard checksum == Self.checksum(of: try Self.encoded(plan)) else {
-                    throw Ending(
-                        Ending.disk,
+                    throw ExitError(
+                        ExitError.disk,
                         "\(planPath) is damaged, or was changed by hand: restore it, or start again with"
                             + " --fresh")
                 }
             }
             return plan
-        } catch let ending as Ending {
+        } catch let ending as ExitError {
             throw ending
         } catch {
-            throw Ending(
-                Ending.disk,
+            throw ExitError(
+                ExitError.disk,
                 "\(planPath) cannot be read (\(Self.reason(error))): restore it, or start again with --fresh")
         }
     }
@@ -380,7 +380,7 @@ package final class CrawlState {
                 ? "its parts are gone, and the older mocra that wrote them did not store their numbers:"
                     + " move the last part back"
                 : "it is gone, with the pages already written: restore it"
-            throw Ending(Ending.failed, "\(archive): \(cause), or resume with another output")
+            throw ExitError(ExitError.failed, "\(archive): \(cause), or resume with another output")
         }
     }
 
@@ -394,8 +394,8 @@ package final class CrawlState {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))
             try SmallFile.replace(planPath, Array(try Self.encoded(plan)))
         } catch {
-            throw Ending(
-                Ending.disk,
+            throw ExitError(
+                ExitError.disk,
                 "\(planPath) cannot be written (\(Self.reason(error))): check its disk's free space and its"
                     + " permissions, then resume; progress is saved")
         }
@@ -436,7 +436,7 @@ package final class CrawlState {
             do throws(StoreError) {
                 try CrawlHistory.beginPass(in: path)
             } catch {
-                throw Ending(error.exitCode, error.description)
+                throw ExitError(error.exitCode, error.description)
             }
             // A pass with other options reads every page again, and so rebuilds the index of duplicates.
             if try self.plan()?.siteDefinition != plan.siteDefinition {
@@ -449,8 +449,8 @@ package final class CrawlState {
         // Without a plan or a database, these names are not a crawl's.
         guard [planPath, store + "/CURRENT"].contains(where: FileManager.default.fileExists) else { return }
         guard unsafe rename(store, dropped) == 0 || errno == ENOENT else {
-            throw Ending(
-                Ending.disk, "\(store) cannot be removed: \(unsafe String(cString: strerror(errno)))")
+            throw ExitError(
+                ExitError.disk, "\(store) cannot be removed: \(unsafe String(cString: strerror(errno)))")
         }
         try remove(path + CrawlPlan.indexName)
         try remove(planPath)
@@ -462,7 +462,7 @@ package final class CrawlState {
         do {
             try FileManager.default.removeItem(atPath: path)
         } catch {
-            throw Ending(Ending.disk, "\(path) cannot be removed: \(Self.reason(error))")
+            throw ExitError(ExitError.disk, "\(path) cannot be removed: \(Self.reason(error))")
         }
     }
 

@@ -63,11 +63,11 @@ extension CrawlCommand {
             ("--cookies", plan.cookies != nil),
         ]
         if let (flag, _) = given.first(where: \.1) {
-            throw Ending(Ending.wrongUse, "the \(plan.moduleFlag) file defines the crawl: omit \(flag)")
+            throw ExitError(ExitError.wrongUse, "the \(plan.moduleFlag) file defines the crawl: omit \(flag)")
         }
         if let module = try plan.declaredModules()?.first(where: \.needsTasks) {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "module \"\(module.name)\" takes a stream of tasks: use mocra run, or give it a start")
         }
     }
@@ -77,7 +77,7 @@ extension CrawlCommand {
             do throws(HostPatternError) {
                 return try HostPattern(text)
             } catch {
-                throw Ending(Ending.wrongUse, "--allow-host: \(error)")
+                throw ExitError(ExitError.wrongUse, "--allow-host: \(error)")
             }
         }
     }
@@ -87,15 +87,15 @@ extension CrawlCommand {
         return try select.map { text in
             let name = SiteField.name(in: text)
             guard names.insert(name).inserted else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "--select: \(name) is defined twice; combine the selectors:"
                         + " \(name)[]=css:ONE, OTHER")
             }
             do throws(SiteField.Fault) {
                 return try SiteField(text)
             } catch {
-                throw Ending(Ending.wrongUse, "--select: \(error)")
+                throw ExitError(ExitError.wrongUse, "--select: \(error)")
             }
         }
     }
@@ -112,7 +112,7 @@ extension CrawlCommand {
                 }
                 return field
             } catch {
-                throw Ending(Ending.wrongUse, "--header: \(error.message)")
+                throw ExitError(ExitError.wrongUse, "--header: \(error.message)")
             }
         }
     }
@@ -126,8 +126,8 @@ extension CrawlPlan {
         if let record = added?.record, seedFiles?.contains(record) != true {
             // The line numbers of two lists would be ambiguous.
             guard isList != true || seedFiles == nil else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "--from: the stored crawl has another list: omit --from to resume it, or give this list"
                         + " its own --state DIR")
             }
@@ -140,7 +140,7 @@ extension CrawlPlan {
     package func declaredModules() throws -> [DeclaredModule]? {
         guard let module else { return nil }
         let modules = try spiderModules() ?? enabledModules(in: module)
-        guard !modules.isEmpty else { throw Ending(Ending.wrongUse, "\(module): no module is enabled") }
+        guard !modules.isEmpty else { throw ExitError(ExitError.wrongUse, "\(module): no module is enabled") }
         guard let changes else { return modules }
         return try modules.map { $0.tracking(try changes.tracking(over: $0.changes)) }
     }
@@ -150,7 +150,7 @@ extension CrawlPlan {
             let file = try ConfigurationFile(path: path)
             return try DeclaredModule.read(file, filesDirectory: files?.directory).filter(\.isEnabled)
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
     }
 
@@ -158,8 +158,8 @@ extension CrawlPlan {
     func cron() throws -> String {
         let times = Set(try declaredModules()?.map(\.cron) ?? [])
         guard times.count == 1, let cron = times.first ?? nil else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--every module: "
                     + (module == nil
                         ? "name its file with --module"
@@ -173,11 +173,11 @@ extension CrawlPlan {
     /// The proxies from `--proxy`; nil uses the environment.
     func proxyPool() throws -> ProxyPool? { try fetchProxies().map { ProxyPool($0) } }
 
-    package func fetchProxies() throws(Ending) -> [FetchProxy]? {
+    package func fetchProxies() throws(ExitError) -> [FetchProxy]? {
         do throws(FetchError) {
             return try proxies?.map { text throws(FetchError) in try FetchProxy(text) }
         } catch {
-            throw Ending(Ending.wrongUse, "--proxy: \(error.message)")
+            throw ExitError(ExitError.wrongUse, "--proxy: \(error.message)")
         }
     }
 

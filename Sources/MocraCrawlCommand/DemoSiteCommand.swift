@@ -56,16 +56,16 @@ package struct DemoSiteCommand: AsyncParsableCommand {
                     port: port, hosts: hosts, pages: pages, seed: seed, scenario: scenario, logPath: log,
                     names: names, slowSites: slowSites))
         } catch {
-            var code = Ending.failed
-            if case .invalidConfiguration = error { code = Ending.wrongUse }
-            throw Ending(code, error.description)
+            var code = ExitError.failed
+            if case .invalidConfiguration = error { code = ExitError.wrongUse }
+            throw ExitError(code, error.description)
         }
         if let hostsFile {
             guard FileManager.default.createFile(atPath: hostsFile, contents: Data(site.hostsFile.utf8))
             else {
                 await site.shutdown()
-                throw Ending(
-                    Ending.failed, "\(hostsFile) cannot be written; choose another path for --hosts-file")
+                throw ExitError(
+                    ExitError.failed, "\(hostsFile) cannot be written; choose another path for --hosts-file")
             }
         }
         // Unbuffered, because the parent process waits for this line.

@@ -90,12 +90,12 @@ struct FilePlan: Codable, Equatable {
     func saving() throws -> FileSaving? {
         guard let directory else {
             if types.isEmpty && patterns.isEmpty { return nil }
-            throw Ending(
-                Ending.wrongUse, "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR")
+            throw ExitError(
+                ExitError.wrongUse, "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR")
         }
         if let wrong = types.first(where: { FileTypes([$0]) == nil }) {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--save-type: found \(wrong.debugDescription), accepted: \(FileTypes.accepted)")
         }
         var saving = FileSaving(directory: directory)
@@ -105,7 +105,7 @@ struct FilePlan: Codable, Equatable {
             do throws(ExtractionError) {
                 saving.patterns.append(try TextPattern(pattern))
             } catch {
-                throw Ending(Ending.wrongUse, "--save-match: \(error)")
+                throw ExitError(ExitError.wrongUse, "--save-match: \(error)")
             }
         }
         return saving

@@ -6,7 +6,7 @@ extension CrawlPlan {
     func checkList() throws {
         guard isList == true else { return }
         guard module == nil else {
-            throw Ending(Ending.wrongUse, "--list: set list = true in the --module file instead")
+            throw ExitError(ExitError.wrongUse, "--list: set list = true in the --module file instead")
         }
         let conflicts: [(flag: String, isGiven: Bool)] = [
             ("--depth", depth.map { Int($0) != 0 } ?? false), ("--sitemap", sitemap),
@@ -16,22 +16,23 @@ extension CrawlPlan {
             ("--drop-duplicates", content?.dropsDuplicates == true),
         ]
         if let flag = conflicts.first(where: \.isGiven)?.flag {
-            throw Ending(
-                Ending.wrongUse, "--list reads no links and writes one row for each input: omit \(flag)")
+            throw ExitError(
+                ExitError.wrongUse, "--list reads no links and writes one row for each input: omit \(flag)")
         }
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: ListModule.itemFields.contains) {
-            throw Ending(Ending.wrongUse, "--select: --list writes \(taken); choose another name")
+            throw ExitError(ExitError.wrongUse, "--select: --list writes \(taken); choose another name")
         }
     }
 
     /// Refuses to mix a list's inputs with the seeds of an ordinary crawl.
     func checkResumingList(_ earlier: CrawlPlan) throws {
         if isList == true, earlier.isList != true {
-            throw Ending(
-                Ending.wrongUse, "the stored crawl is not a list: omit --list, or start again with --fresh")
+            throw ExitError(
+                ExitError.wrongUse, "the stored crawl is not a list: omit --list, or start again with --fresh"
+            )
         }
         if earlier.isList == true, isList != true, !starts.isEmpty {
-            throw Ending(Ending.wrongUse, "the stored crawl is a list, and takes no other seeds")
+            throw ExitError(ExitError.wrongUse, "the stored crawl is a list, and takes no other seeds")
         }
     }
 

@@ -48,7 +48,7 @@ struct ListFile {
         do {
             while let seed = try reader.next() { try body(seed) }
         } catch let error as TextFileError {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
         report(reader)
     }
@@ -57,14 +57,14 @@ struct ListFile {
         do {
             while let inputs = try pipe?.read(countMax: Self.inMemoryCountMax) { try inputs.forEach(body) }
         } catch let error as TextFileError {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
         guard var (first, reader) = inputs.take() else { return }
         while !first.isEmpty { try body(first.removeLast()) }
         do {
             while let input = try reader.nextInput() { try body(input) }
         } catch let error as TextFileError {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
         report(reader)
     }
@@ -81,7 +81,7 @@ struct ListFile {
             }
             if !first.isEmpty { inputs = (first.reversed(), reader) }
         } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
         try takeFirstURL(of: first)
     }
@@ -103,7 +103,7 @@ struct ListFile {
             pipe.putBack(first)
             if !first.isEmpty { self.pipe = pipe }
         } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
         try takeFirstURL(of: first)
     }
@@ -111,7 +111,7 @@ struct ListFile {
     private mutating func takeFirstURL(of first: [ListInput]) throws {
         guard let last = first.last else { return Terminal.printError("mocra: \(name) contains no URLs") }
         guard last.isValid else {
-            throw Ending(Ending.wrongUse, "\(name), line \(first[0].line): \(first[0].problem)")
+            throw ExitError(ExitError.wrongUse, "\(name), line \(first[0].line): \(first[0].problem)")
         }
         seeds = [last.seed]
         columns = last.columnNames
@@ -124,7 +124,7 @@ struct ListFile {
             reader = try SeedReader(text)
             while listed.count <= countMax, let seed = try reader.next() { listed.append(seed) }
         } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
         guard listed.count <= countMax else {
             seeds.append(listed[0])
@@ -134,7 +134,7 @@ struct ListFile {
         seeds += listed
         // Invalid lines are skipped, but a list without any valid line is a usage error.
         if seeds.isEmpty, isOnlySource, let first = reader.problems.first {
-            throw Ending(Ending.wrongUse, "\(name), \(first)")
+            throw ExitError(ExitError.wrongUse, "\(name), \(first)")
         }
         report(reader)
         if listed.isEmpty { Terminal.printError("mocra: \(name) contains no URLs") }
@@ -148,7 +148,7 @@ struct ListFile {
                 : try RemoteFiles.openList(at: path, orPath: path, bytesMax: bytesMax)
             return try TextReader(list: file, bytesMax: bytesMax)
         } catch {
-            throw Ending(Ending.wrongUse, "--from \(error)")
+            throw ExitError(ExitError.wrongUse, "--from \(error)")
         }
     }
 

@@ -30,12 +30,12 @@ extension CrawlPlan {
             comparison: comparesBodies ? try changes?.tracking().rules : nil, languages: languages)
     }
 
-    private func languageDetector() throws(Ending) -> LanguageDetector? {
+    private func languageDetector() throws(ExitError) -> LanguageDetector? {
         guard detectsLanguage == true else { return nil }
         do {
             return try LanguageDetector.shared.get()
         } catch {
-            throw Ending(Ending.wrongUse, "--detect-language: \(error)")
+            throw ExitError(ExitError.wrongUse, "--detect-language: \(error)")
         }
     }
 
@@ -47,7 +47,7 @@ extension CrawlPlan {
                 do throws(RemoteFileError) {
                     try store.checkWritable(path)
                 } catch {
-                    throw Ending(Ending.failed, "\(flag) \(error)")
+                    throw ExitError(ExitError.failed, "\(flag) \(error)")
                 }
                 continue
             }
@@ -55,7 +55,7 @@ extension CrawlPlan {
                 try FileWriter.makeDirectories(path)
                 guard unsafe access(path, W_OK) == 0 else { throw FileDescriptor.Failure(errno) }
             } catch {
-                throw Ending(Ending.disk, "\(flag): \(path) cannot be written (\(error.reason))")
+                throw ExitError(ExitError.disk, "\(flag): \(path) cannot be written (\(error.reason))")
             }
         }
     }
@@ -63,25 +63,25 @@ extension CrawlPlan {
     /// The fields that the options add to items. Refuses options that cannot be combined.
     func featureFields() throws -> [String] {
         if try languageDetector() != nil, module != nil {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "the \(moduleFlag) file defines the items: omit --detect-language, and for an archive use"
                     + " --set download_config.warc_languages=true")
         }
         guard spider == nil || content == nil && files == nil else {
-            throw Ending(
-                Ending.wrongUse, "the --spider file defines the items: omit the content and file options")
+            throw ExitError(
+                ExitError.wrongUse, "the --spider file defines the items: omit the content and file options")
         }
         if module != nil {
             guard content == nil else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "the --module file defines the items: declare a field such as text = \"content:markdown\""
                 )
             }
             guard files == nil || files == FilePlan(directory: files?.directory) else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "the --module file defines the crawl: omit --save-type, --save-match, --assets and"
                         + " --check-links"
                 )
@@ -94,7 +94,7 @@ extension CrawlPlan {
             + (try content?.content(index: nil).fieldNames ?? [])
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: names.contains) {
             let flag = taken == SiteFeatures.languageField ? "--detect-language" : "--content or --save"
-            throw Ending(Ending.wrongUse, "--select: \(flag) writes \(taken); choose another name")
+            throw ExitError(ExitError.wrongUse, "--select: \(flag) writes \(taken); choose another name")
         }
         return names + (changes == nil ? [] : ChangeItem.fieldNames)
     }
@@ -103,10 +103,10 @@ extension CrawlPlan {
     /// far.
     func checkResuming(_ earlier: CrawlPlan) throws {
         if changes != nil, earlier.hasHistory != true {
-            throw Ending(Ending.wrongUse, "--changes must see every page: start again with --fresh")
+            throw ExitError(ExitError.wrongUse, "--changes must see every page: start again with --fresh")
         }
         guard checksLinks, !earlier.checksLinks else { return }
-        throw Ending(Ending.wrongUse, "--check-links must see every page: start again with --fresh")
+        throw ExitError(ExitError.wrongUse, "--check-links must see every page: start again with --fresh")
     }
 
     /// The result of `--check-links`; nil without that flag, and after an interruption.
@@ -120,7 +120,7 @@ extension CrawlPlan {
             await index.close()
             return report
         } catch {
-            throw Ending(Ending.disk, "--check-links: \(error)")
+            throw ExitError(ExitError.disk, "--check-links: \(error)")
         }
     }
 
@@ -134,10 +134,10 @@ extension LinkReport {
     /// The exit code of a link check. Dead letters do not affect it, because the report covers their URLs.
     func exitCode(after summary: RunSummary) -> Int32 {
         let code = summary.exitCode
-        if code == Ending.failed { return code }
-        if brokenCount > 0 || summary.itemsRefused > 0 { return Ending.deadLetters }
-        guard code == Ending.deadLetters else { return code }
-        return summary.warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
+        if code == ExitError.failed { return code }
+        if brokenCount > 0 || summary.itemsRefused > 0 { return ExitError.deadLetters }
+        guard code == ExitError.deadLetters else { return code }
+        return summary.warnings.contains { $0.severity == .limit } ? ExitError.limited : ExitError.done
     }
 
     /// A JSON object with this report as its last member.

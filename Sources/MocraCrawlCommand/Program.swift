@@ -38,7 +38,7 @@ package enum Program {
         do throws(TextFileError) {
             try SuffixListFile.enable()
         } catch {
-            throw Ending(Ending.wrongUse, "\(SuffixListFile.variable): \(error)")
+            throw ExitError(ExitError.wrongUse, "\(SuffixListFile.variable): \(error)")
         }
     }
 
@@ -56,7 +56,7 @@ package enum Program {
     /// Prints an error on one line, and exits with its code.
     private static func end(_ error: any Error, _ root: any ParsableCommand.Type) -> Never {
         switch error {
-        case let ending as Ending:
+        case let ending as ExitError:
             if let message = ending.message { Terminal.printError("mocra: \(message)") }
             exit(ending.code)
         case let code as ArgumentParser.ExitCode:
@@ -69,7 +69,7 @@ package enum Program {
             if !names.contains(word), word != "help" {
                 let hint = EditDistance.nearest(to: word, among: names).map { "; did you mean \($0)?" } ?? ""
                 Terminal.printError("mocra: unknown command \(word.debugDescription)\(hint)")
-                exit(Ending.wrongUse)
+                exit(ExitError.wrongUse)
             }
         }
         let code = root.exitCode(for: error)
@@ -79,10 +79,10 @@ package enum Program {
             let isBrief = words.contains("-h") && !words.contains("--help") && message.contains("USAGE: ")
             print(
                 isBrief ? BriefHelp.text(of: root, words: words) : BriefHelp.unwrappingExamples(in: message))
-            exit(Ending.done)
+            exit(ExitError.done)
         }
         Terminal.printError("mocra: \(root.message(for: error).replacing("\n", with: " "))")
         Terminal.printError("See --help for usage.")
-        exit(code == .validationFailure ? Ending.wrongUse : Ending.failed)
+        exit(code == .validationFailure ? ExitError.wrongUse : ExitError.failed)
     }
 }

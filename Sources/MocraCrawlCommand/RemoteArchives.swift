@@ -27,9 +27,10 @@ package enum RemoteArchives {
                     paths.append(path)
                 }
             } catch let error as RemoteFileError {
-                throw Ending(Ending.wrongUse, "--warc \(error)")
+                throw ExitError(ExitError.wrongUse, "--warc \(error)")
             } catch let error as FileDescriptor.Failure {
-                throw Ending(Ending.disk, "cannot create a temporary file (\(error.reason)): set TMPDIR")
+                throw ExitError(
+                    ExitError.disk, "cannot create a temporary file (\(error.reason)): set TMPDIR")
             }
         }
         return paths

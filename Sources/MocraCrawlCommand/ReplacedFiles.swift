@@ -48,12 +48,13 @@ extension CrawlOutputs {
             for (input, identity) in zip(inputs, identities) {
                 let isSameObject = sink.uploads && RemoteFiles.place(of: input.path) == name
                 guard isSameObject || identity.map(files.contains) == true else { continue }
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "-o \(name) would overwrite the file of \(input.flag): choose another output")
             }
             guard !files.contains(where: written.contains) else {
-                throw Ending(Ending.wrongUse, "-o \(name) is the same file as another output: list it once")
+                throw ExitError(
+                    ExitError.wrongUse, "-o \(name) is the same file as another output: list it once")
             }
             written += files
         }

@@ -41,7 +41,7 @@ package struct RequestSettings {
             do throws(FetchError) {
                 return try HeaderField(line: line)
             } catch {
-                throw Ending(Ending.wrongUse, "--header: \(error.message)")
+                throw ExitError(ExitError.wrongUse, "--header: \(error.message)")
             }
         }
     }
@@ -51,7 +51,7 @@ package struct RequestSettings {
     /// The initial cookies, if the command was given this URL.
     package func cookies(for url: WebURL) throws -> [Cookie] { try plan.cookies?.cookies([url]) ?? [] }
 
-    private static func read(_ layers: ConfigurationLayers, file: String?) throws(Ending)
+    private static func read(_ layers: ConfigurationLayers, file: String?) throws(ExitError)
         -> EngineConfiguration
     {
         var all = layers.configuration
@@ -63,7 +63,7 @@ package struct RequestSettings {
                 return fault.file == file || sections.contains(where: text.contains)
             }
             guard own.isEmpty else {
-                throw Ending(Ending.wrongUse, own.map(\.description).joined(separator: "\n"))
+                throw ExitError(ExitError.wrongUse, own.map(\.description).joined(separator: "\n"))
             }
         }
         var configuration = EngineConfiguration()
@@ -80,7 +80,7 @@ package struct RequestSettings {
 
 extension Seed {
     /// As `init(argument:)`, but credentials in the URL are dropped with a warning.
-    package init(page text: String) throws(Ending) {
+    package init(page text: String) throws(ExitError) {
         guard let url = try? WebURL(text), url.hasCredentials else {
             try self.init(argument: text)
             return
@@ -90,15 +90,15 @@ extension Seed {
     }
 
     /// Parses a command's URL or domain.
-    package init(argument text: String) throws(Ending) {
+    package init(argument text: String) throws(ExitError) {
         // Many file names are valid domains too.
         var isDirectory: ObjCBool = false
         if !text.contains(":"), text.contains("."),
             unsafe FileManager.default.fileExists(atPath: text, isDirectory: &isDirectory),
             !isDirectory.boolValue
         {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(text) is a file: pass it with its flag, such as --from,"
                     + " or write https://\(text) for the site"
             )
@@ -106,7 +106,7 @@ extension Seed {
         do {
             try self.init(text)
         } catch {
-            throw Ending(Ending.wrongUse, error.message)
+            throw ExitError(ExitError.wrongUse, error.message)
         }
     }
 }

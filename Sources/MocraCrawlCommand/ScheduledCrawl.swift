@@ -43,7 +43,7 @@ actor ScheduledCrawl {
         let command = command
         // The flag would also confirm the removals that any later outage causes.
         guard !command.changeOptions.confirmRemovals else {
-            throw Ending(Ending.wrongUse, "--confirm-removals applies to one pass: omit --every")
+            throw ExitError(ExitError.wrongUse, "--confirm-removals applies to one pass: omit --every")
         }
         var runOptions = RunOptions(maxTimeMs: try command.maxTimeMs())
         runOptions.hostOrders = orders
@@ -60,7 +60,7 @@ actor ScheduledCrawl {
                 return try await self.prepare(run, one, in: path)
             }
         } catch {
-            throw Ending(Ending.failed, error.description)
+            throw ExitError(ExitError.failed, error.description)
         }
         let signals = signals(scheduler)
         defer { withExtendedLifetime(signals) {} }
@@ -77,15 +77,15 @@ actor ScheduledCrawl {
         }
         continuation.finish()
         await telling.value
-        if let failure { throw Ending(failure.exitCode, failure.description) }
-        if isInterrupted { throw Ending(Ending.interrupted) }
+        if let failure { throw ExitError(failure.exitCode, failure.description) }
+        if isInterrupted { throw ExitError(ExitError.interrupted) }
     }
 
     // MARK: Before the first run
 
     private func expression() throws -> CronExpression {
         guard var every = command.schedule.every else {
-            throw Ending(Ending.wrongUse, "--time-zone requires --every with a cron expression")
+            throw ExitError(ExitError.wrongUse, "--time-zone requires --every with a cron expression")
         }
         if every == "module" {
             every = try CrawlPlan(module: command.seeds.module ?? command.connection.config).cron()
@@ -96,28 +96,28 @@ actor ScheduledCrawl {
                 try TimeZoneRules(named: name)
             }
         } catch {
-            throw Ending(Ending.wrongUse, "--time-zone: \(error)")
+            throw ExitError(ExitError.wrongUse, "--time-zone: \(error)")
         }
         do throws(CronError) {
             return try CronExpression(every, timeZone: zone)
         } catch {
-            throw Ending(Ending.wrongUse, "--every: \(error)")
+            throw ExitError(ExitError.wrongUse, "--every: \(error)")
         }
     }
 
     /// Validates the crawl now, so that it does not fail at its first run. Returns the state directory.
     private func checked() throws -> String {
         guard !command.storage.noState, !command.storage.fresh else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "--every stores each run as a new crawl: omit --no-state and --fresh")
         }
         guard !command.fileOptions.checkLinks else {
-            throw Ending(Ending.wrongUse, "--check-links reports through its exit code: omit --every")
+            throw ExitError(ExitError.wrongUse, "--check-links reports through its exit code: omit --every")
         }
         guard !command.seeds.from.contains("-") else {
-            throw Ending(
-                Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
+            throw ExitError(
+                ExitError.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
         }
         var list = try StartList(
             urls: command.urls, from: command.seeds.from, isList: command.seeds.list, isPersistent: true)
@@ -131,12 +131,12 @@ actor ScheduledCrawl {
         guard let path = try command.storage.state ?? command.storage.resume ?? plan.defaultState(),
             !named.isEmpty || plan.module != nil
         else {
-            throw Ending(Ending.wrongUse, command.noSeeds)
+            throw ExitError(ExitError.wrongUse, command.noSeeds)
         }
         try probe.check(plan)
         try plan.prepareEncryption(of: path)
         guard try !plan.isContinuous() else {
-            throw Ending(Ending.wrongUse, "a crawl with --revisit never ends: omit --every")
+            throw ExitError(ExitError.wrongUse, "a crawl with --revisit never ends: omit --every")
         }
         if try plan.tracksChanges() { shared = try CrawlState(path) }
         return path
@@ -189,7 +189,7 @@ actor ScheduledCrawl {
         case .failed(let run, let error):
             runs[run]?.steering?.cancel()
             await runs.removeValue(forKey: run)?.progress?.end()
-            let reason = (error as? Ending).map { $0.message ?? "it failed" } ?? "\(error)"
+            let reason = (error as? ExitError).map { $0.message ?? "it failed" } ?? "\(error)"
             Terminal.printError("mocra: the run of \(run.timeText) failed: \(reason)")
             if FileManager.default.fileExists(atPath: run.directory) {
                 Terminal.printError(
@@ -210,7 +210,7 @@ actor ScheduledCrawl {
             do {
                 try held.state?.write(plan)
             } catch {
-                Terminal.printError("mocra: \((error as? Ending)?.message ?? "\(error)")")
+                Terminal.printError("mocra: \((error as? ExitError)?.message ?? "\(error)")")
             }
         }
         if summary.outcome == .suspended, let path = held?.state?.path, !command.reporting.quiet {
@@ -237,11 +237,11 @@ actor ScheduledCrawl {
                 scheduler.stop()
                 // A blocked output could otherwise hold up the exit forever.
                 let limit = DispatchTime.now() + .seconds(CrawlCommand.drainSeconds + 2)
-                DispatchQueue.global().asyncAfter(deadline: limit) { _exit(Ending.forced) }
+                DispatchQueue.global().asyncAfter(deadline: limit) { _exit(ExitError.forced) }
             case 2:
                 scheduler.cancel()
-                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(Ending.forced) }
-            default: _exit(Ending.forced)
+                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(ExitError.forced) }
+            default: _exit(ExitError.forced)
             }
         }
     }
@@ -251,8 +251,8 @@ extension SchedulerError {
     package var exitCode: Int32 {
         switch self {
         case .store(let error): error.exitCode
-        case .damaged: Ending.disk
-        case .name, .noSchedules, .alreadyRun: Ending.failed
+        case .damaged: ExitError.disk
+        case .name, .noSchedules, .alreadyRun: ExitError.failed
         }
     }
 }

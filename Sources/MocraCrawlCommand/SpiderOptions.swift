@@ -114,7 +114,7 @@ struct CrawlSpiderOptions: ParsableArguments {
         guard let spider = plan.spider, spider.settings?[Self.resumeSetting] ?? "stop" == "stop",
             let refusal = SpiderFolder(state: state).refusal
         else { return }
-        throw Ending(Ending.wrongUse, refusal)
+        throw ExitError(ExitError.wrongUse, refusal)
     }
 
     private func withResumeChoice(_ command: SpiderCommand?) -> SpiderCommand? {
@@ -136,7 +136,7 @@ extension CrawlState {
         do {
             try SpiderFolder(state: path).remove()
         } catch {
-            throw Ending(Ending.disk, "\(path)/\(ExternalRun.folderName) cannot be removed: \(error)")
+            throw ExitError(ExitError.disk, "\(path)/\(ExternalRun.folderName) cannot be removed: \(error)")
         }
     }
 }
@@ -173,7 +173,7 @@ extension CrawlPlan {
         do throws(ModuleError) {
             return [try DeclaredModule(loaded.code)]
         } catch {
-            throw Ending(Ending.wrongUse, "--spider: \(error)")
+            throw ExitError(ExitError.wrongUse, "--spider: \(error)")
         }
     }
 
@@ -191,7 +191,7 @@ extension CrawlPlan {
                     try configuration.set(phase, "\(seconds * 1_000)")
                 }
             } catch {
-                throw Ending(Ending.wrongUse, "--spider: custom_settings: \(error)")
+                throw ExitError(ExitError.wrongUse, "--spider: custom_settings: \(error)")
             }
         }
     }
@@ -239,7 +239,7 @@ extension CrawlPlan {
             Self.loadedSpiders.withLock { $0[spider] = loaded }
             return loaded
         } catch {
-            throw Ending(Ending.wrongUse, "--spider: \(error)")
+            throw ExitError(ExitError.wrongUse, "--spider: \(error)")
         }
     }
 }

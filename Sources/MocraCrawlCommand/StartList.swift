@@ -17,8 +17,8 @@ struct StartList {
     init(urls arguments: [String], from paths: [String], isList: Bool, isPersistent: Bool) throws {
         seeds = try arguments.map { try Seed(argument: $0) }
         guard !isList || seeds.isEmpty else {
-            throw Ending(
-                Ending.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
+            throw ExitError(
+                ExitError.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
         }
         var known: Set<String> = []
         for path in paths where known.insert(path).inserted {

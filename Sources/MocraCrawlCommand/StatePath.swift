@@ -10,25 +10,25 @@ package enum StatePath {
         if let named {
             if let path = CrawlState.newest(in: named) { return path }
             guard !RunDirectory(named).isShared else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "\(named) links to a node's store that is not there: to copy a run out of its data"
                         + " directory, use `mocra backup snapshot`")
             }
             guard !FileManager.default.fileExists(atPath: RunDirectory(named).shardedMarkerPath) else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "\(named) has only the output of a sharded run: read its state through a node's API, with"
                         + " GET /why, /dlq/messages or /runs/ID/logs")
             }
             let isNode = FileManager.default.fileExists(atPath: named + "/runs")
             let hint = isNode ? "it is a node's data directory, so use --state \(named)/runs/ID" : known
-            throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(hint)")
+            throw ExitError(ExitError.wrongUse, "no crawl is stored in \(named): \(hint)")
         }
         if let path = CrawlState.defaultPath(urls).flatMap(CrawlState.newest) { return path }
         let all = CrawlState.all()
         if all.count == 1, let path = CrawlState.newest(in: all[0]) { return path }
-        throw Ending(Ending.wrongUse, "which crawl? Name its directory with --state DIR (\(known))")
+        throw ExitError(ExitError.wrongUse, "which crawl? Name its directory with --state DIR (\(known))")
     }
 
     /// Lists the available state directories, for an error message.

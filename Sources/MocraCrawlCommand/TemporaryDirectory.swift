@@ -16,8 +16,9 @@ enum TemporaryDirectory {
                 atexit { TemporaryDirectory.remove() }
                 return path
             } catch {
-                throw Ending(
-                    Ending.disk, "\(TemporaryFiles.parent) cannot be written (\(error.reason)): set TMPDIR")
+                throw ExitError(
+                    ExitError.disk, "\(TemporaryFiles.parent) cannot be written (\(error.reason)): set TMPDIR"
+                )
             }
         }
     }

@@ -34,7 +34,7 @@ internal import Synchronization
     private let state: Mutex<State>
     /// Built on the first XPath query.
     let xpathTree = Mutex<XPathTree?>(nil)
-    let jsonBlocks = SearchMemory<HTMLNode.Place, JSONBlock>()
+    let jsonBlocks = SearchMemory<HTMLNode.Key, JSONBlock>()
     let scriptValues = SearchMemory<String, JSONSelection>()
     let textSearches = TextSearches()
     /// What `HTMLNode.meteredText` may still read.

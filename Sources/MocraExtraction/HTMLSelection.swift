@@ -94,7 +94,7 @@ public struct HTMLSelection: Sequence, Sendable {
 
     /// Merges the nodes' selections, removing duplicates.
     func union(_ selector: String, _ selections: some Sequence<HTMLSelection>) -> HTMLSelection {
-        var seen: Set<HTMLNode.Place> = []
+        var seen: Set<HTMLNode.Key> = []
         var fault = fault
         var found: [HTMLNode] = []
         for selection in selections {
@@ -108,7 +108,7 @@ public struct HTMLSelection: Sequence, Sendable {
 /// An element, text node or attribute value of a page. Two values are equal if they are the same node.
 public struct HTMLNode: Sendable, Hashable {
     /// Identifies a node within its document.
-    struct Place: Hashable, Sendable {
+    struct Key: Hashable, Sendable {
         var number: UInt32
         var value: UInt32?
     }
@@ -122,7 +122,7 @@ public struct HTMLNode: Sendable, Hashable {
     /// Whether `computed` is a number, whose point is a decimal point in every locale.
     package var isNumber = false
 
-    var place: Place { Place(number: number, value: value?.lowerBound) }
+    var place: Key { Key(number: number, value: value?.lowerBound) }
 
     /// The element's name in lower case; empty for a text.
     public var name: String {

@@ -9,10 +9,10 @@ package struct ArchivedAnswers: ~Copyable {
         package var facts: ArchivedFacts?
         /// The fields of the file's `warcinfo` record.
         package var crawl: [(name: String, value: String)]
-        package var place: Place
+        package var place: Location
     }
 
-    package struct Place: Sendable, Hashable {
+    package struct Location: Sendable, Hashable {
         var path: String
         package var offset: Int
         /// The position among the responses that share a gzip member.
@@ -24,7 +24,7 @@ package struct ArchivedAnswers: ~Copyable {
     private var crawl: [(name: String, value: String)] = []
     /// The last response read, held back in case its metadata record follows.
     private var waiting: Answer?
-    private var lastPlace: Place?
+    private var lastPlace: Location?
     /// Set once the file is found to be truncated. Earlier records remain valid.
     package private(set) var truncation: WARCError?
     /// The first ten damaged sections that were skipped, and the number of all of them.
@@ -44,7 +44,7 @@ package struct ArchivedAnswers: ~Copyable {
     }
 
     /// Reads a record again.
-    static func record(at place: Place) throws(WARCError) -> WARCRecord? {
+    static func record(at place: Location) throws(WARCError) -> WARCRecord? {
         var answers = try ArchivedAnswers(path: place.path, from: place.offset, blockBytesMax: 1 << 30)
         for _ in 0..<place.index { _ = try answers.next() }
         return try answers.next()?.record
@@ -62,7 +62,7 @@ package struct ArchivedAnswers: ~Copyable {
                 guard record.url?.lowercased().hasPrefix("http") ?? (record.kind != .resource) else {
                     continue
                 }
-                var place = Place(path: path, offset: entry.offset)
+                var place = Location(path: path, offset: entry.offset)
                 if let lastPlace, lastPlace.offset == place.offset { place.index = lastPlace.index + 1 }
                 lastPlace = place
                 let answer = waiting

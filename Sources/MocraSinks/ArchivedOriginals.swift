@@ -8,7 +8,7 @@ import MocraFastPath
 /// revisits, plus at most 64 MiB of cached records.
 package struct ArchivedOriginals: Sendable {
     private struct Candidate {
-        var place: ArchivedAnswers.Place
+        var place: ArchivedAnswers.Location
         var date: String
         var digest: String?
     }
@@ -17,7 +17,7 @@ package struct ArchivedOriginals: Sendable {
     /// References that lead to another revisit.
     private var indirect: Set<URLFingerprint> = []
     /// Records in the middle of a gzip member, which cannot be reached by seeking.
-    private var cached: [ArchivedAnswers.Place: WARCRecord] = [:]
+    private var cached: [ArchivedAnswers.Location: WARCRecord] = [:]
     private var cacheBytesLeft = 64 << 20
 
     package init() {}
@@ -42,7 +42,7 @@ package struct ArchivedOriginals: Sendable {
         return try ArchivedAnswers.record(at: place)
     }
 
-    func place(ofOriginal revisit: WARCRecord) -> ArchivedAnswers.Place? {
+    func place(ofOriginal revisit: WARCRecord) -> ArchivedAnswers.Location? {
         let keys = Keys(referredToBy: revisit)
         func matches(_ key: URLFingerprint?) -> [Candidate] { key.flatMap { candidates[$0] } ?? [] }
         var found =
@@ -59,7 +59,7 @@ package struct ArchivedOriginals: Sendable {
         return found?.place
     }
 
-    private mutating func add(_ record: WARCRecord, at place: ArchivedAnswers.Place) {
+    private mutating func add(_ record: WARCRecord, at place: ArchivedAnswers.Location) {
         let keys = Keys(of: record)
         var wanted = keys.all.filter { candidates[$0] != nil }
         guard !wanted.isEmpty else { return }

@@ -45,10 +45,10 @@ struct AccountsCommand: AsyncParsableCommand {
         func run() async throws {
             // A URL's path cannot have the segments . and .., however they are encoded.
             guard !["", ".", ".."].contains(account) else {
-                throw Ending(Ending.wrongUse, "\(account.debugDescription) is not a valid account name")
+                throw ExitError(ExitError.wrongUse, "\(account.debugDescription) is not a valid account name")
             }
             guard yes else {
-                throw Ending(Ending.wrongUse, "this cannot be undone: add --yes to erase the account")
+                throw ExitError(ExitError.wrongUse, "this cannot be undone: add --yes to erase the account")
             }
             let segment = account.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
             let answer = try await node.address.ask("/accounts/\(segment)", method: "DELETE", isSlow: true)

@@ -32,7 +32,7 @@ struct BackupCommand: ParsableCommand {
         var raftDir: String?
         @OptionGroup var keys: KeyOptions
 
-        func load() throws(Ending) -> BackupSource {
+        func load() throws(ExitError) -> BackupSource {
             BackupSource(dataDir: dataDir, raftDir: raftDir, configuration: try keys.load())
         }
     }
@@ -74,22 +74,22 @@ struct BackupCommand: ParsableCommand {
             let raft = try source.raft(covering: position)
             if let position {
                 guard let raft else {
-                    throw Ending(
-                        Ending.wrongUse, "--position: \(source.dataDir) has no Raft state: use --raft-dir")
+                    throw ExitError(
+                        ExitError.wrongUse, "--position: \(source.dataDir) has no Raft state: use --raft-dir")
                 }
                 guard raft.position >= position else {
-                    throw Ending(
-                        Ending.failed,
+                    throw ExitError(
+                        ExitError.failed,
                         "--position \(position): this member has committed its log only up to"
                             + " \(raft.position): retry when it has caught up, or back up the leader")
                 }
             }
             let snapshot = try source.open(raft)
-            let target = try Ending.reporting { () throws(StoreError) in try BackupDestination(output) }
+            let target = try ExitError.reporting { () throws(StoreError) in try BackupDestination(output) }
             let partial = BackupArchive.partialPath(of: output)
             let signals = Signals { _ in
                 unsafe unlink(partial)
-                _exit(Ending.interrupted)
+                _exit(ExitError.interrupted)
             }
             defer { withExtendedLifetime(signals) {} }
             let summary = try BackupProgress.show { progress throws(StoreError) in
@@ -144,7 +144,8 @@ struct BackupCommand: ParsableCommand {
         func run() async throws {
             let everyMs = try every.map { try TimeSpan.milliseconds($0, flag: "--every") }
             if let everyMs, everyMs < 1_000 {
-                throw Ending(Ending.wrongUse, "--every \(every ?? ""): the interval must be at least 1s")
+                throw ExitError(
+                    ExitError.wrongUse, "--every \(every ?? ""): the interval must be at least 1s")
             }
             let source = try source.load()
             let work = Task {
@@ -153,7 +154,7 @@ struct BackupCommand: ParsableCommand {
                     guard let everyMs else { return try add(source) }
                     do {
                         try add(source)
-                    } catch let ending as Ending {
+                    } catch let ending as ExitError {
                         // The error, such as a full disk, may be gone at the next interval.
                         Terminal.printError("mocra: \(ending.message ?? "")")
                     }
@@ -164,14 +165,14 @@ struct BackupCommand: ParsableCommand {
             // The first signal lets the current backup finish. A second leaves a partial one, which the next
             // backup removes.
             let signals = Signals { count in
-                if count > 1 { _exit(Ending.forced) }
+                if count > 1 { _exit(ExitError.forced) }
                 work.cancel()
             }
             defer { withExtendedLifetime(signals) {} }
             do {
                 try await work.value
             } catch is CancellationError {
-                throw Ending(Ending.interrupted)
+                throw ExitError(ExitError.interrupted)
             }
         }
 
@@ -237,16 +238,16 @@ struct RestoreCommand: ParsableCommand {
         if let raftDir, let names = try? FileManager.default.contentsOfDirectory(atPath: raftDir),
             names.contains(where: { $0 != "lost+found" })
         {
-            throw Ending(Ending.wrongUse, "--raft-dir: \(raftDir) is not empty")
+            throw ExitError(ExitError.wrongUse, "--raft-dir: \(raftDir) is not empty")
         }
         let configuration = try keys.load()
         let region = configuration.backup.region ?? configuration.node.region
-        let source = try Ending.reporting { () throws(StoreError) in try BackupDestination(backup) }
+        let source = try ExitError.reporting { () throws(StoreError) in try BackupDestination(backup) }
         guard source.isRemote || FileManager.default.fileExists(atPath: backup) else {
-            throw Ending(Ending.wrongUse, "\(backup): no such backup")
+            throw ExitError(ExitError.wrongUse, "\(backup): no such backup")
         }
         let chosen = try choose(in: source)
-        let (name, summary) = try Ending.reporting { () throws(StoreError) in
+        let (name, summary) = try ExitError.reporting { () throws(StoreError) in
             try source.restore(chosen, to: dataDir, region: region)
         }
         if let name { Terminal.printError("mocra: restored the backup \(name) from \(source.place)") }
@@ -263,7 +264,7 @@ struct RestoreCommand: ParsableCommand {
             return
         }
         if let raftDir {
-            try Ending.reporting { () throws(StoreError) in
+            try ExitError.reporting { () throws(StoreError) in
                 try DataDirectory.make(raftDir)
                 try Keyring.read(in: dataDir)?.write(in: raftDir)
             }
@@ -278,22 +279,24 @@ struct RestoreCommand: ParsableCommand {
     }
 
     /// The name of the backup that `--at` selects.
-    private func choose(in source: BackupDestination) throws(Ending) -> String? {
+    private func choose(in source: BackupDestination) throws(ExitError) -> String? {
         guard let at, let limit = RestorePoint.Limit(at) else { return nil }
         guard !source.isArchive else {
-            throw Ending(Ending.wrongUse, "--at needs the destination of `backup stream`, not a snapshot")
+            throw ExitError(
+                ExitError.wrongUse, "--at needs the destination of `backup stream`, not a snapshot")
         }
-        if let name = try Ending.reporting({ () throws(StoreError) in try source.latest(atOrBefore: limit) })
+        if let name = try ExitError.reporting({ () throws(StoreError) in try source.latest(atOrBefore: limit)
+            })
         {
             return name
         }
         var hint = "see `mocra backup ls`"
         if case .position = limit { hint += "; only the backups of cluster members have a position" }
-        throw Ending(Ending.failed, "\(source.place) has no backup at or before \(at): \(hint)")
+        throw ExitError(ExitError.failed, "\(source.place) has no backup at or before \(at): \(hint)")
     }
 
     /// Moves the contents, because the target may be a mount point.
-    private func move(_ source: String, to target: String) throws(Ending) {
+    private func move(_ source: String, to target: String) throws(ExitError) {
         let files = FileManager.default
         do {
             let paths = [source, target].map { URL(fileURLWithPath: $0).resolvingSymlinksInPath().path }
@@ -308,8 +311,8 @@ struct RestoreCommand: ParsableCommand {
             }
             try files.removeItem(atPath: source)
         } catch {
-            throw Ending(
-                Ending.disk,
+            throw ExitError(
+                ExitError.disk,
                 "--raft-dir: \(source) cannot be moved to \(target): \(error.localizedDescription)")
         }
     }
@@ -317,15 +320,15 @@ struct RestoreCommand: ParsableCommand {
 
 /// Shows the progress of a long copy.
 private enum BackupProgress {
-    /// Shows a live line if there is a terminal, and converts store errors to an `Ending`.
+    /// Shows a live line if there is a terminal, and converts store errors to an `ExitError`.
     static func show(
         _ body: ((Backup.Summary) -> Void) throws(StoreError) -> Backup.Summary
-    ) throws(Ending) -> Backup.Summary {
+    ) throws(ExitError) -> Backup.Summary {
         defer { if Terminal.isInteractive { Terminal.clearLive() } }
         do throws(StoreError) {
             return try body { if Terminal.isInteractive { Terminal.showLive($0.description) } }
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 }

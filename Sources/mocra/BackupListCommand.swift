@@ -17,12 +17,13 @@ extension BackupCommand {
         func validate() throws { try BackupCommand.check(destination, "<destination>") }
 
         func run() throws {
-            let target = try Ending.reporting { () throws(StoreError) in try BackupDestination(destination) }
-            guard !target.isArchive else {
-                throw Ending(
-                    Ending.wrongUse, "\(target.place) is a snapshot, which is a single restore point")
+            let target = try ExitError.reporting { () throws(StoreError) in try BackupDestination(destination)
             }
-            let points = try Ending.reporting { () throws(StoreError) in
+            guard !target.isArchive else {
+                throw ExitError(
+                    ExitError.wrongUse, "\(target.place) is a snapshot, which is a single restore point")
+            }
+            let points = try ExitError.reporting { () throws(StoreError) in
                 try target.names().map { name throws(StoreError) in try target.point(name) }
             }
             if json {
@@ -32,7 +33,7 @@ extension BackupCommand {
             } else {
                 for point in points { print(Self.line(point)) }
             }
-            if points.contains(where: \.isDamaged) { throw Ending(Ending.disk) }
+            if points.contains(where: \.isDamaged) { throw ExitError(ExitError.disk) }
         }
 
         private static func line(_ point: RestorePoint) -> String {

@@ -15,7 +15,7 @@ struct BackupSource {
     /// Inspects the Raft directory; nil if there is none. Call this before copying, so that the copy covers
     /// the reported position. A member stores its commit index lazily, so this waits briefly for it to reach
     /// `position`, or else the end of the log.
-    func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
+    func raft(covering position: UInt64? = nil) throws(ExitError) -> RaftReport? {
         let named = try raftDir.map(RaftReport.required)
         let usual = configuration.raftDirectory(of: dataDir) ?? dataDir + "/raft"
         guard var report = try named == nil ? RaftReport(usual) : named else { return nil }
@@ -28,17 +28,17 @@ struct BackupSource {
         return report
     }
 
-    func open(_ raft: RaftReport?) throws(Ending) -> DirectorySnapshot {
+    func open(_ raft: RaftReport?) throws(ExitError) -> DirectorySnapshot {
         var snapshot: DirectorySnapshot
         do throws(StoreError) {
             snapshot = try DirectorySnapshot(
                 dataDir, raft: raft.map { .init(path: $0.path, record: $0.json) })
         } catch {
-            throw Ending(error.exitCode, "--data-dir: \(error)")
+            throw ExitError(error.exitCode, "--data-dir: \(error)")
         }
         guard snapshot.isEncrypted || !configuration.encryption.isEnabled else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(dataDir) is not encrypted, so its backup would not be: run `mocra encryption enable`,"
                     + " or unset encryption.enabled")
         }
@@ -63,7 +63,7 @@ struct ScheduledBackupWriter: NodeBackupWriter {
     {
         let source = BackupSource(dataDir: configuration.node.dataDirectory, configuration: configuration)
         var snapshot: DirectorySnapshot
-        do throws(Ending) {
+        do throws(ExitError) {
             snapshot = try source.open(try source.raft())
         } catch {
             throw Failure(description: error.message ?? "")

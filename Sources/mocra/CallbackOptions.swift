@@ -29,7 +29,7 @@ struct CallbackOptions: ParsableArguments {
             for warning in trial.warnings { Terminal.printError("mocra: warning: \(warning)") }
             request = try trial.request(to: url, callback: callback, keywords: cbKwargs, meta: meta)
         } catch {
-            throw Ending(Ending.wrongUse, "--spider: \(error)")
+            throw ExitError(ExitError.wrongUse, "--spider: \(error)")
         }
         let page = try await fetch(request)
         if !(200..<300).contains(page.status) { Terminal.printError("status \(page.status)") }
@@ -39,12 +39,14 @@ struct CallbackOptions: ParsableArguments {
             Self.show(output)
             try trial.close()
         } catch {
-            throw Ending(Ending.failed, error.description)
+            throw ExitError(ExitError.failed, error.description)
         }
         // The worker has printed the traceback.
-        if let failure = output.failure { throw Ending(Ending.failed, String(failure.prefix { $0 != "\n" })) }
+        if let failure = output.failure {
+            throw ExitError(ExitError.failed, String(failure.prefix { $0 != "\n" }))
+        }
         if output.items.isEmpty, output.requests.isEmpty {
-            throw Ending(Ending.failed, "the callback yielded no items or requests for this page")
+            throw ExitError(ExitError.failed, "the callback yielded no items or requests for this page")
         }
     }
 

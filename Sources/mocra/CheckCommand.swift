@@ -34,6 +34,6 @@ struct CheckCommand: ParsableCommand {
                 isRight = false
             }
         }
-        if !isRight { throw Ending(Ending.wrongUse) }
+        if !isRight { throw ExitError(ExitError.wrongUse) }
     }
 }

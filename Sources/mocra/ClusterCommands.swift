@@ -132,7 +132,8 @@ struct ClusterCommand: ParsableCommand {
             let deadline = LoopInstant.now().advanced(byMs: timeout * 1_000)
             while let problem = try await problem() {
                 guard LoopInstant.now() < deadline else {
-                    throw Ending(Ending.failed, "the cluster is not healthy after \(timeout) s: \(problem)")
+                    throw ExitError(
+                        ExitError.failed, "the cluster is not healthy after \(timeout) s: \(problem)")
                 }
                 try await Task.sleep(for: .milliseconds(250))
             }
@@ -143,7 +144,7 @@ struct ClusterCommand: ParsableCommand {
             let (code, bytes): (Int, [UInt8])
             do {
                 (code, bytes) = try await node.answer("/cluster/nodes")
-            } catch let ending as Ending where ending.code == Ending.failed {
+            } catch let ending as ExitError where ending.code == ExitError.failed {
                 return ending.message ?? "the node is unreachable"
             }
             // A wrong key or a standalone node is a permanent error, which `ask` throws with its explanation.

@@ -31,7 +31,7 @@ extension ClusterCommand {
                     directory: dir, cluster: cluster, nodes: nodes, days: days)
                 if let warning { Terminal.printError("warning: \(warning)") }
             } catch {
-                throw Ending(error)
+                throw ExitError(error)
             }
             Terminal.printError("mocra: wrote certificates for \(nodes.joined(separator: ", ")) to \(dir)")
         }
@@ -65,20 +65,20 @@ extension ClusterCommand {
                         + " cache writes after log index \(before.lastIndex); other nodes' runs restart,"
                         + " unless they are sharded")
                 guard force else {
-                    throw Ending(
-                        Ending.wrongUse, "nothing was changed: stop all other nodes, then add --force")
+                    throw ExitError(
+                        ExitError.wrongUse, "nothing was changed: stop all other nodes, then add --force")
                 }
                 let after = try RaftDirectory.recover(path)
                 Terminal.printError(
                     "mocra: recovered as generation \(after.generation); start this node first")
             } catch let error as ClusterError {
-                throw Ending(error)
+                throw ExitError(error)
             }
         }
     }
 }
 
-extension Ending {
+extension ExitError {
     init(_ error: ClusterError) {
         switch error {
         case .configuration, .refused: self.init(Self.wrongUse, error.description)

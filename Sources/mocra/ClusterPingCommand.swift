@@ -45,7 +45,7 @@ extension ClusterCommand {
                     print(words.compactMap(\.self).joined(separator: " "))
                 }
             }
-            if members.contains(where: { $0["reachable"].number == 0 }) { throw Ending(Ending.failed) }
+            if members.contains(where: { $0["reachable"].number == 0 }) { throw ExitError(ExitError.failed) }
         }
 
         /// Connects to each address, and returns the results in the API's form.
@@ -54,7 +54,8 @@ extension ClusterCommand {
             let addresses =
                 peers?.split { $0 == "," || $0 == " " }.map(String.init) ?? options?.peers ?? []
             guard !addresses.isEmpty else {
-                throw Ending(Ending.wrongUse, "no address to ping: use --peers HOST:PORT, or set raft.peers")
+                throw ExitError(
+                    ExitError.wrongUse, "no address to ping: use --peers HOST:PORT, or set raft.peers")
             }
             var results: [[String: Any]] = []
             do {
@@ -70,7 +71,7 @@ extension ClusterCommand {
                     results.append(result)
                 }
             } catch let error as ClusterError {
-                throw Ending(error)
+                throw ExitError(error)
             }
             let json = try JSONSerialization.data(withJSONObject: ["nodes": results], options: .sortedKeys)
             return NodeAnswer(bytes: Array(json))
@@ -94,7 +95,7 @@ extension ClusterCommand {
             guard let name = layers.name,
                 let options = RaftOptions(
                     layers.configuration.raft, clusterName: name, nodeName: nodeName, directory: "")
-            else { throw Ending(Ending.wrongUse, "--config \(file): the file needs a name and [raft]") }
+            else { throw ExitError(ExitError.wrongUse, "--config \(file): the file needs a name and [raft]") }
             return options
         }
     }

@@ -46,11 +46,11 @@ struct ConfigurationCommand: AsyncParsableCommand {
                 do {
                     try await check(file)
                 } catch {
-                    Terminal.printError((error as? Ending)?.message ?? "\(file): \(error)")
+                    Terminal.printError((error as? ExitError)?.message ?? "\(file): \(error)")
                     isRight = false
                 }
             }
-            if !isRight { throw Ending(Ending.wrongUse) }
+            if !isRight { throw ExitError(ExitError.wrongUse) }
         }
 
         private func check(_ file: String) async throws {
@@ -128,7 +128,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
                 print(migration.text, terminator: "")
                 for line in migration.dropped { Terminal.printError("not migrated: \(line)") }
             } catch {
-                throw Ending(Ending.wrongUse, error.description)
+                throw ExitError(ExitError.wrongUse, error.description)
             }
         }
     }

@@ -54,8 +54,8 @@ struct DeadLetterSelection: ParsableArguments {
     /// Refuses a node for commands without an API route, which would otherwise act on a local crawl.
     func checkIsDirectory() throws {
         guard letters != nil else { return }
-        throw Ending(
-            Ending.wrongUse,
+        throw ExitError(
+            ExitError.wrongUse,
             "export and import do not use the API: select a node's run with --state DATA_DIR/runs/ID")
     }
 
@@ -63,11 +63,13 @@ struct DeadLetterSelection: ParsableArguments {
     func checkChoice(_ ids: [String], all: Bool) throws {
         if ids.isEmpty {
             guard all || hasFilter else {
-                throw Ending(Ending.wrongUse, "no dead letters selected: specify IDs, a filter or --all")
+                throw ExitError(
+                    ExitError.wrongUse, "no dead letters selected: specify IDs, a filter or --all")
             }
         } else {
             guard !all, !hasFilter else {
-                throw Ending(Ending.wrongUse, "dead letter IDs cannot be combined with --all or a filter")
+                throw ExitError(
+                    ExitError.wrongUse, "dead letter IDs cannot be combined with --all or a filter")
             }
         }
     }
@@ -83,8 +85,8 @@ struct DeadLetterSelection: ParsableArguments {
 
     static func identifier(_ text: String) throws -> UUIDv7 {
         guard let id = UUIDv7(text) else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(text.debugDescription) is not a dead letter ID: list IDs with `mocra dlq ls`")
         }
         return id
@@ -145,8 +147,8 @@ extension DeadLetterCommand {
             if let node = selection.letters { return try await node.show(id) }
             try await selection.crawl.open { run in
                 guard let letter = try run.letters.letter(id) else {
-                    throw Ending(
-                        Ending.failed, "dead letter \(id) not found: list IDs with `mocra dlq ls`")
+                    throw ExitError(
+                        ExitError.failed, "dead letter \(id) not found: list IDs with `mocra dlq ls`")
                 }
                 print(json ? letter.json() : letter.text())
             }
@@ -181,7 +183,7 @@ extension DeadLetterCommand {
                 Terminal.printError(
                     "\(change.done.count) requeued, \(change.gone.count) not found; resume with: mocra"
                         + " crawl --resume \(path)")
-                if !change.gone.isEmpty { throw Ending(Ending.failed) }
+                if !change.gone.isEmpty { throw ExitError(ExitError.failed) }
             }
         }
     }
@@ -203,7 +205,7 @@ extension DeadLetterCommand {
                 let ids = try selection.chosen(ids, all: all, of: run)
                 let change = try await run.remove(ids)
                 Terminal.printError("\(change.done.count) removed, \(change.gone.count) not found")
-                if !change.gone.isEmpty { throw Ending(Ending.failed) }
+                if !change.gone.isEmpty { throw ExitError(ExitError.failed) }
             }
         }
     }
@@ -227,7 +229,7 @@ extension DeadLetterCommand {
                 }
                 for damaged in result.damaged { Terminal.printError("mocra: not exported: \(damaged)") }
                 Terminal.printError("\(result.written) exported")
-                if !result.damaged.isEmpty { throw Ending(Ending.failed) }
+                if !result.damaged.isEmpty { throw ExitError(ExitError.failed) }
             }
         }
     }
@@ -256,8 +258,8 @@ extension DeadLetterCommand {
             } else if let opened = FileHandle(forReadingAtPath: file) {
                 handle = opened
             } else {
-                throw Ending(
-                    Ending.wrongUse, "\(file) cannot be read: \(unsafe String(cString: strerror(errno)))")
+                throw ExitError(
+                    ExitError.wrongUse, "\(file) cannot be read: \(unsafe String(cString: strerror(errno)))")
             }
             try await selection.crawl.open(changing: true) { run in
                 let result = try await run.importDeadLetters(skip ? .skip : .refuse) {
@@ -268,7 +270,7 @@ extension DeadLetterCommand {
                     Terminal.printError("mocra: \(file), record \(fault.number): \(fault.reason)")
                 }
                 Terminal.printError("\(result.added) imported, \(result.present) already present")
-                if !result.faults.isEmpty { throw Ending(Ending.failed) }
+                if !result.faults.isEmpty { throw ExitError(ExitError.failed) }
             }
         }
     }

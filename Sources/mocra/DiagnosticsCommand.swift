@@ -49,17 +49,17 @@ struct DiagnosticsCommand: AsyncParsableCommand {
 
         func run() async throws {
             var files = [(name: "version.txt", bytes: Array(Self.version.utf8))]
-            var fault: Ending?
+            var fault: ExitError?
             do {
                 if let lines = try config.map({ try CrawlPlan.checkedLayers($0).lines(changed: false) }) {
                     files.append(("configuration.txt", Array((lines.joined(separator: "\n") + "\n").utf8)))
                 }
-            } catch let ending as Ending {
+            } catch let ending as ExitError {
                 // The errors are left out, because they quote the file, which may have secrets.
                 fault = ending
                 files.append(("configuration.txt.error", Array("invalid: run mocra config check\n".utf8)))
             }
-            do throws(Ending) {
+            do throws(ExitError) {
                 if let raftDir { files.append(("raft.json", try RaftReport.required(raftDir).json)) }
             } catch {
                 fault = error
@@ -72,10 +72,11 @@ struct DiagnosticsCommand: AsyncParsableCommand {
                     if name == "cluster.json", status != 200 { continue }
                     let isRefused = status == 401 || status == 403
                     if isRefused {
-                        fault = Ending(Ending.failed, "most diagnostics need an API key: use --key-file")
+                        fault = ExitError(
+                            ExitError.failed, "most diagnostics need an API key: use --key-file")
                     }
                     files.append((isRefused ? name + ".error" : name, bytes))
-                } catch let ending as Ending {
+                } catch let ending as ExitError {
                     fault = ending
                     files.append((name + ".error", Array((ending.message ?? "").utf8)))
                     // The remaining routes would fail in the same way.
@@ -85,7 +86,7 @@ struct DiagnosticsCommand: AsyncParsableCommand {
             do throws(StoreError) {
                 try BackupArchive.write(files, to: file)
             } catch {
-                throw Ending(error.exitCode, error.description)
+                throw ExitError(error.exitCode, error.description)
             }
             Terminal.printError("mocra: \(file): \(HumanText.count(files.count, "file"))")
             if let fault { throw fault }

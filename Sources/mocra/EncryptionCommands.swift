@@ -25,13 +25,14 @@ struct EncryptionCommand: ParsableCommand {
 
         func validate() throws { try LocalPath.check(["--data-dir": dataDir, "--raft-dir": raftDir]) }
 
-        func conversion(needsKey: Bool = false) throws(Ending) -> DirectoryConversion {
+        func conversion(needsKey: Bool = false) throws(ExitError) -> DirectoryConversion {
             let configuration = try keys.load()
-            let isBegun = try Ending.reporting { () throws(StoreError) in try Keyring.read(in: dataDir) != nil
+            let isBegun = try ExitError.reporting { () throws(StoreError) in
+                try Keyring.read(in: dataDir) != nil
             }
             guard !needsKey || isBegun || configuration.encryption.kmsKeyID != nil else {
-                throw Ending(
-                    Ending.wrongUse,
+                throw ExitError(
+                    ExitError.wrongUse,
                     "no key: pass --config FILE with [encryption], or set MOCRA_ENCRYPTION__KMS_KEY_ID")
             }
             let raft = configuration.raftDirectory(of: dataDir)
@@ -46,7 +47,7 @@ struct EncryptionCommand: ParsableCommand {
 
         func run() throws {
             let conversion = try target.conversion(needsKey: true)
-            let summary = try Ending.reporting { () throws(StoreError) in try conversion.enable() }
+            let summary = try ExitError.reporting { () throws(StoreError) in try conversion.enable() }
             Terminal.printError("mocra: \(target.dataDir) is encrypted; files converted: \(summary.files)")
             guard let first = summary.readable.first else { return }
             Terminal.printError(
@@ -65,8 +66,8 @@ struct EncryptionCommand: ParsableCommand {
             let conversion = try target.conversion()
             let check = SealedFileCheck(target.dataDir)
             // The conversion reports problems with the key itself.
-            if let fault = check.damage.first { throw Ending(Ending.disk, fault) }
-            let summary = try Ending.reporting { () throws(StoreError) in try conversion.disable() }
+            if let fault = check.damage.first { throw ExitError(ExitError.disk, fault) }
+            let summary = try ExitError.reporting { () throws(StoreError) in try conversion.disable() }
             for path in check.torn {
                 Terminal.printError("mocra: \(path) ended in an incomplete write, which was dropped")
             }
@@ -98,7 +99,7 @@ struct EncryptionCommand: ParsableCommand {
                 Terminal.printError(
                     "mocra: \(target.dataDir) now needs the \(keyring.provider) key \(keyring.keyID)")
             } catch let error as StoreError {
-                throw Ending(error.exitCode, error.description)
+                throw ExitError(error.exitCode, error.description)
             }
         }
 
@@ -107,13 +108,13 @@ struct EncryptionCommand: ParsableCommand {
             configuration.encryption = settings
             for text in to {
                 guard let sign = text.firstIndex(of: "=") else {
-                    throw Ending(Ending.wrongUse, "--to: missing =, accepted: KEY=VALUE")
+                    throw ExitError(ExitError.wrongUse, "--to: missing =, accepted: KEY=VALUE")
                 }
                 let key = "encryption." + text[..<sign].trimmingPrefix("encryption.")
                 do throws(ConfigurationError) {
                     try configuration.set(key, String(text[sign...].dropFirst()))
                 } catch {
-                    throw Ending(Ending.wrongUse, "--to: \(error)")
+                    throw ExitError(ExitError.wrongUse, "--to: \(error)")
                 }
             }
             return configuration.encryption
@@ -146,14 +147,14 @@ struct DecryptCommand: ParsableCommand {
             guard let id = SealedFormat.keyID(in: try SealedFile.head(of: source.number)) else {
                 // A run without items leaves an empty file.
                 if try source.size() == 0 { return }
-                throw Ending(Ending.wrongUse, "\(file) is not an encrypted item file")
+                throw ExitError(ExitError.wrongUse, "\(file) is not an encrypted item file")
             }
             _ = try DataDirectory.key(withID: id, near: dataDir ?? file)
             try copy(try SealedFile(source.number, key: nil))
         } catch let error as StoreError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         } catch let error as FileDescriptor.Failure {
-            throw Ending(Ending.disk, "\(file) cannot be read: \(error.reason)")
+            throw ExitError(ExitError.disk, "\(file) cannot be read: \(error.reason)")
         }
     }
 
@@ -170,6 +171,6 @@ struct DecryptCommand: ParsableCommand {
         }
         guard ending != .clean else { return }
         let what = ending == .torn ? "ends in an incomplete write" : "is damaged or was altered"
-        throw Ending(Ending.disk, "\(file) \(what) after \(size) bytes")
+        throw ExitError(ExitError.disk, "\(file) \(what) after \(size) bytes")
     }
 }

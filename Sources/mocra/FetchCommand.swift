@@ -57,8 +57,9 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
     func run() async throws {
         let (seed, settings) = (try Seed(argument: url), try RequestSettings(connection, session))
         guard !http2 || seed.url.isSecure else {
-            throw Ending(
-                Ending.wrongUse, "--http2 requires an https URL: HTTP/2 is negotiated in the TLS handshake")
+            throw ExitError(
+                ExitError.wrongUse, "--http2 requires an https URL: HTTP/2 is negotiated in the TLS handshake"
+            )
         }
         let (configuration, signer) = (
             fetchConfiguration(settings), try RequestSigner.open(settings.configuration.identity)
@@ -81,7 +82,8 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
                 try await send(request)
             }
         } catch let error as FetchError {
-            throw Ending(error.isWrongUse ? Ending.wrongUse : Ending.failed, Self.message(request.url, error))
+            throw ExitError(
+                error.isWrongUse ? ExitError.wrongUse : ExitError.failed, Self.message(request.url, error))
         }
     }
 
@@ -143,12 +145,12 @@ struct FetchCommand: AsyncParsableCommand, BrieflyExplained {
         }
     }
 
-    private static func truncation(after bytes: Int, isAtLimit: Bool) -> Ending {
+    private static func truncation(after bytes: Int, isAtLimit: Bool) -> ExitError {
         let reason =
             isAtLimit
             ? "it reached the size limit; without --show there is none"
             : "the server did not mark its end, or it is compressed implausibly well"
-        return Ending(Ending.failed, "the body may be truncated after \(bytes) bytes: \(reason)")
+        return ExitError(ExitError.failed, "the body may be truncated after \(bytes) bytes: \(reason)")
     }
 
     private func fetch(_ request: FetchRequest, with fetcher: Fetcher, bytesMax: Int) async throws {

@@ -99,7 +99,7 @@ struct IdentityCommand: ParsableCommand {
         do {
             return try body()
         } catch let error as IdentityError {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
     }
 }

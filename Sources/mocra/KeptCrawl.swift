@@ -10,14 +10,14 @@ struct KeptCrawl: ParsableArguments {
             "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
     var state: String?
 
-    /// Opens the crawl for the duration of `body`, and converts store errors to an `Ending`.
+    /// Opens the crawl for the duration of `body`, and converts store errors to an `ExitError`.
     func open<Result>(
         changing: Bool = false, _ body: (StoredRun) async throws -> Result
     ) async throws -> Result {
         let path = try StatePath.find(state)
         if changing, FileManager.default.fileExists(atPath: path + "/run.json") {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "\(path) belongs to a node: change it through the node's API (for mocra dlq, use --api URL)")
         }
         do {
@@ -31,7 +31,7 @@ struct KeptCrawl: ParsableArguments {
                 throw error
             }
         } catch let error as StoreError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 }

@@ -13,7 +13,7 @@ struct KeyOptions: ParsableArguments {
 
     /// Reads the configuration, and makes its encryption settings the default for unlocking directories.
     @discardableResult
-    func load() throws(Ending) -> EngineConfiguration {
+    func load() throws(ExitError) -> EngineConfiguration {
         let layers = ConfigurationLayers(file: config)
         do throws(FileFaults) {
             _ = try layers.finish()
@@ -21,7 +21,7 @@ struct KeyOptions: ParsableArguments {
             // Without a file, a node's variables may be incomplete. Only errors in the keys used here count.
             let text = error.description
             if config != nil || text.contains("encryption.") || text.contains("backup.region") {
-                throw Ending(Ending.wrongUse, text)
+                throw ExitError(ExitError.wrongUse, text)
             }
         }
         let settings = layers.configuration.encryption
@@ -30,13 +30,13 @@ struct KeyOptions: ParsableArguments {
     }
 }
 
-extension Ending {
-    /// Runs `body`, and converts a store error to an `Ending`.
-    static func reporting<Value>(_ body: () throws(StoreError) -> Value) throws(Ending) -> Value {
+extension ExitError {
+    /// Runs `body`, and converts a store error to an `ExitError`.
+    static func reporting<Value>(_ body: () throws(StoreError) -> Value) throws(ExitError) -> Value {
         do throws(StoreError) {
             return try body()
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 }

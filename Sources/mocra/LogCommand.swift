@@ -30,14 +30,14 @@ struct LogCommand: AsyncParsableCommand {
 
     func run() async throws {
         if let last, last < 1 {
-            throw Ending(Ending.wrongUse, "--last: found \(last), accepted: 1 or more")
+            throw ExitError(ExitError.wrongUse, "--last: found \(last), accepted: 1 or more")
         }
         let path = try StatePath.find(state)
-        var failure: Ending?
+        var failure: ExitError?
         do throws(StoreError) {
             let run = try StoredRun(reading: path)
             try run.forEachFetch(last: last, host: host?.lowercased(), failedOnly: failed) { row in
-                do throws(Ending) {
+                do throws(ExitError) {
                     try StandardOutput.write(line(row))
                 } catch {
                     failure = error
@@ -46,7 +46,7 @@ struct LogCommand: AsyncParsableCommand {
             }
             await run.close()
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
         if let failure { throw failure }
     }

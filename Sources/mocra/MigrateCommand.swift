@@ -24,23 +24,24 @@ struct MigrateCommand: AsyncParsableCommand {
     func run() async throws {
         let files = FileManager.default
         if files.fileExists(atPath: directory + "/run.json") {
-            throw Ending(
-                Ending.wrongUse, "\(directory) is one run of a node: pass the node's data directory instead")
+            throw ExitError(
+                ExitError.wrongUse,
+                "\(directory) is one run of a node: pass the node's data directory instead")
         }
         if CrawlState.exists(directory), !files.fileExists(atPath: directory + "/runs") {
             return print("\(directory) holds a single crawl, which is upgraded in place when it resumes")
         }
         guard files.fileExists(atPath: directory + "/runs") else {
-            throw Ending(Ending.wrongUse, "\(directory) is not a node's data directory: it has no runs")
+            throw ExitError(ExitError.wrongUse, "\(directory) is not a node's data directory: it has no runs")
         }
         do {
             if dryRun { try list() } else { try await migrate() }
         } catch let error as StoreError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         } catch NodeError.store(let error) {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         } catch let error as NodeError {
-            throw Ending(Ending.disk, error.description)
+            throw ExitError(ExitError.disk, error.description)
         }
     }
 
@@ -85,6 +86,6 @@ struct MigrateCommand: AsyncParsableCommand {
             }
         }
         print("runs moved: \(runs.count - damaged)")
-        if damaged > 0 { throw Ending(Ending.disk) }
+        if damaged > 0 { throw ExitError(ExitError.disk) }
     }
 }

@@ -26,15 +26,15 @@ struct NewCommand: ParsableCommand {
         guard isName, name.utf8.count < 64,
             name.allSatisfy({ $0.isASCII && ($0.isLowercase || $0.isNumber || $0 == "_") })
         else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 "invalid name \(name.debugDescription): use a-z, 0-9 and _, starting with a letter")
         }
         guard python || !Self.taken.contains(name) else {
-            throw Ending(Ending.wrongUse, "\(name) is a reserved word: choose another name")
+            throw ExitError(ExitError.wrongUse, "\(name) is a reserved word: choose another name")
         }
         guard !FileManager.default.fileExists(atPath: name) else {
-            throw Ending(Ending.wrongUse, "\(name) already exists: choose another name")
+            throw ExitError(ExitError.wrongUse, "\(name) already exists: choose another name")
         }
         let project = python ? PythonProject(name: name) : nil
         do {
@@ -45,7 +45,7 @@ struct NewCommand: ParsableCommand {
                 try text.write(to: file, atomically: true, encoding: .utf8)
             }
         } catch {
-            throw Ending(Ending.failed, "\(name): \(error.localizedDescription)")
+            throw ExitError(ExitError.failed, "\(name): \(error.localizedDescription)")
         }
         if let project { return print("created \(name): \(project.nextSteps)") }
         let checkout = dependency.mocra.hasPrefix("/") ? dependency.mocra : "\(name)/\(dependency.mocra)"

@@ -39,15 +39,15 @@ struct NodeAddress: ParsableArguments {
 
     var isGiven: Bool { access.isGiven }
 
-    /// Sends one request. An error response is thrown as an `Ending`.
+    /// Sends one request. An error response is thrown as an `ExitError`.
     func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false)
         async throws -> NodeAnswer
     {
         let (status, bytes) = try await answer(path, method: method, body: body, isSlow: isSlow)
         let answer = NodeAnswer(bytes: bytes)
         guard answer.isObject else {
-            throw Ending(
-                Ending.failed, "the response is not from a mocra node (status \(status)): check --api")
+            throw ExitError(
+                ExitError.failed, "the response is not from a mocra node (status \(status)): check --api")
         }
         if case let missing = answer["unavailable"].texts, !missing.isEmpty {
             Terminal.printError(
@@ -56,8 +56,8 @@ struct NodeAddress: ParsableArguments {
         guard status >= 300 else { return answer }
         let fault = answer["error"]
         let hint = fault["hint"].text
-        throw Ending(
-            status == 400 || status == 404 ? Ending.wrongUse : Ending.failed,
+        throw ExitError(
+            status == 400 || status == 404 ? ExitError.wrongUse : ExitError.failed,
             "\(fault["message"].text ?? "the node returned status \(status)")"
                 + (hint.map { $0.isEmpty ? "" : ": \($0)" } ?? ""))
     }
@@ -70,7 +70,7 @@ struct NodeAddress: ParsableArguments {
     ) async throws -> (status: Int, bytes: [UInt8]) {
         let environment = ProcessInfo.processInfo.environment
         guard let base = access.api ?? environment["MOCRA_API"] else {
-            throw Ending(Ending.wrongUse, "no node specified: use --api URL or set MOCRA_API")
+            throw ExitError(ExitError.wrongUse, "no node specified: use --api URL or set MOCRA_API")
         }
         let response = try await send(path, method, body, to: base, environment, isSlow: isSlow)
         guard response.status == 307, let location = response.location else {
@@ -79,8 +79,8 @@ struct NodeAddress: ParsableArguments {
         let target = try await regionAddress(of: location, path: path, from: base, environment)
         let followed = try await send(path, method, body, to: target, environment, isSlow: isSlow)
         guard followed.status != 307 else {
-            throw Ending(
-                Ending.failed, "\(target) redirects the request again: the regions' directories disagree")
+            throw ExitError(
+                ExitError.failed, "\(target) redirects the request again: the regions' directories disagree")
         }
         Terminal.printError("mocra: the account's region is at \(target)")
         return (followed.status, followed.bytes)
@@ -104,12 +104,14 @@ struct NodeAddress: ParsableArguments {
         guard let url = try? WebURL(location),
             let address = addresses.first(where: { (try? WebURL($0 + path)) == url })
         else {
-            throw Ending(
-                Ending.failed, "the redirect to \(shown) was not followed: it is not in the region directory")
+            throw ExitError(
+                ExitError.failed,
+                "the redirect to \(shown) was not followed: it is not in the region directory")
         }
         guard url.isSecure || (try? WebURL(base))?.isSecure != true else {
-            throw Ending(
-                Ending.failed, "the redirect to \(shown) was not followed: it would send the key without TLS")
+            throw ExitError(
+                ExitError.failed,
+                "the redirect to \(shown) was not followed: it would send the key without TLS")
         }
         return address
     }
@@ -123,7 +125,7 @@ struct NodeAddress: ParsableArguments {
         do throws(MocraFastPath.URLError) {
             url = try WebURL(base.hasSuffix("/") ? base.dropLast() + path : base + path)
         } catch {
-            throw Ending(Ending.wrongUse, "--api \(Redaction.describe(error, in: base))")
+            throw ExitError(ExitError.wrongUse, "--api \(Redaction.describe(error, in: base))")
         }
         var request = FetchRequest(url, method: method, headers: try key(environment))
         if let body {
@@ -146,10 +148,10 @@ struct NodeAddress: ParsableArguments {
         do throws(TextFileError) {
             file = try TextFile(path: path)
         } catch {
-            throw Ending(Ending.wrongUse, "--key-file \(error)")
+            throw ExitError(ExitError.wrongUse, "--key-file \(error)")
         }
         guard let key = APIKeyFile.lines(file.text).first?.words.first else {
-            throw Ending(Ending.wrongUse, "--key-file \(path): the file contains no key")
+            throw ExitError(ExitError.wrongUse, "--key-file \(path): the file contains no key")
         }
         return [HeaderField("Authorization", "Bearer \(key)")]
     }
@@ -169,13 +171,13 @@ struct NodeAddress: ParsableArguments {
         configuration.clientCert = access.clientCert ?? environment["MOCRA_API_CLIENT_CERT"]
         configuration.clientKey = access.clientKey ?? environment["MOCRA_API_CLIENT_KEY"]
         guard (configuration.clientCert == nil) == (configuration.clientKey == nil) else {
-            throw Ending(Ending.wrongUse, "--client-cert and --client-key must be given together")
+            throw ExitError(ExitError.wrongUse, "--client-cert and --client-key must be given together")
         }
         let fetcher: Fetcher
         do throws(FetchError) {
             fetcher = try Fetcher(configuration)
         } catch {
-            throw Ending(error.kind == .config ? Ending.wrongUse : Ending.failed, error.message)
+            throw ExitError(error.kind == .config ? ExitError.wrongUse : ExitError.failed, error.message)
         }
         let result: Result<Response, FetchError>
         do throws(FetchError) {
@@ -194,7 +196,7 @@ struct NodeAddress: ParsableArguments {
         do throws(FetchError) {
             return try result.get()
         } catch {
-            throw Ending(Ending.failed, "\(Redaction.text(base)): \(error.message)")
+            throw ExitError(ExitError.failed, "\(Redaction.text(base)): \(error.message)")
         }
     }
 }

@@ -78,7 +78,7 @@ struct RunsCommand: AsyncParsableCommand {
 
     func run() async throws {
         guard let id else {
-            guard !cancel else { throw Ending(Ending.wrongUse, "--cancel requires a run ID") }
+            guard !cancel else { throw ExitError(ExitError.wrongUse, "--cancel requires a run ID") }
             let answer = try await node.ask("/runs?limit=\(limit)" + (state.map { "&state=\($0)" } ?? ""))
             if node.json { return answer.printRaw() }
             for run in answer["runs"].list { print(Self.line(run)) }
@@ -164,7 +164,9 @@ struct DispatchCommand: AsyncParsableCommand {
             guard
                 let value = try? JSONSerialization.jsonObject(
                     with: Data(input.utf8), options: .fragmentsAllowed)
-            else { throw Ending(Ending.wrongUse, "--input is not valid JSON; for example '{\"id\": 7}'") }
+            else {
+                throw ExitError(ExitError.wrongUse, "--input is not valid JSON; for example '{\"id\": 7}'")
+            }
             body["input"] = value
         }
         body["account"] = account

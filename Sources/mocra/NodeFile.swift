@@ -15,7 +15,7 @@ struct NodeFile {
     init(
         _ file: String, flags: [(key: String, value: String?, flag: String)] = [], set: [String],
         runsCode: Bool = false
-    ) throws(Ending) {
+    ) throws(ExitError) {
         layers = ConfigurationLayers(file: file)
         do throws(ConfigurationError) {
             // The standard OpenTelemetry variables apply to keys that nothing else sets.
@@ -36,7 +36,7 @@ struct NodeFile {
                 if let value { try layers.set(key, value, flag: flag) }
             }
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
         try layers.set(set)
         let spiders = SpiderKeys(file: file, runsCode: runsCode) { Terminal.printError("warning: \($0)") }
@@ -45,7 +45,7 @@ struct NodeFile {
                 modules = try DeclaredModule.read(try ConfigurationFile(path: file), codeLoader: spiders.load)
             }
         } catch {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         }
         for warning in modules.filter(\.isEnabled).flatMap(\.seedWarnings) {
             Terminal.printError("warning: \(warning)")

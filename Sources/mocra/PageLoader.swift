@@ -54,9 +54,9 @@ struct PageLoader {
             summary = try await run(module)
         } catch {
             if case .fetcher(let cause) = error, cause.code == "NO_BROWSER" {
-                throw Ending(Ending.failed, cause.message)
+                throw ExitError(ExitError.failed, cause.message)
             }
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
         // These warnings concern the machine, so they are not among the page's warnings returned below.
         for warning in summary.warnings where warning.code == "browser_protection" {
@@ -64,7 +64,7 @@ struct PageLoader {
         }
         let outcome = module.outcome
         guard let value = outcome.value else {
-            throw Ending(Ending.failed, Self.reason(outcome.failure, summary, of: request.url))
+            throw ExitError(ExitError.failed, Self.reason(outcome.failure, summary, of: request.url))
         }
         return (value, ScrapedContent.describe(outcome.gaps, Self.remedies))
     }

@@ -68,18 +68,18 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
             do {
                 return try declared.request(to: url, node: node)
             } catch let error as MocraFastPath.URLError {
-                throw Ending(Ending.wrongUse, Redaction.describe(error, in: self.url))
+                throw ExitError(ExitError.wrongUse, Redaction.describe(error, in: self.url))
             } catch {
-                throw Ending(Ending.wrongUse, "\(Redaction.text(self.url)): \(error)")
+                throw ExitError(ExitError.wrongUse, "\(Redaction.text(self.url)): \(error)")
             }
         }
         let output: ModuleTester.Output
         do {
             output = try await ModuleTester(declared).parse(page, node: node.map { NodeKey($0) })
         } catch let error as ModuleTesterError {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         } catch {
-            throw Ending(Ending.failed, "\(page.url.href): \(error)")
+            throw ExitError(ExitError.failed, "\(page.url.href): \(error)")
         }
         if !(200..<300).contains(page.status) { Terminal.printError("status \(page.status)") }
         for item in output.items { print(item) }
@@ -90,7 +90,7 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
         }
         for (node, _) in output.inputs { Terminal.printError("→ \(node?.name ?? "the next steps"): an item") }
         if output.items.isEmpty, output.requests.isEmpty, output.inputs.isEmpty {
-            throw Ending(Ending.failed, "the module found no items or links on this page")
+            throw ExitError(ExitError.failed, "the module found no items or links on this page")
         }
     }
 
@@ -113,7 +113,7 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
             }
         guard !purposes.isEmpty else { return page }
         if let reason = page.reservation(against: purposes) {
-            throw Ending(Ending.failed, "\(page.url.href) is \(HumanText.printable(reason))")
+            throw ExitError(ExitError.failed, "\(page.url.href) is \(HumanText.printable(reason))")
         }
         Terminal.printError("mocra: \(UsageConfiguration.ownSignalsNotice)")
         return page
@@ -121,15 +121,15 @@ struct ParseCommand: AsyncParsableCommand, BrieflyExplained {
 
     private func read(_ file: String, as url: WebURL) throws -> FixturePage {
         guard pages.render == nil else {
-            throw Ending(Ending.wrongUse, "--render cannot be combined with --file")
+            throw ExitError(ExitError.wrongUse, "--render cannot be combined with --file")
         }
         guard unsafe access(file, R_OK) == 0 else {
-            throw Ending(Ending.wrongUse, "\(file): \(unsafe String(cString: strerror(errno)))")
+            throw ExitError(ExitError.wrongUse, "\(file): \(unsafe String(cString: strerror(errno)))")
         }
         do {
             return try FixturePage(url.href, file: file)
         } catch {
-            throw Ending(Ending.wrongUse, "\(file): \(error)")
+            throw ExitError(ExitError.wrongUse, "\(file): \(error)")
         }
     }
 }

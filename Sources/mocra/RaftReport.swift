@@ -9,19 +9,20 @@ struct RaftReport {
     let summary: RaftDirectory.Summary
 
     /// Returns nil if the directory holds no member's state.
-    init?(_ path: String) throws(Ending) {
+    init?(_ path: String) throws(ExitError) {
         do throws(ClusterError) {
             guard let summary = try RaftDirectory.inspectIfJoined(path) else { return nil }
             (self.path, self.summary) = (path, summary)
         } catch {
-            throw Ending(Ending.disk, error.description)
+            throw ExitError(ExitError.disk, error.description)
         }
     }
 
     /// Inspects the directory that `--raft-dir` names, and throws if it holds no member's state.
-    static func required(_ path: String) throws(Ending) -> RaftReport {
+    static func required(_ path: String) throws(ExitError) -> RaftReport {
         guard let report = try RaftReport(path) else {
-            throw Ending(Ending.wrongUse, "--raft-dir: \(path) holds no Raft state: check raft.data_dir")
+            throw ExitError(
+                ExitError.wrongUse, "--raft-dir: \(path) holds no Raft state: check raft.data_dir")
         }
         return report
     }

@@ -25,7 +25,7 @@ struct RebuildCommand: AsyncParsableCommand {
         do {
             rebuild = try await RunRebuild(directory: path)
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
         print("before   \(rebuild.oldLedger?.description ?? "unreadable")")
         print("after    \(rebuild.ledger)")
@@ -34,8 +34,8 @@ struct RebuildCommand: AsyncParsableCommand {
             Terminal.printError("mocra: the counts of items, errors and duplicates restart at 0")
         }
         guard rebuild.lostURLs > 0 else { return }
-        throw Ending(
-            Ending.disk,
+        throw ExitError(
+            ExitError.disk,
             "queued URLs missing from the frontier: \(rebuild.lostURLs). The crawl can resume but will not"
                 + " fetch them; restore a backup to get them back")
     }

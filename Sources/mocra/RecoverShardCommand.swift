@@ -39,7 +39,7 @@ extension ClusterCommand {
                     print("node \(other) did not respond, and may have a newer copy: start it first")
                 }
             }
-            guard force else { throw Ending(Ending.wrongUse, "nothing was changed: add --force") }
+            guard force else { throw ExitError(ExitError.wrongUse, "nothing was changed: add --force") }
             Terminal.printError(
                 "mocra: node \(name) is rewriting the journal; see mocra cluster wait-healthy")
         }

@@ -23,7 +23,7 @@ struct RegionsCommand: AsyncParsableCommand {
             print("total  \(answer["totals"].usageLine)" + (missing.isEmpty ? "" : "; without \(missing)"))
         }
         if regions.contains(where: { ["down", "unreachable"].contains($0["status"].text) }) {
-            throw Ending(Ending.failed)
+            throw ExitError(ExitError.failed)
         }
     }
 

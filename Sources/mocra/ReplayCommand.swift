@@ -52,13 +52,14 @@ struct ReplayCommand: AsyncParsableCommand {
 
     func run() async throws {
         guard !warc.isEmpty else {
-            throw Ending(Ending.wrongUse, "no archive to read: name one with --warc FILE")
+            throw ExitError(ExitError.wrongUse, "no archive to read: name one with --warc FILE")
         }
         var plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields)
         contentOptions.apply(to: &plan)
         let outputs = try CrawlOutputs(plan)
         guard !outputs.hasArchive else {
-            throw Ending(Ending.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")
+            throw ExitError(
+                ExitError.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")
         }
         let summary: ArchiveReplay.Summary
         let features = try plan.openFeatures(state: nil)
@@ -75,11 +76,11 @@ struct ReplayCommand: AsyncParsableCommand {
             for case let sink as any UploadingSink in sinks { sink.runHasCompleted() }
             summary = try await replay.run(paths, to: sinks)
         } catch let error as WARCError {
-            throw Ending(Ending.wrongUse, error.description)
+            throw ExitError(ExitError.wrongUse, error.description)
         } catch let error as SinkError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         } catch let error as OutputFailure {
-            throw Ending(Ending.disk, error.description)
+            throw ExitError(ExitError.disk, error.description)
         }
         await features?.close()
         for warning in summary.warnings { Terminal.printError("warning: \(warning)") }
@@ -101,7 +102,7 @@ struct ReplayCommand: AsyncParsableCommand {
             Terminal.printError(
                 "pages from another crawl go to the module's first step: choose another with --node")
         }
-        if summary.items == 0 || hasLosses { throw Ending(Ending.failed) }
+        if summary.items == 0 || hasLosses { throw ExitError(ExitError.failed) }
     }
 
     /// The path itself, or for a directory the WARC files below it, in the order of their paths.
@@ -109,11 +110,12 @@ struct ReplayCommand: AsyncParsableCommand {
         let directory = path.hasSuffix("/") ? path : path + "/"
         guard !path.isEmpty, FileManager.default.fileExists(atPath: directory + ".") else { return [path] }
         guard let names = try? FileManager.default.subpathsOfDirectory(atPath: directory + ".") else {
-            throw Ending(Ending.wrongUse, "--warc \(path): cannot list all its files; check the permissions")
+            throw ExitError(
+                ExitError.wrongUse, "--warc \(path): cannot list all its files; check the permissions")
         }
         let archives = names.filter { $0.hasSuffix(".warc") || $0.hasSuffix(".warc.gz") }
         guard !archives.isEmpty else {
-            throw Ending(Ending.wrongUse, "--warc \(path): no .warc or .warc.gz file found")
+            throw ExitError(ExitError.wrongUse, "--warc \(path): no .warc or .warc.gz file found")
         }
         return archives.sorted().map { directory + $0 }
     }
@@ -125,8 +127,8 @@ struct ReplayCommand: AsyncParsableCommand {
             return try ArchiveReplay(site)
         }
         guard modules.count == 1, select.isEmpty, !sitemap else {
-            throw Ending(
-                Ending.wrongUse,
+            throw ExitError(
+                ExitError.wrongUse,
                 modules.count == 1
                     ? "--module cannot be combined with --select or --sitemap"
                     : "--module: the file enables several modules; enable only one")
@@ -134,7 +136,7 @@ struct ReplayCommand: AsyncParsableCommand {
         var replay = try ArchiveReplay(first)
         guard let node else { return replay }
         guard replay.readOthers(by: NodeKey(node)) else {
-            throw Ending(Ending.wrongUse, "--node: module \"\(first.name)\" has no step \"\(node)\"")
+            throw ExitError(ExitError.wrongUse, "--node: module \"\(first.name)\" has no step \"\(node)\"")
         }
         return replay
     }

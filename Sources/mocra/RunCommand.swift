@@ -67,7 +67,7 @@ struct RunCommand: AsyncParsableCommand {
         node.reloads {
             do {
                 return try read()
-            } catch let ending as Ending {
+            } catch let ending as ExitError {
                 throw NodeError.configuration(ending.message ?? "the configuration is invalid")
             }
         }
@@ -80,8 +80,8 @@ struct RunCommand: AsyncParsableCommand {
             case 1: node.stop()
             case 2:
                 Task { await node.cancel() }
-                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(5)) { _exit(Ending.forced) }
-            default: _exit(Ending.forced)
+                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(5)) { _exit(ExitError.forced) }
+            default: _exit(ExitError.forced)
             }
         }
         let hangups = Signals([SIGHUP]) { _ in Task { await reload(node) } }
@@ -95,9 +95,9 @@ struct RunCommand: AsyncParsableCommand {
         do {
             try await node.run()
         } catch let error as NodeError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
-        if isAsked.isSet { throw Ending(Ending.interrupted) }
+        if isAsked.isSet { throw ExitError(ExitError.interrupted) }
     }
 
     /// A failed reload is reported, and leaves the configuration unchanged.
@@ -105,16 +105,16 @@ struct RunCommand: AsyncParsableCommand {
         do {
             _ = try await node.reload()
         } catch {
-            let message = (error as? Ending ?? Self.refusal(error)).message ?? ""
+            let message = (error as? ExitError ?? Self.refusal(error)).message ?? ""
             Terminal.printError("mocra: reload failed, configuration unchanged: \(message)")
         }
     }
 
-    private static func refusal(_ error: any Error) -> Ending {
+    private static func refusal(_ error: any Error) -> ExitError {
         switch error {
-        case let error as FileFaults: Ending(Ending.wrongUse, error.description)
-        case let error as NodeError: Ending(Ending.wrongUse, error.description)
-        default: Ending(Ending.failed, "\(error)")
+        case let error as FileFaults: ExitError(ExitError.wrongUse, error.description)
+        case let error as NodeError: ExitError(ExitError.wrongUse, error.description)
+        default: ExitError(ExitError.failed, "\(error)")
         }
     }
 
@@ -143,10 +143,10 @@ struct RunCommand: AsyncParsableCommand {
 extension NodeError {
     fileprivate var exitCode: Int32 {
         switch self {
-        case .configuration, .keys: Ending.wrongUse
+        case .configuration, .keys: ExitError.wrongUse
         case .store(let error): error.exitCode
-        case .damaged: Ending.disk
-        case .address, .stuck, .noModule, .noRun, .state, .full, .tooOften, .stopping: Ending.failed
+        case .damaged: ExitError.disk
+        case .address, .stuck, .noModule, .noRun, .state, .full, .tooOften, .stopping: ExitError.failed
         }
     }
 }

@@ -37,7 +37,7 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
         let url: WebURL
         let title: String?
         let isTruncated: Bool
-        let content: Result<PageContent, Ending>
+        let content: Result<PageContent, ExitError>
     }
 
     func run() async throws {
@@ -55,8 +55,9 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
         if bytes.last != UInt8(ascii: "\n") { bytes.append(UInt8(ascii: "\n")) }
         try StandardOutput.write(bytes)
         if page.isTruncated || content.isTruncated {
-            throw Ending(
-                Ending.limited, "\(page.url.href): the page is truncated or too large, so its end is missing")
+            throw ExitError(
+                ExitError.limited,
+                "\(page.url.href): the page is truncated or too large, so its end is missing")
         }
     }
 
@@ -65,8 +66,8 @@ struct ScrapeCommand: AsyncParsableCommand, BrieflyExplained {
         _ output: inout NodeOutput
     ) -> Page {
         let url = response.url
-        func failure(_ reason: String) -> Result<PageContent, Ending> {
-            .failure(Ending(Ending.failed, "\(url.href): \(reason)"))
+        func failure(_ reason: String) -> Result<PageContent, ExitError> {
+            .failure(ExitError(ExitError.failed, "\(url.href): \(reason)"))
         }
         var content = failure("the server returned status \(response.status)")
         if response.isBodySkipped {

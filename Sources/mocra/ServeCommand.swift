@@ -69,13 +69,13 @@ struct ScrapeNodeOptions: ParsableArguments {
     /// Returns the node's settings, and the API key from the data directory, which the first start generates.
     /// The key is nil if the settings have their own.
     func layers(defaults: [String: String], flags: [(key: String, value: String?, flag: String)])
-        throws(Ending)
+        throws(ExitError)
         -> (ConfigurationLayers, key: String?)
     {
         var layers = ConfigurationLayers(file: connection.config)
         guard !layers.hasModules else {
-            throw Ending(
-                Ending.wrongUse, "--config: this command runs no modules: use mocra run with api.scrape")
+            throw ExitError(
+                ExitError.wrongUse, "--config: this command runs no modules: use mocra run with api.scrape")
         }
         _ = try plan.fetchProxies()
         var shared = plan.flags.map { (key: $0.key, value: $0.value, flag: $0.flag) }
@@ -107,16 +107,16 @@ struct ScrapeNodeOptions: ParsableArguments {
     private static func set(
         _ key: String, _ value: String, _ flag: String, in layers: inout ConfigurationLayers
     )
-        throws(Ending)
+        throws(ExitError)
     {
         do {
             try layers.set(key, value, flag: flag)
         } catch {
-            throw Ending(Ending.wrongUse, "\(flag): \(error)")
+            throw ExitError(ExitError.wrongUse, "\(flag): \(error)")
         }
     }
 
-    private static func key(at path: String, in directory: String) throws(Ending) -> String {
+    private static func key(at path: String, in directory: String) throws(ExitError) -> String {
         do {
             let text = String(decoding: try OwnedFile.read(path) ?? [], as: UTF8.self)
             if let known = APIKeyFile.lines(text).first?.words.first { return String(known) }
@@ -125,7 +125,7 @@ struct ScrapeNodeOptions: ParsableArguments {
             try OwnedFile.replace(path, Array("\(key)\n".utf8))
             return key
         } catch {
-            throw Ending(Ending.disk, "\(error)")
+            throw ExitError(ExitError.disk, "\(error)")
         }
     }
 }

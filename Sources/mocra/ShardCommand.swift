@@ -30,7 +30,7 @@ struct ShardCommand: AsyncParsableCommand {
             do {
                 return try RunShards.with(path, changing: changing, body)
             } catch {
-                throw Ending(error.exitCode, error.description)
+                throw ExitError(error.exitCode, error.description)
             }
         }
     }
@@ -80,10 +80,12 @@ struct ShardCommand: AsyncParsableCommand {
             case (let shard?, nil): return shard
             case (nil, let host?):
                 guard let url = try? WebURL(host.contains("://") ? host : "http://\(host)/") else {
-                    throw Ending(Ending.wrongUse, "--host: \(HumanText.printable(host)) is not a host name")
+                    throw ExitError(
+                        ExitError.wrongUse, "--host: \(HumanText.printable(host)) is not a host name")
                 }
                 return RunShards.shard(ofHost: url.host)
-            case (nil, nil), (.some, .some): throw Ending(Ending.wrongUse, "give either --shard or --host")
+            case (nil, nil), (.some, .some):
+                throw ExitError(ExitError.wrongUse, "give either --shard or --host")
             }
         }
     }

@@ -56,12 +56,12 @@ struct ShellCommand: AsyncParsableCommand, BrieflyExplained {
                     try Self.write(answer)
                 }
             } catch {
-                Terminal.printError((error as? Ending)?.message ?? "\(error)")
+                Terminal.printError((error as? ExitError)?.message ?? "\(error)")
                 isRight = false
             }
         }
         // A script needs the exit code to notice a failed command.
-        if !isRight, !editor.isInteractive { throw Ending(Ending.failed) }
+        if !isRight, !editor.isInteractive { throw ExitError(ExitError.failed) }
     }
 
     private static func show(_ page: FixturePage) {

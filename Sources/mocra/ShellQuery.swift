@@ -33,7 +33,7 @@ struct ShellQuery {
         case "suggest": return try Self.suggest(rest, response)
         case "html":
             if !rest.isEmpty { last = try Self.expression(rest[...]) ?? PageExpression("css", rest) }
-            guard let last else { throw Ending(Ending.failed, "give a selector, as in: html css:h1") }
+            guard let last else { throw ExitError(ExitError.failed, "give a selector, as in: html css:h1") }
             return try Self.select(last, response) {
                 if case .element(let node) = $0 { node.html } else { $0.text }
             }
@@ -58,7 +58,7 @@ struct ShellQuery {
         _ expression: PageExpression, _ page: borrowing Response, _ show: (PagePart) -> String
     ) throws -> [String] {
         let found = page.select(expression).map(show)
-        if let fault = page.extractionFault { throw Ending(Ending.failed, fault.description) }
+        if let fault = page.extractionFault { throw ExitError(ExitError.failed, fault.description) }
         for warning in page.extractionWarnings { Terminal.printError("warning: \(warning.cause)") }
         if found.isEmpty { Terminal.printError("nothing matches") }
         return found
@@ -67,11 +67,13 @@ struct ShellQuery {
     private static func suggest(_ text: String, _ page: borrowing Response) throws -> [String] {
         var text = text[...].trimmed
         if text.count > 2, text.first == "\"", text.last == "\"" { text = text.dropFirst().dropLast() }
-        guard !text.isEmpty else { throw Ending(Ending.failed, "give a text, as in: suggest Add to basket") }
+        guard !text.isEmpty else {
+            throw ExitError(ExitError.failed, "give a text, as in: suggest Add to basket")
+        }
         let suggestions = SelectorSuggestions(for: String(text), on: page).all
         guard !suggestions.isEmpty else {
-            throw Ending(
-                Ending.failed, "the page does not have this text; a script may load it from another URL")
+            throw ExitError(
+                ExitError.failed, "the page does not have this text; a script may load it from another URL")
         }
         return suggestions.map {
             $0.selector + ($0.count > 1 ? "\t(match \($0.position) of \($0.count))" : "")

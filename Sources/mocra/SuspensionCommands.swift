@@ -79,7 +79,7 @@ struct SuspensionChoice: ParsableArguments {
 
     func decide(_ decision: Decision) async throws {
         guard all != !ids.isEmpty else {
-            throw Ending(Ending.wrongUse, "specify either suspension IDs or --all")
+            throw ExitError(ExitError.wrongUse, "specify either suspension IDs or --all")
         }
         let path = try StatePath.find(crawl.state)
         try await crawl.open(changing: true) { run in
@@ -91,7 +91,7 @@ struct SuspensionChoice: ParsableArguments {
                 "\(decision.rawValue): \(done.count) of \(ids.count)\(done.isEmpty ? "" : way)")
             guard gone.isEmpty else {
                 let list = gone.map(String.init).joined(separator: ", ")
-                throw Ending(Ending.failed, "suspensions not found: \(list)")
+                throw ExitError(ExitError.failed, "suspensions not found: \(list)")
             }
         }
     }

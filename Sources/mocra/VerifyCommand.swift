@@ -62,10 +62,10 @@ struct VerifyCommand: AsyncParsableCommand {
         } else {
             try verifyStore(isNode: shared != nil, beside: faults)
         }
-        if !faults.isEmpty { throw Ending(Ending.disk) }
+        if !faults.isEmpty { throw ExitError(ExitError.disk) }
     }
 
-    private func sharedStore() throws(Ending) -> SharedStoreVerification? {
+    private func sharedStore() throws(ExitError) -> SharedStoreVerification? {
         let path = SharedStore.path(in: directory)
         guard FileManager.default.fileExists(atPath: path) else { return nil }
         do throws(StoreError) {
@@ -74,7 +74,7 @@ struct VerifyCommand: AsyncParsableCommand {
             // A process was killed while it created the store.
             return nil
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 
@@ -154,7 +154,7 @@ struct VerifyCommand: AsyncParsableCommand {
         let directory = isOne ? directory : try StatePath.find(directory)
         let report = try Self.report(isStore ? String(directory.dropLast("/store".count)) : directory)
         if json { print(Self.json(report, beside: faults)) } else { Self.show(report) }
-        if !report.isWhole { throw Ending(Ending.disk) }
+        if !report.isWhole { throw ExitError(ExitError.disk) }
     }
 
     /// Verifies each of a node's runs, and continues after a damaged one.
@@ -165,7 +165,7 @@ struct VerifyCommand: AsyncParsableCommand {
         var (shown, isWhole) = ([String](), true)
         for run in runs {
             if !json { print("run \(run)") }
-            do throws(Ending) {
+            do throws(ExitError) {
                 let report = try Self.report("\(directory)/runs/\(run)", in: shared)
                 if json { shown.append(Self.json(report)) } else { Self.show(report) }
                 isWhole = isWhole && report.isWhole
@@ -181,15 +181,15 @@ struct VerifyCommand: AsyncParsableCommand {
         }
         if !faults.isEmpty { shown.append(filesJSON(faults)) }
         if json { print("[" + shown.joined(separator: ",\n") + "]") }
-        if !isWhole { throw Ending(Ending.disk) }
+        if !isWhole { throw ExitError(ExitError.disk) }
     }
 
-    private func verifyRaft(_ path: String) throws(Ending) -> (isIntact: Bool, report: String) {
+    private func verifyRaft(_ path: String) throws(ExitError) -> (isIntact: Bool, report: String) {
         var (report, faults) = (RaftReport?.none, [String]())
-        do throws(Ending) {
+        do throws(ExitError) {
             report = raftDir == nil ? try RaftReport(path) : try RaftReport.required(path)
         } catch {
-            guard error.code == Ending.disk else { throw error }
+            guard error.code == ExitError.disk else { throw error }
             faults = [error.message ?? "it cannot be read"]
         }
         guard json else {
@@ -213,13 +213,13 @@ struct VerifyCommand: AsyncParsableCommand {
         }.sorted()
     }
 
-    private static func report(_ run: String, in shared: SharedStoreVerification? = nil) throws(Ending)
+    private static func report(_ run: String, in shared: SharedStoreVerification? = nil) throws(ExitError)
         -> StoreVerification.Report
     {
         do throws(StoreError) {
             return try StoredRun.verify(run, in: shared)
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
     }
 

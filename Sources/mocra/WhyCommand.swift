@@ -32,7 +32,7 @@ struct WhyCommand: AsyncParsableCommand {
         do throws(MocraFastPath.URLError) {
             url = try WebURL(self.url)
         } catch {
-            throw Ending(Ending.wrongUse, Redaction.describe(error, in: self.url))
+            throw ExitError(ExitError.wrongUse, Redaction.describe(error, in: self.url))
         }
         if state == nil, node.isGiven { return try await askNode(url) }
         let path = try StatePath.find(state, near: [url])
@@ -46,17 +46,17 @@ struct WhyCommand: AsyncParsableCommand {
             }
             await run.close()
         } catch let error as StoreError {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
         guard seedsUnread == 0 else {
-            throw Ending(
-                Ending.failed,
+            throw ExitError(
+                ExitError.failed,
                 "\(url.href): not found so far, but the crawl has not read its whole seed list (unread seeds:"
                     + " \(seedsUnread)); if it has stopped, resume with `mocra crawl --resume \(path)`")
         }
         guard !histories.isEmpty else {
-            throw Ending(
-                Ending.failed, "\(url.href): never found by the crawl in \(path) in this exact form")
+            throw ExitError(
+                ExitError.failed, "\(url.href): never found by the crawl in \(path) in this exact form")
         }
         for history in histories {
             if json {

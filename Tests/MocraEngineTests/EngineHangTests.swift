@@ -8,11 +8,11 @@ import Testing
 
 /// A module that hangs in `place`, up to `timesMax` times.
 private struct Stuck: Module {
-    enum Place: Sendable, CaseIterable { case generate, parse, handleFailure }
+    enum Callback: Sendable, CaseIterable { case generate, parse, handleFailure }
 
     static let name = "stuck"
     let site: FakeSite
-    let place: Place
+    let place: Callback
     let timesMax: Int
     /// Called when the module hangs.
     var meanwhile: @Sendable () -> Void = {}
@@ -20,7 +20,7 @@ private struct Stuck: Module {
 
     var workflow: Workflow { Workflow { StuckNode(module: self) } }
 
-    func hang(in place: Place) async {
+    func hang(in place: Callback) async {
         guard place == self.place, times.value < timesMax else { return }
         times.set(times.value + 1)
         meanwhile()
@@ -109,7 +109,7 @@ struct EngineHangTests {
         ])
     }
 
-    private func run(_ place: Stuck.Place, timesMax: Int) async throws -> (RunSummary, FakeSite) {
+    private func run(_ place: Stuck.Callback, timesMax: Int) async throws -> (RunSummary, FakeSite) {
         let site = site(fails: place == .handleFailure)
         let engine = try engine()
         try engine.register(Stuck(site: site, place: place, timesMax: timesMax))
@@ -117,8 +117,8 @@ struct EngineHangTests {
         return (try await engine.crawl(downloader: FakeDownloader(site)), site)
     }
 
-    @Test(arguments: [Stuck.Place.generate, .parse])
-    fileprivate func `work is retried after its module hangs once`(place: Stuck.Place) async throws {
+    @Test(arguments: [Stuck.Callback.generate, .parse])
+    fileprivate func `work is retried after its module hangs once`(place: Stuck.Callback) async throws {
         let (summary, _) = try await run(place, timesMax: 1)
         #expect(summary.outcome == .completed && summary.ledger.done == 3 && summary.items == 3)
         #expect(summary.errors.isEmpty && summary.ledger.isBalanced)

@@ -130,7 +130,7 @@ package struct RunOpening {
     func prepare(
         _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool,
         waits: Bool = true
-    ) async throws(StoreError) -> [(place: StoredStepInput.Place, task: StoredStepInput)] {
+    ) async throws(StoreError) -> [(place: StoredStepInput.Position, task: StoredStepInput)] {
         let isStarter = frontier.outbox.remote?.map.isHome ?? true
         let begun = !isStarter ? [] : startsAgain ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
@@ -171,13 +171,13 @@ package struct RunOpening {
     }
 
     /// The queued step inputs.
-    func tasks() throws(StoreError) -> [(place: StoredStepInput.Place, task: StoredStepInput)] {
-        var tasks: [(StoredStepInput.Place, StoredStepInput)] = []
+    func tasks() throws(StoreError) -> [(place: StoredStepInput.Position, task: StoredStepInput)] {
+        var tasks: [(StoredStepInput.Position, StoredStepInput)] = []
         try scan(.tasks) { key, value throws(RowError) -> (UInt64, StoredStepInput) in
             var reader = RowReader(key)
             return (try reader.sortable64(), try StoredStepInput(value))
         } visit: { sequence, task throws(StoreError) in
-            tasks.append((StoredStepInput.Place(sequence: sequence, parentLog: task.parentLog), task))
+            tasks.append((StoredStepInput.Position(sequence: sequence, parentLog: task.parentLog), task))
         }
         return tasks
     }

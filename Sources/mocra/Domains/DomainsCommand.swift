@@ -27,7 +27,8 @@ struct DomainsCommand: ParsableCommand {
     private static func name(_ text: String, isHost: Bool = false) throws -> String {
         let host = text.contains("://") ? URLComponents(string: text)?.host ?? text : text
         guard let name = HostOrder.name(isHost || host.hasPrefix("*.") ? host : "*." + host) else {
-            throw Ending(Ending.wrongUse, "\(text.debugDescription) is not a domain such as example.org")
+            throw ExitError(
+                ExitError.wrongUse, "\(text.debugDescription) is not a domain such as example.org")
         }
         return name
     }
@@ -36,8 +37,9 @@ struct DomainsCommand: ParsableCommand {
     private static func number(_ text: String, of unit: String, max: Int) throws -> Int? {
         guard text != "default" else { return nil }
         guard let number = Int(text), 0...max ~= number else {
-            throw Ending(
-                Ending.wrongUse, "found \(text.debugDescription), accepted: 0 to \(max) \(unit), or default")
+            throw ExitError(
+                ExitError.wrongUse,
+                "found \(text.debugDescription), accepted: 0 to \(max) \(unit), or default")
         }
         return number
     }
@@ -66,9 +68,11 @@ struct DomainsCommand: ParsableCommand {
 
         func run() async throws {
             guard let order = DomainOrder(rawValue: sort) else {
-                throw Ending(Ending.wrongUse, "--sort: accepted: pages, weight, queued or deferred")
+                throw ExitError(ExitError.wrongUse, "--sort: accepted: pages, weight, queued or deferred")
             }
-            guard 1...1_000 ~= limit else { throw Ending(Ending.wrongUse, "--limit: accepted: 1 to 1000") }
+            guard 1...1_000 ~= limit else {
+                throw ExitError(ExitError.wrongUse, "--limit: accepted: 1 to 1000")
+            }
             let listing = try await crawl.listing(run: runID, limit: limit, order: order)
             if json { return try printJSON(listing) }
             print(Self.line(["weight", "pages", "queued", "deferred"], "domain"))

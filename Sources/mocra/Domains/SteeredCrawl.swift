@@ -74,7 +74,9 @@ struct SteeredCrawl: ParsableArguments {
         repeat {
             let page: Page = try await get(path, parameters)
             try page.urls.forEach(visit)
-            guard page.unavailable == nil else { throw Ending(Ending.failed, "the export is incomplete") }
+            guard page.unavailable == nil else {
+                throw ExitError(ExitError.failed, "the export is incomplete")
+            }
             parameters["cursor"] = page.next
         } while parameters["cursor"] != nil
     }
@@ -84,11 +86,12 @@ struct SteeredCrawl: ParsableArguments {
         do throws(StoreError) {
             if let state { try PinnedSuffixList.follow(state) }
         } catch {
-            throw Ending(error.exitCode, error.description)
+            throw ExitError(error.exitCode, error.description)
         }
         for name in names {
             guard case let whole = HostOrder.budgetName(for: name), whole != name else { continue }
-            throw Ending(Ending.wrongUse, "only a registrable domain has a budget: use \(whole.dropFirst(2))")
+            throw ExitError(
+                ExitError.wrongUse, "only a registrable domain has a budget: use \(whole.dropFirst(2))")
         }
     }
 
@@ -110,7 +113,7 @@ struct SteeredCrawl: ParsableArguments {
         }
         let state = try schedule ?? StatePath.find(crawl.state)
         guard !FileManager.default.fileExists(atPath: state + "/run.json") else {
-            throw Ending(Ending.wrongUse, "\(state) belongs to a node: steer it with --api URL")
+            throw ExitError(ExitError.wrongUse, "\(state) belongs to a node: steer it with --api URL")
         }
         if case .budget = change { try Self.checkRegistrable(names, in: state) }
         try CrawlOverrides(state: state).update { orders in
@@ -149,14 +152,14 @@ struct SteeredCrawl: ParsableArguments {
         _ = try await node.ask(path, method: "PATCH", body: body)
     }
 
-    private static func notBlocked(_ name: String) -> Ending {
-        Ending(
-            Ending.wrongUse,
+    private static func notBlocked(_ name: String) -> ExitError {
+        ExitError(
+            ExitError.wrongUse,
             "\(name) has no block of its own: see the overrides in mocra domains, and your block lists")
     }
 
     private func refuse(_ run: String?) throws {
-        if run != nil { throw Ending(Ending.wrongUse, "--run selects a run of a node: add --api URL") }
+        if run != nil { throw ExitError(ExitError.wrongUse, "--run selects a run of a node: add --api URL") }
     }
 
     /// The given run, or else the node's only running one, or else its newest.
@@ -164,10 +167,13 @@ struct SteeredCrawl: ParsableArguments {
         if let run { return Self.escaped(run) }
         let running = try await node.ask("/runs?state=running&limit=2")["runs"].list
         guard running.count < 2 else {
-            throw Ending(Ending.wrongUse, "several runs are active: choose one of mocra runs with --run ID")
+            throw ExitError(
+                ExitError.wrongUse, "several runs are active: choose one of mocra runs with --run ID")
         }
         let found = running.isEmpty ? try await node.ask("/runs?limit=1")["runs"].list : running
-        guard let id = found.first?["id"].text else { throw Ending(Ending.failed, "the node has no runs") }
+        guard let id = found.first?["id"].text else {
+            throw ExitError(ExitError.failed, "the node has no runs")
+        }
         return id
     }
 

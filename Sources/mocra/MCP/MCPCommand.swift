@@ -28,7 +28,7 @@ struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
         address.access = access
         guard address.isGiven else { return try await runWithOwnNode(address) }
         if let flag = node.givenFlag {
-            throw Ending(Ending.wrongUse, "\(flag) cannot change the node at --api")
+            throw ExitError(ExitError.wrongUse, "\(flag) cannot change the node at --api")
         }
         address.caFile = node.connection.caFile
         await MCPServer(MCPTools(address)).serve()
@@ -39,8 +39,8 @@ struct MCPCommand: AsyncParsableCommand, BrieflyExplained {
         do {
             directory = try TemporaryFiles.directory()
         } catch {
-            throw Ending(
-                Ending.disk, "\(TemporaryFiles.parent) cannot be written (\(error.reason)): set TMPDIR")
+            throw ExitError(
+                ExitError.disk, "\(TemporaryFiles.parent) cannot be written (\(error.reason)): set TMPDIR")
         }
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let keyFile = directory + "/keys"

@@ -129,7 +129,7 @@ actor MCPServer {
             do {
                 json = toolResult(id, try await tools.call(tool, parameters?["arguments"]), isError: false)
             } catch {
-                json = toolResult(id, [(error as? Ending)?.message ?? "\(error)"], isError: true)
+                json = toolResult(id, [(error as? ExitError)?.message ?? "\(error)"], isError: true)
             }
             return Task.isCancelled ? nil : json
         }

@@ -78,18 +78,18 @@ struct MCPTool: Sendable, JSONRepresentable {
     ]
 
     /// The arguments of a call, as values for `JSONSerialization`.
-    func read(_ arguments: JSONNode?) throws(Ending) -> [String: Any] {
+    func read(_ arguments: JSONNode?) throws(ExitError) -> [String: Any] {
         var values: [String: Any] = [:]
         for (name, value) in zip(arguments?.names ?? [], arguments?.elements ?? []) where !value.isNull {
             guard let parameter = parameters.first(where: { $0.name == name }) else {
                 let known = parameters.map(\.name).joined(separator: ", ")
-                throw Ending(
-                    Ending.wrongUse, "unknown argument \(HumanText.printable(name)); accepted: \(known)")
+                throw ExitError(
+                    ExitError.wrongUse, "unknown argument \(HumanText.printable(name)); accepted: \(known)")
             }
             values[name] = try parameter.read(value)
         }
         guard values[parameters[0].name] != nil else {
-            throw Ending(Ending.wrongUse, "\(parameters[0].name) is required")
+            throw ExitError(ExitError.wrongUse, "\(parameters[0].name) is required")
         }
         return values
     }
@@ -115,7 +115,7 @@ struct MCPTool: Sendable, JSONRepresentable {
 }
 
 extension MCPTool.Parameter {
-    fileprivate func read(_ value: JSONNode) throws(Ending) -> Any {
+    fileprivate func read(_ value: JSONNode) throws(ExitError) -> Any {
         let accepted: String
         switch form {
         case .text:
@@ -138,7 +138,7 @@ extension MCPTool.Parameter {
             }
             accepted = "an integer from \(range.lowerBound) to \(range.upperBound)"
         }
-        throw Ending(Ending.wrongUse, "\(name): accepted: \(accepted)")
+        throw ExitError(ExitError.wrongUse, "\(name): accepted: \(accepted)")
     }
 
     fileprivate func write(to writer: inout JSONWriter) {

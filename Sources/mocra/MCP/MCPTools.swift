@@ -141,12 +141,13 @@ final class MCPTools: Sendable {
         guard let answer = (try? JSONDocument(String(decoding: bytes, as: UTF8.self)))?.root,
             let isSuccess = answer["success"]?.bool
         else {
-            throw Ending(
-                Ending.failed, "the response is not from a scrape API (status \(status)): check --api")
+            throw ExitError(
+                ExitError.failed, "the response is not from a scrape API (status \(status)): check --api")
         }
         guard isSuccess else {
-            throw Ending(
-                Ending.failed, ["error", "details"].compactMap { answer[$0]?.text }.joined(separator: "; "))
+            throw ExitError(
+                ExitError.failed,
+                ["error", "details"].compactMap { answer[$0]?.text }.joined(separator: "; "))
         }
         return answer
     }
@@ -160,11 +161,12 @@ final class MCPTools: Sendable {
         }
     }
 
-    private func recall(_ cursor: String) throws(Ending) -> Rest {
+    private func recall(_ cursor: String) throws(ExitError) -> Rest {
         guard let number = Int(cursor.trimmingPrefix("part-")),
             let rest = cursors.withLock({ $0.rests[number] })
         else {
-            throw Ending(Ending.wrongUse, "the cursor is unknown or has expired: repeat the original call")
+            throw ExitError(
+                ExitError.wrongUse, "the cursor is unknown or has expired: repeat the original call")
         }
         return rest
     }

@@ -156,7 +156,7 @@ struct DeadLetterWriter {
     /// What requeuing a dead letter has queued.
     enum Requeued: Sendable {
         case request(FrontierRow, FrontierKey)
-        case input(StoredStepInput, StoredStepInput.Place)
+        case input(StoredStepInput, StoredStepInput.Position)
         /// Nothing: the URL is already queued.
         case known
     }

@@ -42,7 +42,7 @@ final class Outbox: Sendable {
 
     /// The stored delivery positions of the sinks.
     struct Position: Sendable, Equatable {
-        struct Place: Sendable, Equatable {
+        struct SinkCursor: Sendable, Equatable {
             /// The last row that the sink has.
             var sequence: UInt64
             /// The sink's own offset after that row; nil if it cannot rewind.
@@ -51,7 +51,7 @@ final class Outbox: Sendable {
 
         /// The last row that all sinks have.
         var sequence: UInt64 = 0
-        var sinks: [String: Place] = [:]
+        var sinks: [String: SinkCursor] = [:]
     }
 
     static let key = Array("outbox".utf8)
@@ -298,10 +298,10 @@ final class Outbox: Sendable {
     @inline(never)
     private func begin(_ onFailure: @Sendable (EngineError) -> Void) async -> Bool {
         let (known, sequence) = state.withLock { ($0.position.sinks, $0.position.sequence) }
-        var places: [String: Position.Place] = [:]
+        var places: [String: Position.SinkCursor] = [:]
         do {
             for (name, sink) in zip(names, sinks) where known[name] == nil {
-                places[name] = Position.Place(sequence: sequence, position: try await sink.commit())
+                places[name] = Position.SinkCursor(sequence: sequence, position: try await sink.commit())
             }
             if sinks.allSatisfy({ $0 is SinkShare }) {
                 // Shared sinks are never rewound, so their positions need not be stored before their first
@@ -338,7 +338,7 @@ final class Outbox: Sendable {
         do {
             for await part in receipts.parts {
                 let sequence = try await receipts.sequence(deliveredWith: part)
-                try await write([names[index]: Position.Place(sequence: sequence, position: nil)])
+                try await write([names[index]: Position.SinkCursor(sequence: sequence, position: nil)])
             }
             try Task.checkCancellation()
             return nil
@@ -520,10 +520,10 @@ final class Outbox: Sendable {
             state.withLock { $0.lines[index].committed() }
         }
         if let receipts = (sinks[index] as? SinkShare)?.receipts { return await receipts.add(sequence) }
-        try await write([names[index]: Position.Place(sequence: sequence, position: end)])
+        try await write([names[index]: Position.SinkCursor(sequence: sequence, position: end)])
     }
 
-    private func write(_ places: [String: Position.Place]) async throws(EngineError) {
+    private func write(_ places: [String: Position.SinkCursor]) async throws(EngineError) {
         do throws(StoreError) {
             try await writer.commit { [self] batch throws(StoreError) in
                 // Computed on the writer's thread, so that an older position never overwrites a newer one.

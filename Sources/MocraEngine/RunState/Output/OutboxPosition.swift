@@ -20,7 +20,7 @@ extension Outbox.Position {
             let name = try reader.text()
             let sequence = try reader.number()
             let position = try reader.number()
-            sinks[name] = Place(sequence: sequence, position: position > 0 ? position - 1 : nil)
+            sinks[name] = SinkCursor(sequence: sequence, position: position > 0 ? position - 1 : nil)
         }
         try reader.finish()
     }

@@ -10,7 +10,7 @@ extension FrontierStore {
         /// Seeds that were refused, to be reported to the user.
         var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
         /// The inputs that completed joins and follower steps have queued.
-        var started: [(task: StoredStepInput, place: StoredStepInput.Place)] = []
+        var started: [(task: StoredStepInput, place: StoredStepInput.Position)] = []
         /// Inputs that now wait for approval.
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.

@@ -9,7 +9,7 @@ extension FrontierStore {
     /// are released without checking for theirs.
     func release(
         _ choice: HeldChoice, isOffline: Bool = false, _ batch: inout StoreBatch
-    ) throws(StoreError) -> (HeldRelease, [(StoredStepInput, StoredStepInput.Place)]) {
+    ) throws(StoreError) -> (HeldRelease, [(StoredStepInput, StoredStepInput.Position)]) {
         let release: HeldRelease
         // An input may be for a step that no longer exists, so the next start must check again.
         if isOffline { batch.delete(.meta, LostNodes.key) }
@@ -75,7 +75,7 @@ extension FrontierStore {
     /// failed inputs are only dropped, since the refetch produces them again. Returns nil if the fallback is
     /// used up or there is no such page.
     func fallBack(
-        from place: StoredStepInput.Place, _ batch: inout StoreBatch
+        from place: StoredStepInput.Position, _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission? {
         guard let task = try task(place.sequence), !task.origin.isEmpty else { return nil }
         var page: Candidate

@@ -432,13 +432,13 @@ final class FrontierStore: @unchecked Sendable {
 
     /// Queues a step's input, from which its `generate` will make requests.
     func putTask(_ task: StoredStepInput, parentLog: UInt64, _ batch: inout StoreBatch)
-        -> StoredStepInput.Place
+        -> StoredStepInput.Position
     {
         let sequence = sequences.nextFrontier(&counts)
         var task = task
         task.parentLog = parentLog
         batch.put(.tasks, StoredStepInput.key(sequence), task.value)
-        return StoredStepInput.Place(sequence: sequence, parentLog: parentLog)
+        return StoredStepInput.Position(sequence: sequence, parentLog: parentLog)
     }
 
     /// Adds origins that a module's credentials are for, as one row each.

@@ -10,7 +10,7 @@ import MocraFastPath
 /// ```
 struct StoredStepInput: Sendable, Equatable {
     /// The row's key, and the log row of the page that produced the input.
-    struct Place: Sendable, Equatable {
+    struct Position: Sendable, Equatable {
         var sequence: UInt64
         var parentLog: UInt64
     }

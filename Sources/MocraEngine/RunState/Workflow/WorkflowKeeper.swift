@@ -27,7 +27,7 @@ extension WorkflowTable {
 
     /// The inputs to start when the run has no other work: for each module, those of the first step that has
     /// open joins or has never started. Later steps must wait, since this one may send them parts.
-    mutating func takeRest(_ joins: [OpenJoin.Place], _ rest: IdleSteps) throws(StoreError)
+    mutating func takeRest(_ joins: [OpenJoin.ID], _ rest: IdleSteps) throws(StoreError)
         -> [StoredStepInput]
     {
         // The parts of a step that is no longer registered stay in the table.

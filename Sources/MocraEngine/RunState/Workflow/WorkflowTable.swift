@@ -60,7 +60,7 @@ protocol WorkflowTable {
 /// A join that has not started yet.
 struct OpenJoin: Sendable, Equatable {
     /// Identifies a join by its step and key.
-    struct Place: Sendable, Hashable {
+    struct ID: Sendable, Hashable {
         var node: Int
         var key: String
 
@@ -172,7 +172,7 @@ extension WorkflowTable {
     }
 
     /// Starts a join with the parts that it has, because no other work is left. Nil if it is not open.
-    mutating func openRest(_ place: OpenJoin.Place, _ rule: JoinRule) throws(StoreError) -> StoredStepInput? {
+    mutating func openRest(_ place: OpenJoin.ID, _ rule: JoinRule) throws(StoreError) -> StoredStepInput? {
         guard let join = try openJoin(place.node, place.key) else { return nil }
         if rule != .end { set(WorkflowKey.bytes(.opened, place.node, place.key), []) }
         return try open(join, place.node, place.key, isComplete: rule == .end)
@@ -260,7 +260,7 @@ struct WorkflowMemory: WorkflowTable {
     mutating func set(_ key: [UInt8], _ value: [UInt8]?) { rows[key] = value }
 
     /// Complexity: O(rows).
-    var openJoins: [OpenJoin.Place] { rows.keys.compactMap { OpenJoin.Place($0) } }
+    var openJoins: [OpenJoin.ID] { rows.keys.compactMap { OpenJoin.ID($0) } }
 
     /// The numbers of the inputs that wait for approval, oldest first. Complexity: O(rows).
     var heldNumbers: [Int] { rows.keys.compactMap(WorkflowKey.held.number).sorted() }
@@ -320,8 +320,8 @@ struct StoredWorkflow {
 
     /// The joins that have not started. It ignores unwritten changes, so call it only when there are none.
     /// Complexity: O(open joins).
-    func openJoins() throws(StoreError) -> [OpenJoin.Place] {
-        try written(.join).compactMap { OpenJoin.Place($0) }
+    func openJoins() throws(StoreError) -> [OpenJoin.ID] {
+        try written(.join).compactMap { OpenJoin.ID($0) }
     }
 
     /// The keys of the `fallback/` rows.

@@ -197,7 +197,7 @@ final class DurableRun: Sendable {
     /// Commits a batch of a step input's requests. With `isLast`, it also deletes the input. Returns the
     /// seeds that were refused.
     func complete(
-        _ task: StoredStepInput.Place, isLast: Bool, found: [FrontierStore.Found], known: Int,
+        _ task: StoredStepInput.Position, isLast: Bool, found: [FrontierStore.Found], known: Int,
         origins: [String],
         module: Int, delta: RunCounters, on executor: (any TaskExecutor)?
     ) async throws(StoreError) -> [(candidate: Candidate, reason: SkipReason)] {
@@ -257,7 +257,7 @@ final class DurableRun: Sendable {
     func receive(
         _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int,
         notes receiver: (any ShardNoteReceiver)?
-    ) async throws(StoreError) -> [(task: StoredStepInput, place: StoredStepInput.Place)] {
+    ) async throws(StoreError) -> [(task: StoredStepInput, place: StoredStepInput.Position)] {
         let (row, written) = (Box<(sequence: UInt64, items: ItemBatch)>(), Box<@Sendable () -> Void>())
         return try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
             var total = try frontier.receive(messages, from: sender, &batch)
@@ -294,7 +294,7 @@ final class DurableRun: Sendable {
     /// after the commit. Approvals are resolved first, because they may lead to more parts.
     func takeRest(
         _ rest: IdleSteps,
-        _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
+        _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Position)]) -> Void
     ) {
         // The pages of an absent shard may still send parts.
         guard frontier.absent.isEmpty else { return begin([]) }
@@ -304,7 +304,7 @@ final class DurableRun: Sendable {
                 takeRest(rest, begin)
             }
         }
-        let started = Box<[(StoredStepInput, StoredStepInput.Place)]>()
+        let started = Box<[(StoredStepInput, StoredStepInput.Position)]>()
         submit { frontier, batch throws(StoreError) in
             // No other change is in progress, so the store has all the rows.
             let joins = !rest.hasJoins ? [] : try frontier.workflow.openJoins()
@@ -322,9 +322,9 @@ final class DurableRun: Sendable {
     /// commit, or nil if the store failed, which ends the run.
     func release(
         _ choice: HeldChoice,
-        _ then: @escaping @Sendable (HeldRelease?, [(StoredStepInput, StoredStepInput.Place)]) -> Void
+        _ then: @escaping @Sendable (HeldRelease?, [(StoredStepInput, StoredStepInput.Position)]) -> Void
     ) {
-        let released = Box<(HeldRelease, [(StoredStepInput, StoredStepInput.Place)])>()
+        let released = Box<(HeldRelease, [(StoredStepInput, StoredStepInput.Position)])>()
         partitions.submit(to: 0) { frontier, batch throws(StoreError) in
             released.value = try frontier.release(choice, &batch)
         } then: { [self] error in
@@ -350,7 +350,7 @@ final class DurableRun: Sendable {
     /// Errors: for a dead letter that is unreadable, or whose step the run lacks. The earlier ones stay
     /// requeued.
     func requeue(
-        _ ids: [UUIDv7], _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
+        _ ids: [UUIDv7], _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Position)]) -> Void
     ) async throws(StoreError) -> DeadLetterChange {
         var change = DeadLetterChange()
         for start in stride(from: 0, to: ids.count, by: Self.requeuedMax) {
@@ -373,7 +373,7 @@ final class DurableRun: Sendable {
 
     private func requeue(
         _ ids: [UUIDv7], on owner: Int,
-        _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Place)]) -> Void
+        _ begin: @escaping @Sendable ([(StoredStepInput, StoredStepInput.Position)]) -> Void
     ) async throws(StoreError) -> [Result<DeadLetterWriter.Requeued?, StoreError>] {
         let taken = Box<[Result<DeadLetterWriter.Requeued?, StoreError>]>()
         _ = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
@@ -481,7 +481,7 @@ final class DurableRun: Sendable {
     /// Handles a failed step input without waiting: refetches the page that produced it, or else dead-letters
     /// it. In that case `isOver` is called on a store thread.
     func bury(
-        _ task: StoredStepInput.Place, _ kind: ErrorKind, _ text: String, delta: RunCounters,
+        _ task: StoredStepInput.Position, _ kind: ErrorKind, _ text: String, delta: RunCounters,
         isOver: @escaping @Sendable () -> Void = {}
     ) {
         let isBuried = Box<Bool>()

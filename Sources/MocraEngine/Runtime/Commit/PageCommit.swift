@@ -49,7 +49,7 @@ final class PageCommit: @unchecked Sendable {
     /// The result of admitting the page's links on its own partition.
     var admission: FrontierStore.Admission = FrontierStore.Admission()
     /// The rows of `routed.tasks`, in order.
-    private(set) var taskPlaces: [StoredStepInput.Place] = []
+    private(set) var taskPlaces: [StoredStepInput.Position] = []
     /// The items that were stored, with their outbox row.
     private(set) var emitted: (sequence: UInt64, items: ItemBatch)?
     /// The participant's records that were stored, with their outbox row.

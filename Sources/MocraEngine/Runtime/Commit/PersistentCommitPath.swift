@@ -360,7 +360,7 @@ final class PersistentCommitPath: CommitPath {
         }
     }
 
-    private func row(of input: StepInput) -> StoredStepInput.Place {
+    private func row(of input: StepInput) -> StoredStepInput.Position {
         guard let place = input.task else { preconditionFailure("a step input without a row") }
         return place
     }

@@ -427,7 +427,7 @@ import MocraFastPath
     }
 
     /// Decodes and queues an input that a join or a gate released. It already counts as outstanding.
-    func start(_ task: StoredStepInput, at place: StoredStepInput.Place?) throws(UnreadableInput) {
+    func start(_ task: StoredStepInput, at place: StoredStepInput.Position?) throws(UnreadableInput) {
         do {
             start(try StepInput(task, at: place, context))
         } catch {

@@ -27,7 +27,7 @@ struct RunResumption: Sendable {
     }
 
     /// Reads what an earlier process left, and returns its step inputs.
-    private func restore() throws(StoreError) -> [(place: StoredStepInput.Place, task: StoredStepInput)] {
+    private func restore() throws(StoreError) -> [(place: StoredStepInput.Position, task: StoredStepInput)] {
         let (opening, coordinator) = (state.opening, context.coordinator)
         for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
             coordinator.addStartOrigins(try state.frontier.origins(module: index), module: index)
@@ -50,7 +50,8 @@ struct RunResumption: Sendable {
         return try opening.tasks()
     }
 
-    private func start(_ tasks: [(place: StoredStepInput.Place, task: StoredStepInput)]) throws(StoreError) {
+    private func start(_ tasks: [(place: StoredStepInput.Position, task: StoredStepInput)]) throws(StoreError)
+    {
         let coordinator = context.coordinator
         let count = queued - state.heldCount + tasks.count
         coordinator.addOutstanding(count)
@@ -67,7 +68,7 @@ struct RunResumption: Sendable {
         context.lifeCycle.resumed(context)
     }
 
-    private func restore(_ task: StoredStepInput, at place: StoredStepInput.Place) throws(StoreError) {
+    private func restore(_ task: StoredStepInput, at place: StoredStepInput.Position) throws(StoreError) {
         do {
             // `StepInput` traps on a step that is not registered.
             _ = try state.opening.modules.position(task.node)

@@ -28,7 +28,7 @@ struct RunState: Sendable {
     let seedScope: SeedScope?
     let weights: DomainWeights?
     /// The inputs of a new run, whose store has no other work. Nil if the store must be read.
-    let firstInputs: [(place: StoredStepInput.Place, task: StoredStepInput)]?
+    let firstInputs: [(place: StoredStepInput.Position, task: StoredStepInput)]?
     /// Nil for a shard, whose sinks belong to its node.
     var outputs: OutputRecords?
 

@@ -11,7 +11,7 @@ struct WorkflowDriver: Sendable {
     var rest: IdleSteps { IdleSteps(context.modules) { context.steps.number(module: $0, node: $1) } }
 
     /// Counts inputs as outstanding, and sends them to their lanes.
-    func begin(_ tasks: [(StoredStepInput, StoredStepInput.Place?)]) {
+    func begin(_ tasks: [(StoredStepInput, StoredStepInput.Position?)]) {
         context.coordinator.addOutstanding(tasks.count)
         for (task, place) in tasks {
             do {
@@ -98,7 +98,9 @@ struct WorkflowDriver: Sendable {
     private func release(_ choice: HeldChoice, then: @escaping @Sendable (Bool) -> Void = { _ in }) {
         // The run must not complete between the decision and the start of its input.
         guard let hold = RunHold(fromOutside: context.coordinator) else { return then(false) }
-        @Sendable func finish(_ release: HeldRelease?, _ tasks: [(StoredStepInput, StoredStepInput.Place?)]) {
+        @Sendable func finish(
+            _ release: HeldRelease?, _ tasks: [(StoredStepInput, StoredStepInput.Position?)]
+        ) {
             begin(tasks)
             if let release, context.waitsForDecisions {
                 context.coordinator.removeOutstanding(release.tasks.count + release.rejected)

@@ -14,7 +14,7 @@ struct StepInput: Sendable {
     /// The page that it came from, with its depth and time. A persistent run has these in the input's row.
     var origin: (page: PendingRequest, depth: Int, at: LoopInstant)?
     /// Its row, in a persistent run.
-    var task: StoredStepInput.Place?
+    var task: StoredStepInput.Position?
     /// How often a process died while the step had it.
     var deaths = 0
     /// Whether its step has waited for the run to be idle.
@@ -25,7 +25,7 @@ extension StepInput {
     /// Decodes a stored input.
     ///
     /// Errors: the decoder's.
-    init(_ task: StoredStepInput, at place: StoredStepInput.Place?, _ context: RunContext) throws {
+    init(_ task: StoredStepInput, at place: StoredStepInput.Position?, _ context: RunContext) throws {
         let (module, node) = context.steps.position(task.node)
         self.init(
             moduleIndex: module, nodeIndex: node,

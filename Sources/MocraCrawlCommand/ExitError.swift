@@ -1,5 +1,5 @@
 /// Ends a command with an exit code and an optional message.
-package struct Ending: Error {
+package struct ExitError: Error {
     package static let done: Int32 = 0
     package static let failed: Int32 = 1
     package static let wrongUse: Int32 = 2
