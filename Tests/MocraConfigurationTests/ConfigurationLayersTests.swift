@@ -27,7 +27,7 @@ struct ConfigurationLayersTests {
         }
     }
 
-    @Test func `the later source wins, and each value knows where it is from`() throws {
+    @Test func `a later configuration source wins, and each value records its source`() throws {
         let toml = """
             name = "shop"
             [politeness]
@@ -59,7 +59,7 @@ struct ConfigurationLayersTests {
         #expect(sources == ["MOCRA_POLITENESS__DELAY_MS", "m.toml:4", "--concurrency", "default"])
     }
 
-    @Test func `everything that is wrong is named at once, with its place and the way out`() throws {
+    @Test func `all configuration errors are reported with a location and a remedy`() throws {
         let found = try faults(
             """
             name = "A b"
@@ -169,7 +169,7 @@ struct ConfigurationLayersTests {
         }
     }
 
-    @Test func `a secret is never shown, also not where it is wrong`() throws {
+    @Test func `a secret is never printed, even in an error`() throws {
         let found = try layers("[api]\nport = 0\napi_key = \"sesame-open\"")
         let key = try #require(EngineConfiguration.keys.first { $0.name == "api.api_key" })
         #expect(key.shown(in: found.configuration) == "********")
@@ -177,7 +177,7 @@ struct ConfigurationLayersTests {
         #expect(wrong.count == 2 && !wrong.joined().contains("ven") && !wrong.joined().contains("1234"))
     }
 
-    @Test func `a file of the Rust mocra becomes one that is right`() throws {
+    @Test func `a Rust mocra configuration converts to a valid one`() throws {
         let old = """
             name = "Crawler.Prod"
             [api]
@@ -232,7 +232,7 @@ struct ConfigurationLayersTests {
             ], "\(migration.dropped)")
     }
 
-    @Test func `the page of all keys is the one that the program prints`() throws {
+    @Test func `the configuration reference matches the generated text`() throws {
         let page = try readText(TestData.packageRoot + "/docs/configuration.md")
         #expect(
             page.hasSuffix(EngineConfiguration.reference), "mocra config reference prints it as it is now")

@@ -82,7 +82,7 @@ struct ConfigurationTests {
         #expect(configuration == EngineConfiguration())
     }
 
-    @Test func `no key is declared twice, and none but those above`() {
+    @Test func `each expected configuration key is declared once, and no other`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
         #expect(names.count == 189)
@@ -142,7 +142,8 @@ struct ConfigurationTests {
         ("download_config.pool_size", "1s"),
         ("download_config.user_agent", "a\r\nX-Evil: 1"),
         ("download_config.accept_encoding", "gzip\r\nX-Evil: 1"), ("frontier.max_depth", "none"),
-    ]) func `a value that is not accepted changes nothing and says what is`(key: String, value: String) throws
+    ]) func `an invalid value changes nothing, and the error gives the valid ones`(key: String, value: String)
+        throws
     {
         var configuration = EngineConfiguration()
         let error = try #require(throws: ConfigurationError.self) { try configuration.set(key, value) }

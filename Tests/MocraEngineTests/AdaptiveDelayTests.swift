@@ -36,7 +36,7 @@ private struct VirtualHost {
 
 @Suite("Adaptive delay")
 struct AdaptiveDelayTests {
-    @Test func `a sound host gets what was asked for, however its latency jumps about`() {
+    @Test func `a healthy host keeps its configured delay despite varying latency`() {
         var host = VirtualHost(askedMs: 1_000)
         var random = RandomSource(seed: 11)
         var totalMs = 0
@@ -52,7 +52,7 @@ struct AdaptiveDelayTests {
         #expect(host.delayMs == 1_000)
     }
 
-    @Test func `a host that becomes slow gets a longer distance, and its own back when it recovers`() throws {
+    @Test func `a host's delay grows when it slows down, and returns when it recovers`() throws {
         var host = VirtualHost(askedMs: 1_000)
         #expect(host.answer(100, afterMs: 100).allSatisfy { $0 == 1_000 })
         #expect(host.answer(1, afterMs: 2_000) == [1_000], "one slow answer is chance")
@@ -62,14 +62,14 @@ struct AdaptiveDelayTests {
         #expect(recovering == recovering.sorted(by: >) && recovering[11] == 1_000)
     }
 
-    @Test func `what is slow for good is usual in the end`() {
+    @Test func `a lasting rise in latency becomes the host's new baseline`() {
         var host = VirtualHost(askedMs: 1_000)
         host.answer(50, afterMs: 100)
         #expect(host.answer(20, afterMs: 1_000)[19] > 2_000)
         #expect(host.answer(200, afterMs: 1_000)[199] == 1_000)
     }
 
-    @Test func `each refusal doubles the distance up to its bound, answers shorten it again`() {
+    @Test func `refusals double the delay up to its limit, and successes shorten it`() {
         var host = VirtualHost(askedMs: 1_000, delayMsMax: 10_000)
         host.answer(10, afterMs: 50)
         let delays = (0..<5).map { _ in
@@ -81,7 +81,7 @@ struct AdaptiveDelayTests {
         #expect(recovering == [7_500, 5_625, 4_218, 3_163, 2_372, 1_779, 1_334, 1_000, 1_000])
     }
 
-    @Test func `requests that ran side by side are one sign`() {
+    @Test func `concurrent requests count as one signal to slow down`() {
         var host = VirtualHost(askedMs: 1_000)
         let begun = host.now
         for _ in 0..<8 {
@@ -91,7 +91,7 @@ struct AdaptiveDelayTests {
         #expect(host.delayMs == 2_000)
     }
 
-    @Test func `without a distance, latency makes none, and refusals make one that goes`() {
+    @Test func `a zero delay ignores latency, and grows temporarily after refusals`() {
         var host = VirtualHost(askedMs: 0)
         host.answer(100, afterMs: 1)
         #expect(host.answer(100, afterMs: 5_000).allSatisfy { $0 == 0 })
@@ -102,7 +102,7 @@ struct AdaptiveDelayTests {
         #expect(host.delayMs == 60_000)
     }
 
-    @Test func `a distance above the bound stays what it is`() {
+    @Test func `a configured delay above the adaptive limit is unchanged`() {
         var host = VirtualHost(askedMs: 90_000)
         host.strain()
         host.answer(10, afterMs: 1)
@@ -119,7 +119,7 @@ struct AdaptiveDelayTests {
         frontier.machine.finish(id)
     }
 
-    @Test func `a time-out lengthens the host's distance, not that of others`() throws {
+    @Test func `a timeout lengthens only its own host's delay`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 100 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let failure = FetchFailure(kind: .timeoutFirstByte, message: "", isRetryable: true)
@@ -132,7 +132,7 @@ struct AdaptiveDelayTests {
         #expect(frontier.isWaiting(frontier.next(), ms: 150))
     }
 
-    @Test func `the distance is never below a Crawl-delay, and stays as asked for when it may not adapt`()
+    @Test func `the delay is never below Crawl-delay, and is fixed if adaptation is off`()
         throws
     {
         for adapts in [true, false] {

@@ -1,4 +1,4 @@
-// Fetches at one address are limited over all hosts and lanes that share it, and nobody is forgotten.
+// The limit on fetches at one address covers all its hosts and lanes, and starves none of them.
 
 import MocraFastPath
 import TestSupport
@@ -8,11 +8,11 @@ import Testing
 
 @Suite("Addresses of hosts")
 struct FrontierAddressTests {
-    /// Frontiers that share their addresses, one a lane, and what runs in them.
+    /// One frontier per lane, with shared addresses, and their fetches in flight.
     private struct Lanes {
         var frontiers: [FrontierMachine<String>]
         var now = LoopInstant(nanoseconds: 1_000_000_000)
-        /// Which address a host has; nil: none.
+        /// Returns a host's address, or nil if it has none.
         let address: (String) -> InternetAddress?
 
         init(
@@ -36,13 +36,13 @@ struct FrontierAddressTests {
                     url: url, identity: url.fingerprint, depth: 0, priority: 0, payload: text))
         }
 
-        /// The next page of a lane, of which there must be one.
+        /// Starts the lane's next page, which must exist.
         mutating func begin(lane: Int) throws -> RequestID {
             let id = fetch(lane: lane)
             return try #require(id)
         }
 
-        /// The next page of a lane, its look-ups answered; nil when there is none now.
+        /// Resolves lookups and returns the lane's next page, or nil if none is ready.
         mutating func fetch(lane: Int) -> RequestID? {
             while true {
                 let action = frontiers[lane].next(at: now)
@@ -70,7 +70,7 @@ struct FrontierAddressTests {
 
     private static let one = InternetAddress("192.0.2.1")
 
-    @Test func `hosts of one address share its fetches, those without one do not`() throws {
+    @Test func `hosts at one address share its fetch limit, and unresolved hosts do not`() throws {
         var lanes = Lanes(count: 1, fetchesMax: 2) { $0.hasPrefix("free") ? nil : Self.one }
         for host in ["a", "b", "c", "free1", "free2", "free3"] {
             try lanes.discover("http://\(host).test/", lane: 0)
@@ -86,7 +86,7 @@ struct FrontierAddressTests {
         #expect(lanes.frontiers[0].entry(last).url.host == "c.test")
     }
 
-    @Test func `a place goes on to a host that can use it`() throws {
+    @Test func `a free address slot skips a blocked host and goes to the next`() throws {
         var lanes = Lanes(count: 2, fetchesMax: 1) { _ in Self.one }
         try lanes.discover("http://a.test/", lane: 0)
         try lanes.discover("http://b.test/", lane: 0)
@@ -94,7 +94,7 @@ struct FrontierAddressTests {
         let first = try lanes.begin(lane: 0)
         lanes.expectIdle(0)
         lanes.expectIdle(1)
-        // The host that waits first is held up meanwhile.
+        // Block the first waiting host.
         lanes.frontiers[0].block(
             hostOf: try WebURL("http://b.test/"), until: lanes.now.advanced(byMs: 60_000))
         lanes.finish(first, lane: 0)
@@ -121,7 +121,7 @@ struct FrontierAddressTests {
         _ = try lanes.begin(lane: 0)
     }
 
-    @Test func `a delay lies between the fetches at an address, in the order in which hosts asked`() throws {
+    @Test func `fetches at one address are spaced by its delay, in order of arrival`() throws {
         var lanes = Lanes(count: 1, fetchesMax: 9, delayMs: 100) { $0.hasPrefix("free") ? nil : Self.one }
         for host in ["a", "b", "c", "free"] { try lanes.discover("http://\(host).test/", lane: 0) }
         var begun: [String: Int] = [:]
@@ -137,7 +137,7 @@ struct FrontierAddressTests {
     }
 
     @Test(arguments: TestSize.first(12, of: 0..<40))
-    func `never too many at an address, and every page is fetched`(seed: Int) throws {
+    func `a random crawl fetches every page within each address's limit`(seed: Int) throws {
         var random = RandomSource(seed: UInt64(seed))
         func number(_ below: Int) -> Int { Int(random.next() % UInt64(below)) }
         let (laneCount, addressCount, fetchesMax) = (1 + number(3), 1 + number(4), 1 + number(3))
@@ -188,12 +188,12 @@ struct FrontierAddressTests {
     }
 
     @Test(arguments: ["192.0.2.7", "0.0.0.0", "255.255.255.255", "2001:db8::7", "::", "::1"])
-    func `an address reads as it is written`(text: String) {
+    func `an IP address prints as it was parsed`(text: String) {
         #expect(InternetAddress(text)?.description == text)
     }
 
     @Test(arguments: ["", "a.test", "1.2.3", "1.2.3.4.5", "2001:db8:::1", "1.2.3.4:80"])
-    func `what is no address is none`(text: String) {
+    func `a malformed IP address is rejected`(text: String) {
         #expect(InternetAddress(text) == nil)
     }
 }

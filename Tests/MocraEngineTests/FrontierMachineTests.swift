@@ -6,7 +6,7 @@ import Testing
 
 @testable import MocraEngine
 
-/// A frontier with a clock that a test turns, and short names for its events.
+/// A frontier with a virtual clock, and shorthands for its events.
 struct VirtualFrontier {
     var machine: FrontierMachine<String>
     var now = LoopInstant(nanoseconds: 1_000_000_000)
@@ -34,14 +34,14 @@ struct VirtualFrontier {
         machine.next(at: now, gate: gate)
     }
 
-    /// The next action, which must be a fetch: gives identifier and URL.
+    /// Expects a fetch as the next action, and returns its ID and URL.
     mutating func fetch() throws -> (id: RequestID, url: String) {
         let action = next()
         guard case .fetch(let id) = action else { throw Unexpected(action: action) }
         return (id, machine.entry(id).url.href)
     }
 
-    /// Fetches and finishes at once; gives the URL.
+    /// Fetches and finishes the next page, and returns its URL.
     mutating func crawl() throws -> String {
         let (id, url) = try fetch()
         machine.fetchEnded(id, sentAt: nil)
@@ -56,7 +56,7 @@ struct VirtualFrontier {
         return ticket
     }
 
-    /// Fetches a robots.txt and lets `outcome` come of it.
+    /// Completes the next robots.txt fetch with `outcome`.
     mutating func robots(_ outcome: RobotsOutcome) throws {
         let ticket = try robots()
         machine.robotsFetchEnded(ticket, sentAt: nil)
@@ -89,7 +89,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a host is fetched breadth first, then in the order of discovery, priority before both`()
+    @Test func `a host's URLs are ordered by priority, then depth, then discovery`()
         throws
     {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
@@ -102,7 +102,7 @@ struct FrontierMachineTests {
         #expect(frontier.next() == .idle)
     }
 
-    @Test func `best first, priority and discovery decide, depth does not`() throws {
+    @Test func `best-first order uses priority and discovery, and ignores depth`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.ordersByDepth = false
@@ -111,7 +111,7 @@ struct FrontierMachineTests {
         try frontier.discover("http://a.test/low", depth: 0, priority: -1)
         try frontier.discover("http://a.test/flat", depth: 1)
         try frontier.discover("http://a.test/high", depth: 9, priority: 1)
-        // A shorter way counts for what follows the page, not for its place.
+        // A shorter path changes the depth of the page's links, but not its position in the queue.
         #expect(try frontier.discover("http://a.test/deep", depth: 6) == .duplicate)
         #expect(try frontier.discover("http://a.test/low", depth: 0, priority: 5) == .duplicate)
         #expect(try frontier.crawl() == "http://a.test/high")
@@ -123,7 +123,7 @@ struct FrontierMachineTests {
         #expect(try frontier.crawl() == "http://a.test/low")
     }
 
-    @Test func `the delay lies between starts`() throws {
+    @Test func `a host's delay is measured between the starts of its requests`() throws {
         var frontier = VirtualFrontier { $0.perHostConcurrency = 2 }
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -149,7 +149,7 @@ struct FrontierMachineTests {
         #expect(try frontier.fetch().1 == "http://a.test/2")
     }
 
-    @Test func `while a request has not left, none follows it, however long the delay is over`() throws {
+    @Test func `an unsent request holds back its host's next one, even after the delay`() throws {
         var frontier = VirtualFrontier { $0.perHostConcurrency = 2 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let (first, _) = try frontier.fetch()
@@ -157,23 +157,22 @@ struct FrontierMachineTests {
         #expect(frontier.next() == .idle)
         frontier.machine.requestLeft(first, at: frontier.now)
         #expect(frontier.isWaiting(frontier.next(), ms: 1_000))
-        // Sent again over another connection, it left later.
+        // The request is sent again later, on another connection.
         frontier.advance(ms: 400)
         frontier.machine.requestLeft(first, at: frontier.now)
         #expect(frontier.isWaiting(frontier.next(), ms: 1_000))
         frontier.advance(ms: 1_000)
         let (second, _) = try frontier.fetch()
         frontier.advance(ms: 2_000)
-        // The end of a fetch says that its request left, too, or never will.
+        // Ending a fetch also ends the wait for its request to be sent.
         frontier.machine.fetchEnded(second, sentAt: nil)
         _ = try frontier.fetch()
-        // What is told of a request whose fetch is over changes nothing.
+        // A late report for a finished fetch is ignored.
         frontier.machine.requestLeft(second, at: frontier.now)
         #expect(frontier.next() == .idle)
     }
 
-    @Test func `the delay counts from when the request left, not from when its connection was begun`() throws
-    {
+    @Test func `the delay counts from sending the request, not from connecting`() throws {
         var frontier = VirtualFrontier()
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -184,7 +183,7 @@ struct FrontierMachineTests {
         #expect(frontier.isWaiting(frontier.next(), ms: 900))
     }
 
-    @Test func `no more fetches at a time than a host allows`() throws {
+    @Test func `concurrent fetches stay within the host's limit`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.perHostConcurrency = 2
@@ -195,7 +194,7 @@ struct FrontierMachineTests {
         #expect(frontier.next() == .idle)
         frontier.machine.fetchEnded(first, sentAt: nil)
         _ = try frontier.fetch()
-        // The first holds no place any more, though it is still being parsed.
+        // The first page has released its slot, although it is still being parsed.
         #expect(frontier.machine.ledger.leased == 3)
     }
 
@@ -225,7 +224,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.done == 3)
     }
 
-    @Test func `a retry waits for its moment while others of its host go on`() throws {
+    @Test func `a host's other URLs are fetched while a retry waits`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 100 }
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://a.test/2")
@@ -244,7 +243,7 @@ struct FrontierMachineTests {
 
     // MARK: Refusals
 
-    @Test func `scope, length and depth refuse with their reason`() throws {
+    @Test func `a URL outside the scope, length or depth limit is filtered with that reason`() throws {
         var frontier = VirtualFrontier {
             $0.maxDepth = 2
             $0.maxURLLength = 40
@@ -262,7 +261,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a URL refused for its depth is taken when a shorter way is found`() throws {
+    @Test func `a URL that was too deep is queued when a shorter path is found`() throws {
         var frontier = VirtualFrontier { $0.maxDepth = 2 }
         #expect(try frontier.discover("http://a.test/x", depth: 3) == .filtered(.depth))
         #expect(try frontier.discover("http://a.test/x", depth: 4) == .duplicate)
@@ -272,7 +271,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `a queued URL takes the smaller depth of a shorter way`() throws {
+    @Test func `a shorter path lowers a queued URL's depth`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/far", depth: 5)
         try frontier.discover("http://a.test/mid", depth: 3)
@@ -287,7 +286,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.requestsHeld == 2)
     }
 
-    @Test func `a host's page budget refuses what was not begun`() throws {
+    @Test func `an exhausted host page budget skips new URLs but allows retries`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.maxPagesPerHost = 1
@@ -297,14 +296,14 @@ struct FrontierMachineTests {
         let (id, _) = try frontier.fetch()
         frontier.machine.fetchEnded(id, sentAt: nil)
         frontier.machine.retry(id, notBefore: frontier.now)
-        // The retry is no new page.
+        // A retry does not count as a new page.
         let action = frontier.next()
         guard case .skip(let skipped, .budget) = action else { throw Unexpected(action: action) }
         frontier.machine.refuse(skipped, .budget)
         #expect(try frontier.fetch().id == id)
     }
 
-    @Test func `a host's bytes are counted when they are there, and refuse what was not begun`() throws {
+    @Test func `a host's queued URLs are skipped once its byte budget is used`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.maxBytesPerHost = 1_000
@@ -324,14 +323,14 @@ struct FrontierMachineTests {
         #expect(frontier.next() == .idle)
     }
 
-    @Test func `a host's time is over, whatever it has left`() throws {
+    @Test func `a host's queued URLs are skipped once its time budget is used`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 1_000
             $0.maxTimeMsPerHost = 3_500
         }
         for page in 0..<10 { try frontier.discover("http://a.test/\(page)") }
         try frontier.discover("http://b.test/")
-        // Its time begins with its first fetch.
+        // A host's time budget starts at its first fetch.
         frontier.advance(ms: 60_000)
         var fetched = 0
         while frontier.machine.requestsHeld > 0 {
@@ -384,7 +383,7 @@ struct FrontierMachineTests {
         #expect(fetched == ["example.co.uk": 5, "other.co.uk": 5, "addresses": 8])
     }
 
-    @Test func `the end of the run's budget leaves what was begun`() throws {
+    @Test func `an exhausted run budget filters new URLs but allows retries`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let (id, _) = try frontier.fetch()
@@ -398,7 +397,7 @@ struct FrontierMachineTests {
         #expect(frontier.machine.ledger.isBalanced)
     }
 
-    @Test func `what was put back is fetched again`() throws {
+    @Test func `a URL that is returned to the queue is fetched again`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         let (id, _) = try frontier.fetch()

@@ -1,5 +1,5 @@
-// Ten thousand random events: after each of them the ledger balances and no host was asked too early or too
-// often.
+// After each of 10,000 random events, the ledger must balance, and each host's delay and concurrency
+// must hold.
 
 import MocraFastPath
 import TestSupport
@@ -7,20 +7,20 @@ import Testing
 
 @testable import MocraEngine
 
-/// Drives a frontier with random events and keeps its own, simpler account of what is allowed.
+/// Drives a frontier with random events, and checks it against a simpler model.
 private struct RandomDrive {
     var frontier: VirtualFrontier
     var random: RandomSource
     let delayMs: Int
     let concurrency: Int
-    /// Start of the last fetch, fetches running, and end of a Retry-After, a host.
+    /// For each host: its last fetch's start, its fetches in flight, and the end of its Retry-After.
     var lastStart: [String: LoopInstant] = [:]
     var running: [String: Int] = [:]
     var blockedUntil: [String: LoopInstant] = [:]
     var fetching: [RequestID] = []
     var parsing: [RequestID] = []
     private var tickets: [RobotsTicket] = []
-    /// Of them, those whose request has not left, at hosts with a delay.
+    /// The tickets whose requests are unsent, for hosts with a delay.
     var holding: [RobotsTicket] = []
     let robotsFetchesMax: Int
     var faults: [String] = []
@@ -67,7 +67,7 @@ private struct RandomDrive {
     }
 
     private mutating func take() {
-        // Now and then a module's rate sends whatever has its turn away.
+        // Sometimes a module's rate limit postpones the next request.
         let isClosed = below(5) == 0
         let until = frontier.now.advanced(byMs: 1 + below(500))
         switch frontier.next(gate: isClosed ? { $1 ? .closed(until: until) : .open } : nil) {
@@ -77,7 +77,7 @@ private struct RandomDrive {
             fetching.append(id)
             if below(2) == 0 { frontier.machine.requestLeft(id, at: frontier.now) }
         case .fetchRobots(let ticket):
-            // A host without a delay has one while it is in trouble.
+            // A failing host gets a delay even if none is configured.
             let isPaced = frontier.machine.isPaced(hostOf: ticket.url)
             started(String(ticket.url.host), takesPlace: isPaced)
             tickets.append(ticket)
@@ -95,7 +95,7 @@ private struct RandomDrive {
         }
     }
 
-    /// The host's place is free from here on, the delay counts from here.
+    /// Frees the host's slot and starts its delay.
     private mutating func robotsLeft(_ ticket: RobotsTicket) {
         frontier.machine.robotsRequestLeft(ticket, at: frontier.now)
         release(ticket)
@@ -140,7 +140,7 @@ private struct RandomDrive {
         }
     }
 
-    /// What the host seemed like: mostly sound.
+    /// A random report on the host, usually a healthy one.
     private mutating func report() -> HostReport? {
         let failure = FetchFailure(kind: .timeoutConnect, message: "", isRetryable: true)
         let signs: [HostReport.Sign] = [
@@ -188,7 +188,7 @@ private struct RandomDrive {
         if frontier.machine.skips.values.reduce(0, +) != ledger.filtered { faults.append("skips: \(ledger)") }
     }
 
-    /// Lets everything come to its end.
+    /// Runs until all requests have finished.
     mutating func finish() throws {
         var turns = 0
         while frontier.machine.requestsHeld > 0 || !tickets.isEmpty, turns < 1_000_000 {
@@ -219,10 +219,10 @@ private struct RandomDrive {
 @Suite("Frontier machine, random events")
 struct FrontierRandomTests {
     @Test(arguments: TestSize.first(3, of: 1...20))
-    func `the ledger balances and no host is asked before its time`(round: Int)
+    func `after random events, the ledger balances and no request is early`(round: Int)
         throws
     {
-        // One seed is fixed: a host with a delay as long as its robots.txt may be kept.
+        // The fixed seed gives a host a delay as long as the lifetime of its robots.txt.
         let seed = round == 1 ? 827_093_864_707_062_879 : UInt64.random(in: .min ... .max)
         var drive = RandomDrive(seed: seed)
         for event in 0..<10_000 {

@@ -1,4 +1,4 @@
-// robots.txt in the frontier, under virtual time, and what its answers mean (RFC 9309 §2.3.1).
+// robots.txt in the frontier, on virtual time, and the handling of its responses (RFC 9309 §2.3.1).
 
 import MocraFastPath
 import Testing
@@ -46,7 +46,7 @@ struct FrontierRobotsTests {
             fetched.insert(ticket.url.href)
             frontier.machine.robotsFetchEnded(ticket, sentAt: nil)
             frontier.machine.robotsKnown(.disallowAll, of: ticket.home, at: frontier.now)
-            // What is refused altogether needs no fetch, so it does not wait for the host's turn.
+            // A disallowed URL needs no fetch, so it does not wait for the host's delay.
             let action = frontier.next()
             guard case .skip(let id, .robots) = action else { throw Unexpected(action: action) }
             frontier.machine.refuse(id, .robots)
@@ -61,8 +61,8 @@ struct FrontierRobotsTests {
             ])
     }
 
-    /// A name server that is away for a minute must not cost a host its queue.
-    @Test func `while a robots_txt cannot be had, the host rests and its URLs wait`() throws {
+    /// A resolver outage of a minute must not fail the host's queued URLs.
+    @Test func `while robots.txt is unreachable, its host backs off and keeps its URLs`() throws {
         var frontier = frontier { $0.delayMs = 0 }
         for number in 0..<100 { try frontier.discover("http://a.test/\(number)") }
         let failure = FetchFailure(kind: .dns, message: "no name server answers", isRetryable: true)
@@ -98,7 +98,7 @@ struct FrontierRobotsTests {
         #expect(try frontier.crawl() == "http://a.test/2")
     }
 
-    @Test func `rules refuse, and a Crawl-delay lengthens the delay up to its cap`() throws {
+    @Test func `disallowed URLs are skipped, and Crawl-delay applies up to its cap`() throws {
         var frontier = frontier { $0.crawlDelayMaxMs = 5_000 }
         for url in ["http://a.test/1", "http://a.test/no/1", "http://a.test/2"] { try frontier.discover(url) }
         try frontier.robots(rules("User-agent: *\nDisallow: /no/\nCrawl-delay: 3600\n"))
@@ -147,7 +147,7 @@ struct FrontierRobotsTests {
         #expect(frontier.machine.ledger.done == 2)
     }
 
-    @Test func `rules expire after a day, and hold on while the server fails`() throws {
+    @Test func `robots.txt rules expire after a day, but still apply if the refresh fails`() throws {
         var frontier = frontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         try frontier.robots(rules("User-agent: *\nDisallow: /no"))
@@ -171,7 +171,7 @@ struct FrontierRobotsTests {
         #expect(try frontier.robots().url.href == "http://a.test/robots.txt")
     }
 
-    @Test func `a failure is believed for less long than rules`() throws {
+    @Test func `a robots.txt failure expires sooner than its rules would`() throws {
         var frontier = frontier { $0.delayMs = 0 }
         try frontier.discover("http://a.test/1")
         try frontier.robots(.disallowAll)
@@ -184,7 +184,7 @@ struct FrontierRobotsTests {
         #expect(!ticket.isRefresh, "nothing is known that could go on to hold")
     }
 
-    @Test func `a hop to another host waits for that host's delay`() throws {
+    @Test func `a robots.txt redirect to another host waits for that host's delay`() throws {
         var frontier = frontier()
         try frontier.discover("http://a.test/1")
         try frontier.discover("http://b.test/1")
@@ -204,7 +204,7 @@ struct FrontierRobotsTests {
     }
 }
 
-@Suite("Answers to a robots.txt request")
+@Suite("Responses to a robots.txt request")
 struct FrontierRobotsAnswerTests {
     private let machine = OriginRobotsMachine(policy: ErrorPolicy(requestMaxRetries: 3))
     private let ticket = RobotsTicket(origin: "http://a.test")
@@ -215,7 +215,7 @@ struct FrontierRobotsAnswerTests {
         return machine.step(ticket, .status(status, location: nil, retryAfterMs: retryAfterMs), random: .max)
     }
 
-    @Test func `success is read, absence allows, a server fault disallows after its retries`() {
+    @Test func `a missing robots.txt allows all, and lasting server errors disallow all`() {
         #expect(step(200) == .readRules)
         #expect(step(404) == .allowAll)
         #expect(step(403) == .allowAll)
@@ -230,8 +230,8 @@ struct FrontierRobotsAnswerTests {
         #expect(step(503, retryAfterMs: 7_000) == .fetch(again, afterMs: 7_000, blocksHost: true))
     }
 
-    /// RFC 9309 §2.3.1, a status at a time, once the retries are used up.
-    @Test(arguments: 100...999) func `every status has one meaning`(status: Int) {
+    /// Checks each status against RFC 9309 §2.3.1, after the last retry.
+    @Test(arguments: 100...999) func `each robots.txt status is read, allows or disallows`(status: Int) {
         let expected: OriginRobotsMachine.Step =
             switch status {
             case 200..<300: .readRules
@@ -241,7 +241,7 @@ struct FrontierRobotsAnswerTests {
         #expect(step(status, retries: 9) == expected)
     }
 
-    @Test(arguments: [429, 500, 502, 503]) func `what was known before is not waited for`(status: Int) {
+    @Test(arguments: [429, 500, 502, 503]) func `a failed robots.txt refresh is not retried`(status: Int) {
         var refresh = ticket
         refresh.isRefresh = true
         let answer = OriginRobotsMachine.Answer.status(status, location: nil, retryAfterMs: 7_000)
@@ -267,7 +267,7 @@ struct FrontierRobotsAnswerTests {
         #expect(machine.step(next, .status(301, location: target, retryAfterMs: nil), random: 0) == .allowAll)
     }
 
-    @Test func `a failure is retried, then becomes that of the URLs; an unreadable answer disallows`() {
+    @Test func `a lasting robots.txt failure fails the URLs, and an unreadable file disallows`() {
         let connect = FetchFailure(kind: .connect, message: "refused", isRetryable: true)
         var last = ticket
         last.retries = 3

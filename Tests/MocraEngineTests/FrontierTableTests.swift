@@ -31,7 +31,7 @@ import Testing
     }
 
     @Test(arguments: [KeyLayout.flat, .sharded], TestSize.first(1, of: [UInt64(1), 2, 3]))
-    func `behaves like a map with one row per URL`(layout: KeyLayout, seed: UInt64) throws {
+    func `the frontier table matches a map with one row per URL`(layout: KeyLayout, seed: UInt64) throws {
         let store = MemoryStore()
         var (table, batch, random) = (FrontierTable(store, layout), StoreBatch(), RandomSource(seed: seed))
         var model: [FrontierKey: FrontierRow] = [:]

@@ -239,7 +239,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.pages.count - before >= 15 * crawl.pagesPerSecond * 95 / 100)
     }
 
-    @Test func `the set outgrows a pool that is too small to keep the lane busy`() throws {
+    @Test func `the working set outgrows a pool that is too small to keep the lane busy`() throws {
         var crawl = try BroadCrawl(hosts: 2_000)
         crawl.pagesPerSecond = 10_000
         try crawl.run(seconds: 8)

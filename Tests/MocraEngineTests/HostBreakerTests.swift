@@ -25,7 +25,7 @@ struct HostBreakerTests {
         return rest
     }
 
-    @Test func `five URLs in a row open it, and an answer begins the row anew`() {
+    @Test func `five failed URLs in a row open the breaker, and a response resets the count`() {
         var breaker = HostBreakerMachine()
         #expect(fail(&breaker, 4, at: start) == nil)
         breaker.answered(startedAt: start)
@@ -35,14 +35,14 @@ struct HostBreakerTests {
         #expect(breaker.isTrying)
     }
 
-    @Test func `a few bad pages that are tried again and again do not`() {
+    @Test func `retries of a few bad pages do not open the breaker`() {
         var breaker = HostBreakerMachine()
         #expect(fail(&breaker, 4, at: start) == nil)
         #expect(fail(&breaker, 50, isFirst: false, at: start) == nil)
         #expect(!breaker.isTrying)
     }
 
-    @Test func `what began before the rest says nothing about the time after`() {
+    @Test func `the breaker ignores fetches that began before its pause`() {
         var breaker = HostBreakerMachine()
         let opened = start.advanced(byMs: 500)
         for _ in 0..<5 { _ = breaker.failed(silence, startedAt: start, isFirst: true, at: opened) }
@@ -54,7 +54,7 @@ struct HostBreakerTests {
         #expect(!breaker.isTrying)
     }
 
-    @Test func `rests double; the failure after the last gives the host up, for an hour`() {
+    @Test func `breaker pauses double, and a failure after the last fails the host for an hour`() {
         var breaker = HostBreakerMachine()
         var now = start
         var rests: [Int] = []
@@ -74,7 +74,7 @@ struct HostBreakerTests {
         #expect(breaker.loss(at: now) != nil)
     }
 
-    @Test func `requests for less give a host up after an hour without another answer`() {
+    @Test func `a host fails after an hour of only rate-limit responses`() {
         var breaker = HostBreakerMachine()
         let end = start.advanced(byMs: 3_600_000)
         for _ in 0..<50 { breaker.refused(refusal, startedAt: start, at: start) }
@@ -94,7 +94,7 @@ struct HostBreakerTests {
         (.dns, false, false), (.timeoutConnect, true, true), (.timeoutFirstByte, true, true),
         (.timeoutTotal, true, true), (.reset, true, false), (.tls, true, false), (.slow, true, false),
         (.internal, true, false), (.cancelled, false, false),
-    ]) func `no connection and no answer in time count, nothing else does`(
+    ]) func `only connection failures and timeouts count towards the breaker`(
         kind: FetchErrorKind, isRetryable: Bool, counts: Bool
     ) {
         let failure = FetchFailure(
@@ -216,7 +216,7 @@ struct HostBreakerTests {
         #expect(crawl.failed.values.reduce(0, +) == 100)
     }
 
-    @Test func `a closed port does not take the host's other one with it`() throws {
+    @Test func `a closed port does not fail the host's other port`() throws {
         var crawl = try VirtualCrawl("http://a.test:81", pages: 50) { url, _ in !url.contains(":81") }
         for page in 0..<50 { try crawl.frontier.discover("http://a.test/\(page)") }
         crawl.run()
@@ -224,7 +224,7 @@ struct HostBreakerTests {
         #expect(crawl.failed.values.reduce(0, +) == 50)
     }
 
-    @Test func `while it is tried, one fetch at a time goes to it, and other hosts go on`() throws {
+    @Test func `a host being probed gets one fetch at a time, while other hosts continue`() throws {
         var frontier = VirtualFrontier {
             $0.delayMs = 0
             $0.perHostConcurrency = 5

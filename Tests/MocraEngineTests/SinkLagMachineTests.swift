@@ -23,7 +23,7 @@ struct SinkLagMachineTests {
         #expect(!lag.isFull)
     }
 
-    @Test func `a few large pages that wait for it stop the lane`() {
+    @Test func `a few large pages that wait for a sink pause the lane`() {
         var process = ProcessMachine(LoadLimitMachine(limitMax: 100, .shard))
         var set = WorkingSetMachine(poolSize: 1_024)
         for _ in 0..<7 { process.beginSinkWait(bytes: 10 << 20) }

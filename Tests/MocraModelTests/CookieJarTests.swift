@@ -43,14 +43,15 @@ struct SetCookieTests {
             ("a=b", "a", "b"), (" a = b ", "a", "b"), ("a=b=c", "a", "b=c"), ("a=", "a", ""), ("=b", "", "b"),
             ("b", "", "b"), ("a=\"x y\"", "a", "\"x y\""), ("a\t=\tb\t", "a", "b"), ("a=b;", "a", "b"),
             ("a=b;;;", "a", "b"), ("ä=ö", "ä", "ö"), ("a b=c d", "a b", "c d"), ("a=b,c=d", "a", "b,c=d"),
-        ]) func `name and value`(field: String, name: String, value: String) throws
+        ]) func `Set-Cookie is split into a name and a value`(field: String, name: String, value: String)
+        throws
     {
         let cookie = try SetCookie(field, at: now)
         #expect(cookie.name == name && cookie.value == value)
         #expect(cookie.expiresAt == nil && cookie.domain == nil && cookie.path == nil)
     }
 
-    @Test func `attributes in any letter case, the last one counts`() throws {
+    @Test func `cookie attributes ignore case, and the last duplicate wins`() throws {
         let cookie = try SetCookie(
             "a=b; SECURE; httponly=no; DOMAIN=.Example.ORG; domain=Other.org; Path=/a; path=/b; SameSite=LAX;"
                 + " Unknown=1; =; Path",
@@ -71,7 +72,9 @@ struct SetCookieTests {
             ("Expires=Fri, 02 Jan 2026 00:00:00 GMT; Max-Age=7", 7_000),
             ("Max-Age=7; Expires=Fri, 02 Jan 2026 00:00:00 GMT", 7_000),
             ("Expires=Fri, 02 Jan 2099 00:00:00 GMT", 400 * day), ("Expires=never", nil), ("Expires", nil),
-        ] as [(String, Int64?)]) func `how long it lasts`(attributes: String, ms: Int64?) throws
+        ] as [(String, Int64?)]) func `Max-Age and Expires set a cookie's lifetime`(
+            attributes: String, ms: Int64?
+        ) throws
     {
         let cookie = try SetCookie("a=b; \(attributes)", at: now)
         #expect(cookie.expiresAt?.milliseconds == ms.map { now.milliseconds + $0 })
@@ -90,7 +93,9 @@ struct SetCookieTests {
             ("1 Jan 2020 00:60:00", nil), ("1 Jan 2020 00:00:60", nil), ("1 Jan 1600 00:00:00", nil),
             ("1 Jan 20200 00:00:00", nil), ("", nil), ("::::", nil), ("1 Jan 2020 1:2", nil),
             ("1 Jan 2020 001:02:03", nil),
-        ] as [(String, Int64?)]) func `dates in all forms`(text: String, seconds: Int64?)
+        ] as [(String, Int64?)]) func `cookie dates are parsed in each accepted format`(
+            text: String, seconds: Int64?
+        )
     {
         #expect(CookieDate.parse(text)?.milliseconds == seconds.map { $0 * 1_000 })
     }
@@ -127,7 +132,9 @@ struct CookieJarTests {
             ("https://localhost/", "x=1; Domain=localhost", "https://a.localhost/", false),
             ("https://github.io/", "x=1; Domain=github.io", "https://me.github.io/", false),
             ("https://a.test./", "x=1", "https://a.test/", false),
-        ]) func `goes where it belongs`(from: String, field: String, to: String, isSent: Bool)
+        ]) func `a cookie is sent only to matching URLs`(
+            from: String, field: String, to: String, isSent: Bool
+        )
     {
         var exchange = Exchange()
         #expect(exchange.set(from, field) == nil)
@@ -158,14 +165,14 @@ struct CookieJarTests {
             ("https://a.test/", "=__Host-a=b; Secure; Path=/", .prefix),
             ("https://a.test/", "__Secure-a; Secure", .prefix),
         ] as [(String, String, CookieFault)])
-    func `is refused with the reason`(from: String, field: String, fault: CookieFault) {
+    func `an invalid cookie is refused with a reason`(from: String, field: String, fault: CookieFault) {
         var exchange = Exchange()
         #expect(exchange.set(from, field) == fault)
         #expect(exchange.jar.cookies(at: now).isEmpty)
         #expect(!fault.description.isEmpty)
     }
 
-    @Test func `names that promise something are kept where it holds`() {
+    @Test func `a prefixed cookie is stored if it meets its prefix's rules`() {
         var exchange = Exchange()
         #expect(exchange.set("https://a.test/", "__Host-a=1; Secure; Path=/") == nil)
         #expect(exchange.set("https://a.test/", "__Secure-b=2; Secure; Domain=a.test") == nil)
@@ -173,7 +180,7 @@ struct CookieJarTests {
         #expect(exchange.sent("https://a.test/") == "__Host-a=1; __Secure-b=2; c=3")
     }
 
-    @Test func `longer than four kilobytes is too long, whichever half has them`() {
+    @Test func `a cookie whose name and value exceed 4 KiB is refused`() {
         var exchange = Exchange()
         for nameBytes in [1, 4_095, 4_096] {
             let name = String(repeating: "n", count: nameBytes)
@@ -183,7 +190,7 @@ struct CookieJarTests {
         }
     }
 
-    @Test func `longer paths first, then as they came; a new value keeps its place`() {
+    @Test func `cookies are sent by path length, then by creation, even after an update`() {
         var exchange = Exchange()
         for field in ["a=1", "b=2; Path=/deep/er", "c=3; Path=/deep", "d=4", "a=5", "e; Path=/"] {
             #expect(exchange.set("https://a.test/", field) == nil)
@@ -191,7 +198,7 @@ struct CookieJarTests {
         #expect(exchange.sent("https://a.test/deep/er/x") == "b=2; c=3; a=5; d=4; e")
     }
 
-    @Test func `the same name by host, domain and path is another cookie`() {
+    @Test func `cookies with one name but different scopes are stored separately`() {
         var exchange = Exchange()
         for field in ["a=1", "a=2; Domain=a.test", "a=3; Path=/x"] {
             #expect(exchange.set("https://a.test/", field) == nil)
@@ -201,7 +208,7 @@ struct CookieJarTests {
         #expect(exchange.sent("https://a.test/x") == "a=3; a=2")
     }
 
-    @Test func `what has expired is not sent, and a past date removes`() {
+    @Test func `an expired cookie is not sent, and a past date deletes a cookie`() {
         var exchange = Exchange()
         #expect(exchange.set("https://a.test/", "a=1; Max-Age=10") == nil)
         #expect(exchange.set("https://a.test/", "b=2") == nil)
@@ -213,7 +220,7 @@ struct CookieJarTests {
         #expect(exchange.sent("https://a.test/", at: after) == nil)
     }
 
-    @Test func `no http page takes the place of a Secure cookie`() {
+    @Test func `an HTTP response cannot replace a Secure cookie`() {
         var exchange = Exchange()
         #expect(exchange.set("https://login.a.test/", "sid=good; Secure; Domain=a.test; Path=/in") == nil)
         #expect(exchange.set("http://a.test/", "sid=bad; Path=/in/side") == .shadowsSecure)
@@ -225,7 +232,7 @@ struct CookieJarTests {
         #expect(exchange.sent("https://a.test/in") == "sid=good; sid=plain; sid=other")
     }
 
-    @Test func `a site has so many cookies: what is not Secure goes first, and then what was not used`() {
+    @Test func `a site at its cookie limit evicts insecure cookies, then unused ones`() {
         var limits = CookieJar.Limits()
         limits.cookiesPerSite = 4
         var exchange = Exchange(jar: CookieJar(limits: limits))
@@ -243,7 +250,7 @@ struct CookieJarTests {
         #expect(exchange.jar.cookies(at: later).map(\.name) == ["a", "e", "f", "g"])
     }
 
-    @Test func `a jar takes so much memory, and sites that are still asked keep theirs`() {
+    @Test func `a jar at its memory limit keeps the cookies of active sites`() {
         var limits = CookieJar.Limits()
         limits.bytesMax = 100_000
         var exchange = Exchange(jar: CookieJar(limits: limits))
@@ -258,7 +265,7 @@ struct CookieJarTests {
         #expect(left.contains { $0.domain == "s999.test" })
     }
 
-    @Test func `a field is never longer than servers take`() throws {
+    @Test func `the Cookie header stays within its size limit`() throws {
         var exchange = Exchange()
         for name in 0..<20 {
             #expect(
@@ -272,7 +279,8 @@ struct CookieJarTests {
     }
 
     /// No Set-Cookie value may trap, produce an invalid Cookie header, or set a cookie for a foreign domain.
-    @Test(arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>)) func `random fields do no harm`(
+    @Test(arguments: TestSize.first(2, of: 0..<8 as Range<UInt64>))
+    func `the jar tolerates random Set-Cookie headers`(
         seed: UInt64
     ) {
         var random = SeededRandom(seed: seed)
@@ -311,7 +319,7 @@ struct CookieJarTests {
 
 @Suite("Cookies: cookies.txt")
 struct CookieFileTests {
-    @Test func `what curl and browsers write is read`() throws {
+    @Test func `cookie files from curl and browsers are read`() throws {
         let text = """
             # Netscape HTTP Cookie File\r
             # https://curl.se/docs/http-cookies.html
@@ -339,7 +347,7 @@ struct CookieFileTests {
             ("not a host\tFALSE\t/\tFALSE\t0\ta\tb", "domain"), ("a.test\tFALSE\t/\tFALSE\t0\t\t", "neither"),
             ("a.test\tFALSE\t/\tFALSE\t0\t__Host-a\tb", "__Host-"),
             ("a.test\tFALSE\t/\tFALSE\t0\ta\t\u{1}", "control"),
-        ]) func `a line that is none is named, without its value`(line: String, words: String)
+        ]) func `a malformed cookie line is reported without its value`(line: String, words: String)
     {
         let error = #expect(throws: CookieFileError.self) {
             try CookieFile.cookies(in: "# comment\n\n\(line)\n")
@@ -349,7 +357,9 @@ struct CookieFileTests {
         #expect(error?.description.contains("abc") == false)
     }
 
-    @Test(arguments: 0..<4 as Range<UInt64>) func `what is written is read back`(seed: UInt64) throws {
+    @Test(arguments: 0..<4 as Range<UInt64>) func `a written cookie file is read back unchanged`(seed: UInt64)
+        throws
+    {
         var random = SeededRandom(seed: seed)
         var jar = CookieJar()
         for number in 0..<50 {

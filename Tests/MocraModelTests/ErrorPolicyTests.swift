@@ -58,12 +58,14 @@ struct ErrorPolicyTests {
         return facts
     }
 
-    @Test func `every kind stands in one line`() {
+    @Test func `each error kind is in exactly one row of the policy table`() {
         #expect(Set(lines.flatMap(\.kinds)) == Set(ErrorKind.allCases))
         #expect(lines.flatMap(\.kinds).count == ErrorKind.allCases.count)
     }
 
-    @Test(arguments: lines) fileprivate func `a line of the table`(line: Line) {
+    @Test(arguments: lines) fileprivate func `each error gets the handling of its row in the policy table`(
+        line: Line
+    ) {
         for kind in line.kinds {
             let row = ErrorPolicyRow.standard(kind)
             #expect(kind.blame == line.blame)
@@ -90,7 +92,7 @@ struct ErrorPolicyTests {
         }
     }
 
-    @Test func `the blame of a failed fetch is that of its kind here`() {
+    @Test func `a failed fetch has the blame that the policy table gives its kind`() {
         for kind in FetchErrorKind.allCases where ErrorPolicyRow.standard(ErrorKind(kind)).ending != .skip {
             #expect(ErrorKind(kind).blame == kind.blame, "\(kind)")
         }
@@ -100,7 +102,7 @@ struct ErrorPolicyTests {
         arguments: [
             (nil, 5_000), (0, 0), (7_000, 7_000), (-5, 0), (99_999_999, 3_600_000),
         ] as [(Int?, Int)])
-    func `Retry-After counts before the backoff and is bounded`(askedMs: Int?, waitMs: Int) {
+    func `Retry-After overrides the backoff, up to a limit`(askedMs: Int?, waitMs: Int) {
         var facts = failure(.http429)
         facts.retryAfterMs = askedMs
         let step = policy.decide(facts, random: .max).step
@@ -110,7 +112,7 @@ struct ErrorPolicyTests {
         #expect(policy.decide(facts, random: .max).step == .retry(afterMs: 5_000, holdsHost: false))
     }
 
-    @Test func `the request and the configuration lower the table`() {
+    @Test func `a request or the configuration can lower the policy's retries`() {
         var facts = failure(.connect, after: 1)
         facts.requestLimit = 1
         #expect(policy.decide(facts, random: 0).step == .end(.item))
@@ -160,14 +162,14 @@ struct ErrorPolicyTests {
         #expect(decide(bomb, { $0.isRetryable = true }).step == .end(.item))
     }
 
-    @Test func `a host that asks for time gets it, whatever an override says of others`() {
+    @Test func `Retry-After applies even if an override removes the backoff`() {
         var facts = failure(.http429)
         facts.retryAfterMs = 9_000
         let decision = decide(facts, { $0.backoff = RetrySchedule.none })
         #expect(decision.step == .retry(afterMs: 9_000, holdsHost: true))
     }
 
-    @Test func `of several that match a later one wins, key by key`() {
+    @Test func `the last matching override wins for each key`() {
         let decision = decide(
             failure(.connect),
             {
@@ -189,7 +191,7 @@ struct ErrorPolicyTests {
         ("example.org", true), ("www.example.org", true), ("badexample.org", false), ("org", false),
         ("example.org.evil.net", false), ("", false),
     ])
-    func `a domain stands for itself and the names below it`(host: String, isMeant: Bool) {
+    func `an override for a domain also matches its subdomains`(host: String, isMeant: Bool) {
         var facts = failure(.connect)
         facts.host = host
         let decision = decide(
@@ -211,13 +213,13 @@ struct ErrorPolicyTests {
         #expect(!decide(facts, { ($0.eventType, $0.alert) = (.request, true) }).alert)
     }
 
-    @Test func `what is skipped or waited for cannot be overridden by an entry for all`() {
+    @Test func `a catch-all override does not apply to skips and waits`() {
         #expect(decide(failure(.robots), { $0.deadLetter = .always }).step == .end(.skip))
         #expect(decide(failure(.sink), { $0.deadLetter = .always }).step == .wait(ms: 1_000))
         #expect(decide(failure(.cancelled), { $0.isRetryable = true }).step == .end(.waits))
     }
 
-    @Test func `faults of an override name key, what was found and what is accepted`() {
+    @Test func `an invalid override reports its key, its value and the valid values`() {
         func faults(_ change: (inout PolicyOverride) -> Void) -> [String] {
             var override = PolicyOverride()
             change(&override)
@@ -247,7 +249,7 @@ struct ErrorPolicyTests {
 
     // MARK: Budgets
 
-    @Test func `a budget that is used up puts retries off and leaves other blames alone`() {
+    @Test func `an exhausted retry budget postpones only the retries that it covers`() {
         let budget = RetryBudget.Configuration(ratio: 0, perSecondMin: 1, windowMs: 2_000)
         var machine = ErrorPolicyMachine(ErrorPolicy(), budget: budget)
         let now = LoopInstant(nanoseconds: 5_000_000_000)
@@ -273,7 +275,7 @@ struct ErrorPolicyTests {
 
     // MARK: Thresholds
 
-    @Test func `so many failures in a row stop the run, a success begins again`() {
+    @Test func `consecutive failures stop the run, and a success resets the count`() {
         var machine = ErrorThresholdMachine(taskMaxErrors: 3, moduleMaxErrors: [2, 2])
         #expect(machine.failed(.internal, module: 0) == nil)
         #expect(machine.failed(.config, module: 1) == nil)
@@ -301,7 +303,7 @@ struct ErrorPolicyTests {
         #expect(machine.failed(.generate, module: 1) == .module(1, errors: 2, last: .generate))
     }
 
-    @Test func `only what is to be blamed on us stops a run, and 0 switches off`() {
+    @Test func `only the crawler's own errors stop a run, and a limit of 0 never does`() {
         var machine = ErrorThresholdMachine(taskMaxErrors: 1, moduleMaxErrors: [1])
         let counted = ErrorKind.allCases.filter { machine.failed($0, module: 0) != nil }
         #expect(Set(counted) == [.parse, .generate, .middleware, .poison, .hang, .config, .internal])

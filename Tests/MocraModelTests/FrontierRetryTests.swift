@@ -18,7 +18,7 @@ struct FrontierRetryTests {
         ("Sun, 06 Nov 1994 08:49:47 GMT", 10_000), ("Sunday, 06-Nov-94 08:50:37 GMT", 60_000),
         ("Sun Nov  6 08:49:38 1994", 1_000), ("Sun, 06 Nov 1994 08:49:00 GMT", 0),
         ("Mon, 07 Nov 1994 08:49:37 GMT", 3_600_000),
-    ]) func `seconds and all three forms of a date`(field: String, expected: Int) {
+    ]) func `Retry-After accepts seconds and all three date formats`(field: String, expected: Int) {
         #expect(now.description == "1994-11-06T08:49:37.000Z")
         #expect(RetryAfter.waitMs(field, now: now) == expected)
     }
@@ -28,11 +28,11 @@ struct FrontierRetryTests {
         "Sun, 32 Nov 1994 08:49:37 GMT", "Sun, 06 Foo 1994 08:49:37 GMT", "Sun, 06-Nov-1994 08:49:37 GMT",
         "Sun Nov 6 1994", ",", "a, b, c, d, e", "Sun, 06 Nov 94 08:49:37 GMT",
         "Sun, 06 Nov 1994 08:49 GMT", "١٢",
-    ]) func `anything else is no wait`(field: String) {
+    ]) func `a malformed Retry-After is ignored`(field: String) {
         #expect(RetryAfter.waitMs(field, now: now) == nil)
     }
 
-    @Test func `the calendar agrees with itself in both directions`() {
+    @Test func `dates convert to day numbers and back`() {
         #expect(WallClockInstant(milliseconds: 0).description == "1970-01-01T00:00:00.000Z")
         #expect(WallClockInstant(milliseconds: -1).description == "1969-12-31T23:59:59.999Z")
         #expect(WallClockInstant(milliseconds: 951_782_400_000).description == "2000-02-29T00:00:00.000Z")
@@ -66,7 +66,7 @@ struct FrontierRetryTests {
         ).step
     }
 
-    @Test func `an answer's status decides`() throws {
+    @Test func `a response's status decides whether it is retried`() throws {
         let page = ResponseClassifier.Step.status(isDeadLetter: false)
         #expect(try verdict(200) == .parse)
         #expect(try verdict(204) == .parse)
@@ -91,7 +91,7 @@ struct FrontierRetryTests {
         #expect(try verdict(429, retries: 3) == .status(isDeadLetter: true))
     }
 
-    @Test func `a failure's kind decides`() {
+    @Test func `a failure's kind decides whether it is retried`() {
         func verdict(_ kind: ErrorKind, isRetryable: Bool = true, localRetries: Int = 0)
             -> ResponseClassifier.Step
         {
@@ -127,7 +127,8 @@ struct FrontierRetryTests {
         return PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0)
     }
 
-    @Test(arguments: [301, 302, 303, 307, 308]) func `method, body and credentials across a redirect`(
+    @Test(arguments: [301, 302, 303, 307, 308])
+    func `a redirect keeps or drops the method, body and credentials`(
         status: Int
     ) throws {
         let pending = try pending("http://a.test/")
@@ -147,7 +148,7 @@ struct FrontierRetryTests {
         }
     }
 
-    @Test func `a Location is resolved, and what is no URL to fetch is no target`() throws {
+    @Test func `a redirect's Location is resolved, and ignored if it cannot be fetched`() throws {
         let base = try WebURL("http://a.test/dir/page?q#f")
         #expect(Redirects.target(of: "other#part", from: base)?.href == "http://a.test/dir/other")
         #expect(Redirects.target(of: "//b.test", from: base)?.href == "http://b.test/")
@@ -157,7 +158,7 @@ struct FrontierRetryTests {
 
     // MARK: Scope
 
-    @Test func `host patterns`() throws {
+    @Test func `a host pattern matches only the hosts that it covers`() throws {
         #expect(try HostPattern("Example.ORG").matches("example.org"))
         #expect(try !HostPattern("example.org").matches("www.example.org"))
         #expect(try HostPattern("*.example.org").matches("a.b.example.org"))

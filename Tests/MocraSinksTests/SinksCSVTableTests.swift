@@ -30,7 +30,7 @@ struct SinksCSVTableTests {
         #expect(try table(.atLeast(["a"]), line) == "a,_other|\(cell),|")
     }
 
-    @Test func `what has no column is in the last one, unless the columns were named`() throws {
+    @Test func `extra fields go in the last CSV column, unless columns are configured`() throws {
         let (one, two) = (#"{"a":1,"b":2}"#, #"{"c":"x","a":3,"a":4}"#)
         #expect(try table(.only(["b", "a"]), one, two) == "b,a|2,1|,3|")
         #expect(
@@ -51,18 +51,18 @@ struct SinksCSVTableTests {
                 == ",,,,\"{\"\"late\"\":1}\"\r\n")
     }
 
-    @Test func `a row of nothing is no empty line`() throws {
+    @Test func `an empty CSV row is not written as a blank line`() throws {
         #expect(try table(.only(["a"]), "{}", #"{"a":null}"#) == #"a|""|""|"#)
     }
 
     @Test(arguments: [
         "[]", "1", "\"x\"", "", "{", "{\"a\"}", "{\"a\":}", "{\"a\":1", "{\"a\":1}x", "{\"a\":\"", "{,}",
     ])
-    func `what is no object is refused`(line: String) {
+    func `CSV refuses an item that is not an object`(line: String) {
         #expect(throws: CSVTable.Fault.self) { try table(.atLeast(["a"]), line) }
     }
 
-    @Test func `the first row is read back`() throws {
+    @Test func `a CSV header is parsed back into its columns`() throws {
         let names = ["plain", "a,b", "say \"x\"", "two\nlines", "", "ü"]
         let header = try #require(CSVTable(.only(names)).header)
         #expect(CSVTable.fields(ofFirstRow: header + Array("more".utf8)) == names)
