@@ -207,6 +207,24 @@ unpack_source() {
     tar -xf "$work/source" -C "$work" --strip-components=1 --no-same-owner
 }
 
+# serve_https DIRECTORY CERTIFICATE KEY: starts a server on loopback. Sets $port, and $server to its process.
+# shellcheck disable=SC2034
+serve_https() {
+    exec 3< <(exec python3 -u - "$@" 2>"$logs/dist-site.log" <<'END'
+import functools, http.server, ssl, sys
+handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=sys.argv[1])
+server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain(sys.argv[2], sys.argv[3])
+server.socket = context.wrap_socket(server.socket, server_side=True)
+print(server.server_port)
+server.serve_forever()
+END
+    )
+    server=$!
+    read -r -t 30 port <&3 || fail "the site did not start: see $logs/dist-site.log"
+}
+
 # Options of every build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift) and
 # debug information only slow a build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
 build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-none}" -Xswiftc -use-ld=lld)
@@ -269,11 +287,8 @@ build_optimized_except() {
             options+=(-Xswiftc "$option")
         done
     fi
-    # These two shorten the start of a command. Packed relocations need glibc 2.36.
+    # This shortens the start of a command. Packed relocations would too, but glibc 2.34 cannot load them.
     linker+=(--no-export-dynamic)
-    if { say "glibc 2.36" && getconf GNU_LIBC_VERSION; } | sort -C -V; then
-        linker+=(-zpack-relative-relocs)
-    fi
     for option in "${linker[@]}"; do options+=(-Xlinker "$option"); done
     # The binary's own time would hide an edit made during the build, and stays old if nothing is linked.
     mkdir -p .build/stamps

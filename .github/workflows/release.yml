@@ -14,13 +14,15 @@ jobs:
   packages:
     runs-on: ubuntu-24.04
     container:
-      # The archive runs wherever glibc is at least as new as this image's.
+      # scripts/lower-glibc covers this image's glibc, and no newer one.
       image: swift:6.3-bookworm
       # The tests use io_uring and namespaces, and leave killed processes for init to reap.
       options: --privileged --init --ulimit memlock=-1
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v4
+      - name: Check that the tag names this version
+        run: grep -F "version = \"${GITHUB_REF_NAME#v}\"" Sources/MocraFastPath/Release.swift
       - name: Prepare the container
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -33,8 +35,6 @@ jobs:
         run: scripts/test-full release
       - name: Build
         run: make dist package wheel
-      - name: Check that the tag names this version
-        run: test "$(.build/release/mocra --version)" = "mocra ${GITHUB_REF_NAME#v}"
       - name: Collect the files
         run: |
           mkdir release
