@@ -35,12 +35,8 @@ def measure(command: list[str]) -> tuple[float, int]:
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, len(pages)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("mocra", help="a release binary")
-    parser.add_argument("python", help="a Python that has kreuzcrawl")
-    parser.add_argument("--rounds", type=int, default=3)
-    options = parser.parse_args()
+def serve(mocra: str, python: str) -> dict[str, list[str]]:
+    """Starts the site, and returns the command with which each crawler converts it."""
     server = ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Handler, directory=SITE))
     threading.Thread(target=server.serve_forever, daemon=True).start()
     url = f"http://127.0.0.1:{server.server_port}/index.html"
@@ -54,10 +50,20 @@ def main() -> None:
         "0",
         "--no-state",
     ]
+    return {"mocra": [mocra, "crawl", url, *flags], "kreuzcrawl": [python, str(PEER), url]}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("mocra", help="a release binary")
+    parser.add_argument("python", help="a Python that has kreuzcrawl")
+    parser.add_argument("--rounds", type=int, default=3)
+    options = parser.parse_args()
+    commands = serve(options.mocra, options.python)
     ratios = []
     for _ in range(options.rounds):
-        own, own_pages = measure([options.mocra, "crawl", url, *flags])
-        peer, peer_pages = measure([options.python, str(PEER), url])
+        own, own_pages = measure(commands["mocra"])
+        peer, peer_pages = measure(commands["kreuzcrawl"])
         print(
             f"mocra {own:.2f} s for {own_pages} pages, kreuzcrawl {peer:.2f} s for {peer_pages}", flush=True
         )

@@ -1,18 +1,19 @@
 #!/usr/bin/env python3
-"""Writes the headline tables of docs/performance.md from results that `mocra-bench --save` wrote.
+"""Writes the tables of docs/performance.md, and the README's ratios, from the results of measure.py.
 
 The page marks each table with `<!-- results/NAME.json -->` and `<!-- end -->`. A table without its file stays
 as it is.
 """
 
 import argparse
+import itertools
 import json
 import re
 import statistics
 import sys
 import textwrap
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 Json = dict[str, Any]
 
@@ -27,7 +28,46 @@ COLUMNS = {
         "output_kib_per_page",
     ],
     "web": ["page_kib", "cpu_us_per_domain", "cpu_us_per_page", "pages_per_second", "peak_mib"],
+    "site": ["cpu_us_per_page", "peak_mib"],
+    "fetch": ["cpu_us_per_request"],
+    "client": ["cpu_us_per_request"],
+    "codec": ["ns"],
+    "content": ["cpu_us_per_page"],
+    "raft": ["per_second", "failover_ms"],
+    "cluster": ["cpu_us_per_page", "urls_per_page", "peak_mib"],
 }
+# For benchmarks with a peer: the pattern of mocra's series, and that of the peer's series for its `key`.
+SUFFIXED = (r"(?P<title>(?P<key>.+)), (mocra|FetchClient|3 nodes)", "{key}, (.+)")
+PAIRS = dict.fromkeys(["site", "fetch", "client", "content", "cluster"], SUFFIXED) | {
+    "codec": (r"(?P<title>(?P<key>encode|decode).*)", "(msgpack-c) {key}"),
+    "raft": (r"mocra, (?P<title>(?P<key>.+))", "(etcd), {key}"),
+}
+# The benchmark, workload and measure behind each row of the README, by the row's first words.
+README_ROWS = {
+    "[Crawl a real site": ("site", "site-persistent", "cpu_us_per_page"),
+    "The same crawl": ("site", "site-persistent", "peak_mib"),
+    "[Crawl Python's manual": ("content", "Python's manual", "cpu_us_per_page"),
+    "[Call a service": ("client", "https 1 KiB", "cpu_us_per_request"),
+    "[Fetch 1 KiB over HTTP/1.1": ("fetch", "HTTP/1.1 1 KiB", "cpu_us_per_request"),
+    "[Fetch 1 KiB over HTTP/2": ("fetch", "TLS HTTP/2 1 KiB", "cpu_us_per_request"),
+    "[Encode": ("codec", "encode", "ns"),
+}
+
+
+class Comparison(NamedTuple):
+    workload: str
+    peer: str
+    ours: Json
+    theirs: Json
+
+    def ratios(self) -> list[float]:
+        return [one / other for one, other in zip(self.ours["rounds"], self.theirs["rounds"], strict=True)]
+
+    def ratio(self) -> str:
+        """The median of the rounds' ratios, in bold if it is a loss."""
+        median = round(statistics.median(self.ratios()), 2)
+        is_loss = {"lower": median > 1, "higher": median < 1}.get(self.ours.get("better", ""))
+        return f"**{median:.2f}**" if is_loss else f"{median:.2f}"
 
 
 def number(value: float) -> str:
@@ -48,24 +88,57 @@ def objection(result: Json) -> str | None:
         return f"expected a saved result of {' or '.join(COLUMNS)}"
     if result["versions"]["build"] != "release":
         return "it is from a debug build"
-    if result["busy_before"] > 0.25:
+    if result["busy_before"] > 0.25 or result.get("disturbed"):
         return "the machine was busy"
-    return f"it has failures: {result['failures'][0]}" if result["failures"] else None
+    if result["failures"]:
+        return f"it has failures: {result['failures'][0]}"
+    return "its peer was not measured" if result["benchmark"] in PAIRS and not comparisons(result) else None
 
 
-def table(result: Json) -> str:
-    rows = {
-        series["name"].removesuffix(", mocra"): {measure["name"]: measure for measure in series["measures"]}
-        for series in result["series"]
-    }
+def version(result: Json) -> str:
+    return str(result["versions"].get("mocra") or result["versions"]["mocra-bench"])
+
+
+def measures(result: Json) -> dict[str, dict[str, Json]]:
+    return {row["name"]: {one["name"]: one for one in row["measures"]} for row in result["series"]}
+
+
+def comparisons(result: Json) -> list[Comparison]:
+    own_pattern, peer_pattern = PAIRS[result["benchmark"]]
+    found = []
+    for (name, ours), (other, theirs) in itertools.permutations(measures(result).items(), 2):
+        own = re.fullmatch(own_pattern, name)
+        if own and (peer := re.fullmatch(peer_pattern.format(key=re.escape(own["key"])), other)):
+            columns = [column for column in COLUMNS[result["benchmark"]] if column in ours]
+            found += [Comparison(own["title"], peer[1], ours[column], theirs[column]) for column in columns]
+    return found
+
+
+def compared_lines(result: Json) -> list[list[str]]:
+    lines = [["Workload", "Measure", "mocra", "Peer", "Ratio"], ["---", "---", "---:", "---", "---"]]
+    for row in comparisons(result):
+        title = f"{row.ours['title']} ({row.ours['unit']})".removesuffix(" ()")
+        ours, theirs = (number(statistics.median(side["rounds"])) for side in (row.ours, row.theirs))
+        ratio = f"{row.ratio()} ({min(row.ratios()):.2f}–{max(row.ratios()):.2f})"
+        lines.append([row.workload, title, ours, f"{row.peer}: {theirs}", ratio])
+    return lines
+
+
+def own_lines(result: Json) -> list[list[str]]:
+    rows = {name.removesuffix(", mocra"): row for name, row in measures(result).items()}
     known = {name: measure for row in rows.values() for name, measure in row.items()}
     names = [name for name in COLUMNS[result["benchmark"]] if name in known]
     lines = [["Workload", *(f"{known[name]['title']} ({known[name]['unit']})" for name in names)]]
     lines += [["---", *["---:"] * len(names)]]
     lines += [[title, *(cell(row.get(name)) for name in names)] for title, row in rows.items()]
+    return lines
+
+
+def table(result: Json) -> str:
+    lines = compared_lines(result) if result["benchmark"] in PAIRS else own_lines(result)
     machine = result["machine"]
     source = (
-        f"Medians of {result['parameters']['rounds']} rounds with mocra {result['versions']['mocra']}, on "
+        f"Medians of {result['parameters']['rounds']} rounds with mocra {version(result)}, on "
         f"{machine['cores']} cores of {machine['cpu']} with Linux {machine['kernel'].partition('-')[0]}."
     )
     limits = [note.partition(". ")[0] + "." for note in result["notes"] if note.startswith("Limit: ")]
@@ -73,28 +146,45 @@ def table(result: Json) -> str:
     return "\n" + "".join(f"| {' | '.join(line)} |\n" for line in lines) + f"\n{text}\n\n"
 
 
+def load(path: Path) -> Json | None:
+    if not path.exists():
+        return None
+    result: Json = json.loads(path.read_text(encoding="utf-8-sig"))
+    if reason := objection(result):
+        sys.exit(f"{path} cannot be published: {reason}")
+    return result
+
+
+def readme_line(line: str, results: Path) -> str:
+    """Replaces the last two cells of a known row, which are its ratio and version."""
+    for start, (benchmark, workload, measure) in README_ROWS.items():
+        if line.startswith(f"| {start}") and (result := load(results / f"{benchmark}.json")):
+            for row in comparisons(result):
+                if row.workload.startswith(workload) and row.ours["name"] == measure:
+                    return f"{line.rsplit('|', 3)[0]}| {row.ratio()} | {version(result)} |"
+            sys.exit(f"{benchmark}.json has no {measure} for {workload}")
+    return line
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--results", type=Path, default=HERE / "results", help="directory of saved results")
-    parser.add_argument("--page", type=Path, default=HERE.parent / "docs/performance.md", help="page to edit")
+    parser.add_argument("--page", type=Path, help="edit only this page")
     parser.add_argument("--check", action="store_true", help="fail if the page is out of date; do not write")
     options = parser.parse_args()
 
     def fill(block: re.Match[str]) -> str:
-        path = options.results / block[2]
-        if not path.exists():
-            return block[0]
-        result = json.loads(path.read_text(encoding="utf-8-sig"))
-        if reason := objection(result):
-            sys.exit(f"{path} cannot be published: {reason}")
-        return block[1] + table(result) + block[3]
+        result = load(options.results / block[2])
+        return block[1] + table(result) + block[3] if result else block[0]
 
-    old = options.page.read_text(encoding="utf-8")
-    new = BLOCK.sub(fill, old)
-    if not options.check:
-        options.page.write_text(new, encoding="utf-8")
-    elif new != old:
-        sys.exit(f"{options.page} is out of date: run perf/headline.py")
+    pages = [HERE.parent / "docs/performance.md", HERE.parent / "README.md"]
+    for page in [options.page] if options.page else pages:
+        old = page.read_text(encoding="utf-8")
+        new = "\n".join(readme_line(line, options.results) for line in BLOCK.sub(fill, old).split("\n"))
+        if not options.check:
+            page.write_text(new, encoding="utf-8")
+        elif new != old:
+            sys.exit(f"{page} is out of date: run perf/headline.py")
 
 
 if __name__ == "__main__":

@@ -282,3 +282,20 @@ def test_headline_figures_come_from_saved_results(lab: Lab) -> None:
     assert "out of date" in headline(*places, "--check").stderr
     assert headline(*places).returncode == 0
     assert "| Titles | 1,100 (1,000–1,200) |" in page.read_text() and "old" not in page.read_text()
+
+
+def test_headline_ratios_mark_losses_and_need_a_peer(lab: Lab) -> None:
+    def series(client: str, cpu: list[float], memory: list[float]) -> Json:
+        both = [measure(cpu, "lower", name="cpu_us_per_page"), measure(memory, "lower", name="peak_mib")]
+        return {"name": f"site-persistent, {client}", "measures": both}
+
+    page = lab.directory / "page.md"
+    page.write_text("<!-- results/site.json -->\n<!-- end -->\n| The same crawl | wget2 | 9 | 0.1.0 |\n")
+    command = [sys.executable, HEADLINE, "--results", lab.directory, "--page", page]
+    own = series("mocra", [100, 300, 200], [30, 30, 30])
+    write(lab, "site.json", benchmark="site", series=[own])
+    assert "its peer was not measured" in subprocess.run(command, capture_output=True, text=True).stderr
+    write(lab, "site.json", benchmark="site", series=[own, series("wget2", [400, 400, 500], [20, 20, 20])])
+    subprocess.run(command, check=True)
+    assert "| 200 | wget2: 400 | 0.40 (0.25–0.75) |" in page.read_text()
+    assert "| The same crawl | wget2 | **1.50** | 1.0.0 |" in page.read_text()
