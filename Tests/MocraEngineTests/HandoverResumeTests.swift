@@ -8,8 +8,8 @@ struct HandoverResumeTests {
         var windows = FrontierWindowMachine(budget: 100_000)
         windows.resume()
         var readings = windows.begin(with: hosts) + windows.promote(standby: 0)
-        #expect(windows.scan() != nil)
-        windows.scanned(Array(1...1_000), next: nil)
+        #expect(windows.scan().count != nil)
+        windows.scanned(Array(1...1_000), hasMore: false)
         var reads: [[UInt64]] = []
         repeat {
             reads.append(readings.map(\.host))

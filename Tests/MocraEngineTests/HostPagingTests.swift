@@ -11,12 +11,13 @@ private struct PagingModel {
     private enum Mail {
         case found(FrontierKey)
         case rows(UInt64, [FrontierKey], next: FrontierKey?)
-        case hosts([UInt64], next: UInt64?)
+        case hosts([UInt64], hasMore: Bool)
     }
     private enum Order {
         case settle(FrontierKey)
         case read(FrontierWindowMachine.Reading)
-        case scan(HostCursorMachine.Scan)
+        case putBack([UInt64])
+        case scan(Int)
     }
 
     static let hosts = 900
@@ -29,6 +30,8 @@ private struct PagingModel {
     private var memory: [UInt64: [FrontierKey]] = [:]
     /// Hosts with URLs in memory, in arrival order.
     private var loaded: [UInt64] = []
+    /// The hosts that no scan has taken yet.
+    private var index: [UInt64] = []
     private var mail = FirstInFirstOut<Mail>()
     private var orders = FirstInFirstOut<Order>()
     private var random: RandomSource
@@ -42,6 +45,7 @@ private struct PagingModel {
     mutating func find(on host: Int) {
         sequence += 1
         let key = FrontierKey(host: UInt64(host), order: 0, depth: UInt32(draw(4)), sequence: sequence)
+        if disk[host].isEmpty { index.append(key.host) }
         disk[host].append(key)
         mail.append(.found(key))
     }
@@ -51,7 +55,9 @@ private struct PagingModel {
         for _ in 0..<draw(8) { laneTurn() }
         visit()
         request(windows.promote(standby: loaded.count))
-        if let scan = windows.scan() { orders.append(.scan(scan)) }
+        let (left, count) = windows.scan()
+        if !left.isEmpty { orders.append(.putBack(left.map(\.host))) }
+        if let count { orders.append(.scan(count)) }
     }
 
     private mutating func writerTurn() {
@@ -61,9 +67,11 @@ private struct PagingModel {
             let rows = disk[Int(reading.host)].filter { $0 >= reading.from }.sorted()
             let next = rows.dropFirst(reading.count).first
             mail.append(.rows(reading.host, Array(rows.prefix(reading.count)), next: next))
-        case .scan(let scan):
-            let hosts = (Int(scan.from)..<Self.hosts).filter { !disk[$0].isEmpty }.map(UInt64.init)
-            mail.append(.hosts(Array(hosts.prefix(scan.count)), next: hosts.dropFirst(scan.count).first))
+        case .putBack(let hosts): index += Set(hosts).subtracting(index).sorted()
+        case .scan(let count):
+            index.removeAll { disk[Int($0)].isEmpty }
+            mail.append(.hosts(Array(index.prefix(count)), hasMore: index.count > count))
+            index = Array(index.dropFirst(count))
         case nil: break
         }
     }
@@ -76,7 +84,7 @@ private struct PagingModel {
                 take(key)
             }
             request(windows.more(host))
-        case .hosts(let hosts, let next): windows.scanned(hosts, next: next)
+        case .hosts(let hosts, let hasMore): windows.scanned(hosts, hasMore: hasMore)
         case nil: break
         }
     }

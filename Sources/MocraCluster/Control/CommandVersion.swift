@@ -30,8 +30,8 @@ package enum CommandVersion {
     /// Introduced the priority and start time of a stream's task, cancellation with results, and batches of
     /// tasks in the broker.
     package static let scheduledTasks: UInt8 = 5
-    /// Introduced submitted jobs, and votes between shards.
-    package static let jobs: UInt8 = 6
+    /// Introduced votes between shards.
+    package static let votes: UInt8 = 6
     /// The newest version that this build understands.
     package static let supported: UInt8 = 6
 

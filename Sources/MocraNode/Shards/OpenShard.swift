@@ -164,7 +164,7 @@ actor OpenShard {
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
             storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs,
             keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes,
-            sendsVotes: run.commandVersion ?? 0 >= CommandVersion.jobs, linkBase: store.linkBase)
+            sendsVotes: run.commandVersion ?? 0 >= CommandVersion.votes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
         let session = PartSession(plan, share, context, lostUntilMs: lost?.atMs)
         let task = Task {
