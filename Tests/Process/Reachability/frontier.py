@@ -234,3 +234,20 @@ def test_a_domain_that_takes_most_of_an_open_crawl_is_named(lab):
     web = Web(lab, ["large.test", "small.test"], serve)
     summary = web.crawl(web.url("large.test"), "--allow-host", "*", "--no-state", "--robots", "ignore")
     assert warning(summary, "dominant_domain")["subject"] == "large.test"
+
+
+@pytest.mark.slow
+@pytest.mark.reachability
+def test_a_host_keeps_its_queue_while_its_robots_txt_fails_and_others_work(lab):
+    def serve(host, path):
+        if (host, path) == ("sick.test", "/robots.txt") and web.requests.count((host, path)) <= 4:
+            return Reply(status=503)
+        if host == "well.test" and path != "/robots.txt":
+            count = len(web.pages(host))
+            return page(path, [] if web.pages("sick.test") or count > 400 else [f"/{count}"])
+        return flat(5)(host, path)
+
+    web = Web(lab, ["sick.test", "well.test"], serve)
+    flags = "--delay", "300", "--set", "frontier.trap_guard=false"
+    web.crawl(web.url("sick.test"), web.url("well.test"), "--state", "state", *flags)
+    assert len(web.pages("sick.test")) == 6
