@@ -7,7 +7,7 @@ import time
 
 import pytest
 from Reachability.frontier import Web, flat, page
-from Reachability.network import Crawl, run, wait_until
+from Reachability.network import Crawl, Reply, run, wait_until
 from serving import Gate
 
 PATIENT = ["--set", "download_config.first_byte_timeout_ms=300000", "--set", "download_config.timeout=300"]
@@ -146,3 +146,37 @@ def test_blocks_and_the_ledger_hold_through_kills(lab):
         ledger["discovered"] == ledger["done"] == len(set(web.items())) == len(web.items()) == 8 * (count + 1)
     )
     run(lab, "verify", "state")
+
+
+def test_a_block_during_the_fetch_of_robots_txt_loses_no_page(lab):
+    blocked, finish = threading.Event(), threading.Event()
+
+    def serve(host, path):
+        if (host, path) == ("a.test", "/robots.txt") and not blocked.is_set():
+            blocked.wait(300)
+            return Reply(status=503)
+        if (host, path) == ("open.test", "/"):
+            finish.wait(300)
+        return flat(3)(host, path)
+
+    web = Web(lab, ["a.test", "open.test"], serve)
+    crawl = Crawl(lab, web.url("a.test"), web.url("open.test"), *web.flags, *PATIENT, "--state", "state")
+    wait_until("robots.txt", lambda: ("a.test", "/robots.txt") in web.requests)
+    domains(lab, "block", "a.test")
+    wait_until("the block", lambda: listing(lab).get("a.test", {}).get("deferred"))
+    blocked.set()
+    # Leaves time for the retry, which meets the block.
+    time.sleep(3)
+    domains(lab, "unblock", "a.test")
+    wait_until("the unblocked pages", lambda: len(web.pages("a.test")) == 4)
+    finish.set()
+    crawl.finish()
+
+
+def test_each_resume_tries_more_subdomains_of_a_domain_with_budget_left(lab):
+    names = [f"s{n}.a.test" for n in range(30)]
+    web = Web(lab, names, lambda host, path: Reply("User-agent: *\nDisallow: /"))
+    web.crawl(*map(web.url, names), "--state", "state", "--set", "frontier.max_pages_per_domain=5", code=1)
+    assert len(web.requests) == 10
+    web.resume(code=1)
+    assert len(set(web.requests)) == 20

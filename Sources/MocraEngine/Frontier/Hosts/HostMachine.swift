@@ -156,6 +156,10 @@ struct HostMachine: Sendable {
     /// Applies an operator's override, replacing the previous one.
     mutating func heed(_ order: FrontierOrder) {
         politeness.order(delayMs: order.delayMs, blockedUntil: order.blockedUntil)
+        for index in origins.indices where isDropped && !order.isDropped && endsWithoutFetch(index) {
+            // The block itself may have ended the fetch of robots.txt.
+            origins[index].robots = .unknown
+        }
         isDropped = order.isDropped
         budget.reconsider()
         if isDropped { forgetRobots() }

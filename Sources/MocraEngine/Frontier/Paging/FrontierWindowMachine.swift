@@ -41,7 +41,7 @@ struct FrontierWindowMachine: Sendable {
         /// Whether the reading in flight is its first since it was cold.
         var isWarming = false
         /// Set once a block or a budget has refused one of its URLs. It then loads no more.
-        var refusal: SkipReason?
+        var refusal: HostRefusal?
         /// Whether a URL was refused during the read in flight, whose end must then not become the tail.
         var isRewound: Bool = false
 
@@ -65,7 +65,7 @@ struct FrontierWindowMachine: Sendable {
     private static let scanMin: Int = 64
 
     /// Refused hosts that have left memory. The caller removes them, and holds them in the store.
-    var refused: [(host: UInt64, reason: SkipReason)] = []
+    var refused: [(host: UInt64, refusal: HostRefusal)] = []
     /// The target number of URLs in memory. Memory and reads in flight may exceed it by half.
     var budget: Int
     /// The cap for one host. Windows are not shrunk, so it leaves capacity for hosts that are found later.
@@ -202,13 +202,13 @@ struct FrontierWindowMachine: Sendable {
     }
 
     /// Removes a URL that stays queued, because its whole host is refused. Returns the reads to start.
-    mutating func refuse(_ key: FrontierKey, _ reason: SkipReason) -> [Reading] {
+    mutating func refuse(_ key: FrontierKey, _ refusal: HostRefusal) -> [Reading] {
         guard held.remove(key.sequence) != nil, let index = windows.index(forKey: key.host) else {
             preconditionFailure("a URL that is not in memory was refused")
         }
         windows.values[index].count -= 1
         if waiting.remove(key.sequence) != nil { windows.values[index].waiting -= 1 }
-        windows.values[index].refusal = reason
+        windows.values[index].refusal = refusal
         windows.values[index].isRewound = windows.values[index].readingFrom != nil
         windows.values[index].tail = Self.start(key.host)
         return more(key.host)
@@ -347,10 +347,10 @@ struct FrontierWindowMachine: Sendable {
 
     private mutating func reading(_ host: UInt64, isItsTurn: Bool) -> Reading? {
         guard let window = windows[host], window.readingFrom == nil else { return nil }
-        if let reason = window.refusal, window.count == 0 {
+        if let refusal = window.refusal, window.count == 0 {
             if window.isCold { coldCount -= 1 }
             windows[host] = nil
-            refused.append((host, reason))
+            refused.append((host, refusal))
         }
         guard window.refusal == nil, !window.isCold else { return nil }
         guard let tail = window.tail else {

@@ -72,6 +72,12 @@ enum HoldReason: UInt8, CaseIterable, Sendable {
     var skip: SkipReason { self == .budget ? .budget : .withdrawn }
 }
 
+struct HostRefusal: Sendable {
+    let reason: HoldReason
+    /// False if only its domain's allowance of robots.txt requests is used up, which each start renews.
+    let isLasting: Bool
+}
+
 /// The row of a host that has queued URLs.
 ///
 /// ```

@@ -100,9 +100,9 @@ struct FrontierPager {
     // MARK: Events from the lane
 
     /// A block or a budget has refused a request, which has left memory. Its row stays.
-    mutating func refuse(_ pending: PendingRequest, _ reason: SkipReason, _ frontier: inout LaneFrontier) {
+    mutating func refuse(_ pending: PendingRequest, _ refusal: HostRefusal, _ frontier: inout LaneFrontier) {
         guard let place = pending.place else { preconditionFailure("a request without a place in the store") }
-        read(windows.refuse(place.key, reason), &frontier)
+        read(windows.refuse(place.key, refusal), &frontier)
     }
 
     /// Applies changed blocks or budgets.

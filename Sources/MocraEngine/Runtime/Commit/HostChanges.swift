@@ -46,13 +46,11 @@ struct HostChanges: Sendable {
         }
     }
 
-    func hold(_ hosts: [(host: UInt64, reason: SkipReason)], under rules: HoldRules) {
+    func hold(_ hosts: [(host: UInt64, refusal: HostRefusal)], under rules: HoldRules) {
         durable.submit(to: lane) { frontier, batch throws(StoreError) in
-            for (host, skip) in hosts {
-                guard let reason = HoldReason(skip) else {
-                    preconditionFailure("a reason that holds no host")
-                }
-                try frontier.index?.hold(host, for: reason, rules: rules.digest(reason))
+            for (host, refusal) in hosts {
+                let digest = refusal.isLasting ? rules.digest(refusal.reason) : 0
+                try frontier.index?.hold(host, for: refusal.reason, rules: digest)
             }
             frontier.index?.flush(sequence: 0, &batch)
         } then: {

@@ -393,7 +393,7 @@ final class PersistentCommitPath: CommitPath {
     }
 
     func hold(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) -> Bool {
-        guard holdsHosts, HoldReason(reason) != nil else { return false }
+        guard holdsHosts, let hold = HoldReason(reason) else { return false }
         let page = lane.frontier.entry(id).payload
         // The refusal of a next page, a form or a refetch is reported on its own.
         guard page.fallsBackFor == 0, !page.request.has(.nextPage), !page.request.has(.urgent) else {
@@ -401,8 +401,10 @@ final class PersistentCommitPath: CommitPath {
         }
         if pager.holds == nil { pager.setHolds(holdRules(of: lane), &lane.frontier) }
         if page.isStart { lane.statistics.note(seed: page.request.url, skipped: reason) }
+        let host = lane.frontier.entry(id).host
+        let isLasting = reason != .budget || lane.frontier.hosts[host].budget.isUsed(at: .now())
         lane.frontier.setAside(id)
-        pager.refuse(page, reason, &lane.frontier)
+        pager.refuse(page, HostRefusal(reason: hold, isLasting: isLasting), &lane.frontier)
         return true
     }
 
