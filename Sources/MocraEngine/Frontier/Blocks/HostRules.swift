@@ -52,3 +52,22 @@ struct HostRules: Sendable {
         return order
     }
 }
+
+/// Why none of a host's queued URLs is fetched. They count as filtered meanwhile.
+enum HoldReason: UInt8, CaseIterable, Sendable {
+    case budget = 254
+    case blocked = 255
+
+    init?(_ skip: SkipReason) {
+        guard skip == .budget || skip == .withdrawn else { return nil }
+        self = skip == .budget ? .budget : .blocked
+    }
+
+    var skip: SkipReason { self == .budget ? .budget : .withdrawn }
+}
+
+struct HostRefusal: Sendable {
+    let reason: HoldReason
+    /// False if only its domain's allowance of robots.txt requests is used up, which each start renews.
+    let isLasting: Bool
+}
