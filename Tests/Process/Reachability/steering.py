@@ -7,7 +7,7 @@ import time
 
 import pytest
 from Reachability.frontier import Web, flat, page
-from Reachability.network import Crawl, Reply, run, wait_until
+from Reachability.network import Crawl, Reply, redirect, run, wait_until
 from serving import Gate
 
 PATIENT = ["--set", "download_config.first_byte_timeout_ms=300000", "--set", "download_config.timeout=300"]
@@ -154,7 +154,7 @@ def test_a_block_during_the_fetch_of_robots_txt_loses_no_page(lab):
     def serve(host, path):
         if (host, path) == ("a.test", "/robots.txt") and not blocked.is_set():
             blocked.wait(300)
-            return Reply(status=503)
+            return redirect("/moved.txt")
         if (host, path) == ("open.test", "/"):
             finish.wait(300)
         return flat(3)(host, path)
@@ -165,8 +165,8 @@ def test_a_block_during_the_fetch_of_robots_txt_loses_no_page(lab):
     domains(lab, "block", "a.test")
     wait_until("the block", lambda: listing(lab).get("a.test", {}).get("deferred"))
     blocked.set()
-    # Leaves time for the retry, which meets the block.
-    time.sleep(3)
+    # Leaves time for the redirect, which meets the block.
+    time.sleep(1.5)
     domains(lab, "unblock", "a.test")
     wait_until("the unblocked pages", lambda: len(web.pages("a.test")) == 4)
     finish.set()
