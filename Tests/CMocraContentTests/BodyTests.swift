@@ -165,7 +165,7 @@ struct BodyTests {
         ("<title>Boat - Paddles</title><article><h1>Paddles</h1><h2>Boat</h2>", "Paddles"),
         ("<title>Oars</title><main><h1>Oars<a href=#oars>#</a></h1>", "Oars"),
     ])
-    func theHeadlineIsThePagesOwn(start: String, expected: String) {
+    func thePagesOwnHeadingIsExtractedAsItsHeadline(start: String, expected: String) {
         #expect(SelectedPage(start + prose).metadata["headline"] == expected)
     }
 

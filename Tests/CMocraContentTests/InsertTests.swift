@@ -52,26 +52,26 @@ struct InsertTests {
     }
 
     @Test(arguments: ["newsletter", "modal", "comment"])
-    func anEmailFieldLeavesOtherTextInItsBox(name: String) {
+    func anEmailFormIsDroppedAndTheTextBesideItIsKept(name: String) {
         let form = "<form class=\(name)><label>Email</label><input type=email></form>"
         let page = page(end: "<div class=\(name)><p>Serves four.</p>\(form)</div>")
         #expect(page.has("Serves four."))
         #expect(!page.has("Email"))
     }
 
-    @Test func aClosingBoxKeepsItsListOfShortParagraphs() {
+    @Test func shortParagraphsInAShareBoxAfterAnArticleAreKept() {
         let paragraphs = lines.map { "<p>\($0)</p>" }.joined()
         let page = page(end: "<div class=share><h2>You need</h2>\(paragraphs)\(portrait)</div>")
         #expect(lines.allSatisfy(page.has), "\(page.markdown)")
     }
 
     @Test(arguments: ["teaser", "share", "meta", "header"])
-    func theHeadlinesBoxKeepsItsLead(name: String) {
+    func aLeadParagraphBesideTheHeadlineStaysInTheMainContent(name: String) {
         let top = "<div class=\(name)><h1>Bread</h1><p>Rye is back.</p>\(portrait)<button>Go</button></div>"
         #expect(page(top: top).markdown.hasPrefix("# Bread\n\nRye is back."))
     }
 
-    @Test func aRowOfLinksGoesAndTheParagraphBesideItStays() {
+    @Test func aRowOfShareLinksIsDroppedAndTheParagraphBesideItIsKept() {
         let row = (1...9).map { "<a href=/\($0)>Network\($0)</a> " }.joined()
         let box = "<div class=share><p>Serves four.</p><div class=row>\(row)</div></div>"
         let page = page(top: "<h1>Bread</h1>\(box)")
@@ -85,7 +85,7 @@ struct InsertTests {
         #expect(page(middle: "<h2>You need</h2><div>\(tiles.joined())</div>").has("9 g sea"))
     }
 
-    @Test func anAsideKeepsItsListOfFacts() {
+    @Test func aListOfFactsInAnAsideStaysInTheMainContent() {
         #expect(lines.allSatisfy(page(top: "<h1>Bread</h1><aside><img src=/a.jpg>\(list())</aside>").has))
     }
 
@@ -94,7 +94,7 @@ struct InsertTests {
         "<form><label><input type=checkbox> Dropped name</label><button>Send</button></form>",
         "<button><span class=sr-only>Dropped: save this recipe to your own collection now</span></button>",
     ])
-    func aControlTakesItsOwnLabelAlong(control: String) {
+    func aControlsLabelIsDroppedFromTheMainContent(control: String) {
         #expect(!page(top: "<h1>Bread</h1>\(control)").has("Dropped"))
     }
 
@@ -214,7 +214,7 @@ struct LeftOutTests {
     }
 
     @Test(arguments: [(3, 0), (15, 480)])
-    func droppedTeasersCountOnlyIfTheyAreMuchOfTheMainLandmark(count: Int, leftOut: Int) {
+    func droppedTeasersCountAsOmittedTextOnlyIfTheyFillMuchOfThePage(count: Int, leftOut: Int) {
         let cards = (10..<10 + count).map { (number: Int) -> String in
             let link = "<a href=/\(number)>"
             let title = "<h3>\(link)Stoneground flour from mill number \(number)</a></h3>"
@@ -226,7 +226,7 @@ struct LeftOutTests {
         #expect(page.leftOut == leftOut)
     }
 
-    @Test func commentsDoNotCount() {
+    @Test func droppedReaderCommentsDoNotCountAsOmittedText() {
         let comments = (1...9).map {
             """
             <li class=comment><div class=author>\(portrait)</div><div>\($0) May 2024</div>

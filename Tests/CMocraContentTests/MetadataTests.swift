@@ -10,7 +10,7 @@ private func field(_ name: String, _ html: String) -> String? {
 }
 
 @Suite struct MetadataTests {
-    @Test func readsMetaElements() {
+    @Test func pageMetadataIsReadFromMetaAndLinkElements() {
         let html = """
             <html lang=en_GB><title>Tides &amp; moons | Example</title>
             <link rel=canonical href='/t?a=1&amp;b=2'>
@@ -89,7 +89,7 @@ private func field(_ name: String, _ html: String) -> String? {
             "Lee, A; Wu, B"
         ),
     ])
-    func findsTheAuthor(_ html: String, _ author: String) {
+    func theAuthorIsExtractedFromAPagesMarkup(_ html: String, _ author: String) {
         #expect(field("author", "<h1>Tides</h1>" + html) == author)
     }
 
@@ -102,7 +102,7 @@ private func field(_ name: String, _ html: String) -> String? {
             ("2020-05-04T10:11:12Z", "2020-05-04T10:11:12Z"), ("2020-05-04T25:00:00Z", "2020-05-04"),
             ("2021-02-29", nil), ("2020-13-01", nil), ("0001-01-01T00:00:00Z", nil), ("May 2020", nil),
         ] as [(String, String?)])
-    func normalizesDates(_ text: String, _ date: String?) {
+    func publicationDatesAreNormalizedToISO8601(_ text: String, _ date: String?) {
         #expect(field("published", "<meta name=date content='\(text)'>") == date)
     }
 
@@ -110,7 +110,7 @@ private func field(_ name: String, _ html: String) -> String? {
         #expect(field("published", "<html lang=en-GB><h1>Tides</h1><p>04/05/2020</p>") == "2020-05-04")
     }
 
-    @Test func prefersPublicationToOtherDates() {
+    @Test func thePublicationDateIsPreferredToOtherDatesOnAPage() {
         let html = """
             <h1>Tides</h1><p>Joined 1 May 2011</p>
             <p>Updated <time datetime=2022-01-01 class=updated>today</time>

@@ -171,7 +171,7 @@ struct RegionTests {
         "<aside class=sidebar><p>Cyclists board first, as <a href=/a>the plan</a> shows. Kept.</aside>",
         "<table><tr><th>a<th>b<tr><td>Fore<td>1<tr id=r2 style=display:none><td>Kept<td>2</table>",
     ])
-    func aNameOrALinkAloneDropsNothing(part: String) {
+    func articleTextIsNotDroppedJustForAClassNameOrALink(part: String) {
         let page = SelectedPage("<main><h1>The ferry</h1>\(prose)\(part)\(prose.uppercased())</main>")
         #expect(page.has("Kept"), "\(page.markdown)")
     }

@@ -208,7 +208,7 @@ private func expect(
         "<header><h1><a href=/>Example</a></h1><nav><a href=/a>About</a></nav></header><div id=app></div>",
         site("Empty", "<main></main>"),
     ])
-    func aPageWithoutContentGivesNothing(_ html: String) {
+    func aPageWithoutContentYieldsEmptyMarkdown(_ html: String) {
         #expect(SelectedPage(html).markdown == "")
     }
 

@@ -55,7 +55,7 @@ struct WriterTests {
     }
 
     @Test(arguments: writtenFormats)
-    func invalidBytesAreReplaced(format: mocra_content_format) {
+    func invalidUTF8IsReplacedInConvertedContent(format: mocra_content_format) {
         let page = WrittenPage(format, bytes: [0x61, 0xff, 0x62, 0xe2, 0x82])
         #expect(page.bytes == Array("a\u{fffd}b\u{fffd}\u{fffd}".utf8))
     }
@@ -72,7 +72,7 @@ struct WriterTests {
         #expect((limit / 2...limit).contains(page.bytes.count))
     }
 
-    @Test func deepNestingIsFlattened() {
+    @Test func deeplyNestedQuotesAreFlattenedToSixteenLevelsInMarkdown() {
         let page = WrittenPage(MOCRA_CONTENT_MARKDOWN, String(repeating: "<blockquote>", count: 10_000) + "a")
         #expect(page.text == String(repeating: "> ", count: 16) + "a")
     }

@@ -68,7 +68,7 @@ private struct Simulation {
 @Suite("DNS window")
 struct DNSWindowTests {
     @Test(arguments: [50.0, 100, 1_000], TestSize.first(1, of: 1...3 as ClosedRange<UInt64>))
-    func `settles at a rate limit`(limit: Double, seed: UInt64) {
+    func `DNS concurrency settles near a resolver's rate limit`(limit: Double, seed: UInt64) {
         var simulation = Simulation(seed: seed)
         simulation.limitPerSecond = limit
         simulation.run(seconds: 45)
@@ -78,7 +78,7 @@ struct DNSWindowTests {
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
-    func `does not take a severe overload for steady loss`(seed: UInt64) {
+    func `DNS concurrency stays low while the resolver is severely overloaded`(seed: UInt64) {
         var simulation = Simulation(seed: seed)
         simulation.limitPerSecond = 100
         simulation.run(seconds: 8)
@@ -89,7 +89,9 @@ struct DNSWindowTests {
     }
 
     @Test(arguments: [(0.25, 0.01), (0.01, 0.6)], TestSize.first(1, of: 1...3 as ClosedRange<UInt64>))
-    func `stays open for steady loss and silent zones`(shares: (loss: Double, silent: Double), seed: UInt64) {
+    func `DNS concurrency stays high despite steady loss and silent zones`(
+        shares: (loss: Double, silent: Double), seed: UInt64
+    ) {
         var simulation = Simulation(seed: seed)
         (simulation.loss, simulation.silentShare) = shares
         var reducedSeconds = 0
@@ -101,7 +103,7 @@ struct DNSWindowTests {
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
-    func `is back at full rate soon after an outage`(seed: UInt64) {
+    func `DNS lookups regain their full rate soon after a resolver outage`(seed: UInt64) {
         var simulation = Simulation(seed: seed)
         simulation.run(seconds: 10 + Int(seed))
         simulation.isDown = true
@@ -112,7 +114,7 @@ struct DNSWindowTests {
         #expect(simulation.answered > 5 * 1_800)
     }
 
-    @Test func `grows again when the limit is lifted`() {
+    @Test func `DNS concurrency grows again when the resolver's rate limit is lifted`() {
         var simulation = Simulation(seed: 1)
         simulation.limitPerSecond = 100
         simulation.run(seconds: 30)

@@ -149,7 +149,7 @@ import Testing
         #expect(last.action == connect && last.fetch == 3 && last.evict == 1)
     }
 
-    @Test func reusesTheConnectionUsedLast() throws {
+    @Test func thePoolReusesTheMostRecentlyReleasedConnection() throws {
         let pool = try Pool(connections: 8, perOrigin: 8)
         pool.open("a", fetch: 1, as: 1)
         pool.open("a", fetch: 2, as: 2)
@@ -175,7 +175,7 @@ import Testing
         #expect(pool.waiting == 0)
     }
 
-    @Test func evictsTheConnectionIdleLongestForAnotherOrigin() throws {
+    @Test func aFullPoolEvictsItsLongestIdleConnectionForANewOrigin() throws {
         let pool = try Pool(connections: 2, perOrigin: 2)
         pool.open("a", fetch: 1, as: 1)
         pool.open("b", fetch: 2, as: 2)

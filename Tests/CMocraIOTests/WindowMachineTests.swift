@@ -17,7 +17,7 @@ import Testing
     }
 
     @Test(arguments: [1.0, 10, 100, 1_000, 10_000], [0.005, 0.06, 0.3])
-    func fillsTheLinkWithoutCrowdingIt(mbitPerS: Double, roundTripS: Double) {
+    func fetchConcurrencyFillsTheBandwidthWithoutTimeouts(mbitPerS: Double, roundTripS: Double) {
         for seed in Self.seeds {
             let (model, result) = settle(seed) {
                 $0.mbitPerS = mbitPerS
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [0.01, 1]) func worksWithShortAndLongQueues(bufferS: Double) {
+    @Test(arguments: [0.01, 1]) func fetchesFillTheBandwidthWithAnyRouterBufferSize(bufferS: Double) {
         for seed in Self.seeds {
             let (_, result) = settle(seed) {
                 $0.mbitPerS = 10
@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    @Test(arguments: seeds) func followsTheCapacityDownAndUp(seed: UInt64) {
+    @Test(arguments: seeds) func fetchConcurrencyFallsAndRisesWithTheBandwidth(seed: UInt64) {
         var (model, _) = settle(seed) { $0.mbitPerS = 20 }
         model.mbitPerS = 1
         #expect(model.run(seconds: 5).troubledSeconds > 2)
@@ -51,7 +51,7 @@ import Testing
         #expect(model.run(seconds: 20).mbitPerS > 190)
     }
 
-    @Test(arguments: seeds) func neitherYieldsToNorCrowdsOutOtherDownloads(seed: UInt64) {
+    @Test(arguments: seeds) func fetchesShareTheBandwidthWithCompetingDownloads(seed: UInt64) {
         let (_, result) = settle(seed) {
             $0.mbitPerS = 20
             $0.competitors = 4
@@ -60,7 +60,7 @@ import Testing
         #expect(result.bytesPerTransferS > 25_000)
     }
 
-    @Test(arguments: [0, 0.01, 0.03, 0.1]) func randomLossDoesNotShrinkIt(loss: Double) {
+    @Test(arguments: [0, 0.01, 0.03, 0.1]) func randomPacketLossDoesNotLowerFetchConcurrency(loss: Double) {
         for seed in Self.seeds {
             let (model, result) = settle(seed) {
                 $0.workers = Self.workers
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test(arguments: seeds) func slowSitesDoNotShrinkIt(seed: UInt64) {
+    @Test(arguments: seeds) func slowSitesDoNotLowerFetchConcurrency(seed: UInt64) {
         let changes: [(inout LinkModel) -> Void] = [{ $0.thinkS = 10 }, { $0.siteBytesPerS = 10_000 }]
         for change in changes {
             let (model, result) = settle(seed) {
@@ -83,7 +83,7 @@ import Testing
     }
 
     /// Every signal says that the link is full, and only the throughput shows otherwise.
-    @Test(arguments: seeds) func slowSitesOnALossyPathDoNotHoldItDown(seed: UInt64) {
+    @Test(arguments: seeds) func slowSitesWithPacketLossDoNotLowerFetchConcurrency(seed: UInt64) {
         let (model, _) = settle(seed) {
             $0.workers = Self.workers
             $0.siteBytesPerS = 10_000
@@ -92,7 +92,7 @@ import Testing
         #expect(Int(model.window.size) >= Self.workers)
     }
 
-    @Test(arguments: seeds) func deadSitesDoNotHoldItDown(seed: UInt64) {
+    @Test(arguments: seeds) func deadSitesDoNotLowerFetchConcurrency(seed: UInt64) {
         let (free, _) = settle(seed) {
             $0.workers = Self.workers
             $0.deadShare = 0.9
@@ -105,7 +105,7 @@ import Testing
         #expect(limited.mbitPerS > 9.5 && limited.bytesPerTransferS > 25_000)
     }
 
-    @Test(arguments: [256, 4_096]) func findsTheSizeOfANATTable(entries: Int) {
+    @Test(arguments: [256, 4_096]) func fetchConcurrencyAdaptsToTheSizeOfANATTable(entries: Int) {
         for seed in Self.seeds {
             var (model, result) = settle(seed) {
                 $0.natEntries = entries
@@ -124,7 +124,7 @@ import Testing
     }
 
     /// A firewall that resets connections beyond a limit shows only in the requests that succeed later.
-    @Test func recoveriesShrinkItUnlessTheLoadIsNotTheirCause() {
+    @Test func transientFailuresLowerFetchConcurrencyOnlyIfLoadCausesThem() {
         for (limit, steadyShare) in [(100.0 as Double?, 0.0), (nil, 0.12), (nil, 0.2)] {
             var window = mocra_window()
             unsafe mocra_window_init(&window, 1)
@@ -149,7 +149,7 @@ import Testing
         }
     }
 
-    @Test func aLinkThatSlowsDuringAReductionIsStillFull() {
+    @Test func fetchConcurrencyKeepsFallingIfBandwidthDropsDuringAReduction() {
         var window = mocra_window()
         unsafe mocra_window_init(&window, 1)
         for step in 1...UInt64(80) {
@@ -165,7 +165,7 @@ import Testing
         #expect(window.size < 20 && window.troubled_ns == window.stepped_ns)
     }
 
-    @Test func growsSlowlyWhileOnlySmallResponsesArrive() {
+    @Test func fetchConcurrencyGrowsSlowlyWhileOnlySmallResponsesArrive() {
         var window = mocra_window()
         unsafe mocra_window_init(&window, 1)
         for step in 1...UInt64(16) {
@@ -177,7 +177,7 @@ import Testing
         #expect((100...250).contains(window.size))
     }
 
-    @Test func anUnusedWindowDoesNotGrow() {
+    @Test func theFetchConcurrencyLimitDoesNotGrowWhileItIsUnused() {
         var model = LinkModel(seed: 1)
         model.workers = 10
         model.run(seconds: 60)

@@ -34,7 +34,9 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("an upload that was answered early survives an eviction or a shutdown", arguments: [false, true])
+    @Test(
+        "an upload with an early response completes despite pool eviction or shutdown",
+        arguments: [false, true])
     func lingers(shutsDown: Bool) async throws {
         let origin = try await serve("early-slow", "early-size")
         let client = try await makeTLSClient {
@@ -56,7 +58,7 @@ struct ClientHTTP2Tests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("a download needs far fewer than the 64 round trips of its first window")
+    @Test("the HTTP/2 receive window grows, so a 16 MiB download takes under 32 round trips")
     func windowGrows() async throws {
         let origin = try await serve("far")
         let whole = try await makeTLSClient().get(origin.url("far"))

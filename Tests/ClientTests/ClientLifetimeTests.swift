@@ -116,7 +116,7 @@ struct ClientLifetimeTests {
         withExtendedLifetime(origin) {}
     }
 
-    @Test("200 concurrent calls all succeed when the fetch window is enabled")
+    @Test("200 concurrent calls all succeed with adaptive concurrency enabled")
     func window() async throws {
         let origin = try ScriptedOrigin { .html($0.target) }
         let client = try makeClient { ($0.network.window, $0.network.poolPerHost) = (FetchWindow(), 8) }

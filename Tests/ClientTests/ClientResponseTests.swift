@@ -61,7 +61,7 @@ struct ClientResponseTests {
         #expect(try await failure { try await client.get(silent.url("/none")) }.kind == .timeoutTotal)
     }
 
-    @Test("a stream's own deadline covers its body, and the client's only its head")
+    @Test("a per-call timeout covers a streamed body, and the client's default only the head")
     func streamDeadlines() async throws {
         let head = ScriptStep.send(Script.head(200, [("Content-Length", "2")]))
         let origin = try ScriptedOrigin(["/stall": [head, .text("a"), .hold], "/none": [.hold]])

@@ -99,7 +99,7 @@ struct ClientRetryTests {
         #expect(mock.requests.map(\.request.timeoutMs) == [30_000, 10_000, 10_000])
     }
 
-    @Test("redirects share the deadline")
+    @Test("a call's timeout covers all of its redirects together")
     func deadline() async throws {
         try mock.always(url, MockAnswer.redirect(to: "/").after(.seconds(4)))
         let task = Task { try await client.get(url, timeout: .seconds(10)) }

@@ -69,7 +69,7 @@ struct ServerEventTests {
         #expect(origin.requests[0].header("accept") == "text/event-stream")
     }
 
-    @Test("an open stream gives its head before its events")
+    @Test("a server-sent event stream exposes its headers before its events are read")
     func headFirst() async throws {
         let headers = [("Content-Type", "text/event-stream"), ("X-Job", "7")]
         let origin = try ScriptedOrigin { request in

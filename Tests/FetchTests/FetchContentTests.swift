@@ -129,7 +129,7 @@ struct FetchContentTests {
         }
     }
 
-    @Test("a cancelled upload ends", arguments: Way.allCases)
+    @Test("cancelling an endless upload fails its fetch", arguments: Way.allCases)
     func cancelled(_ way: Way) async throws {
         try await with { fetcher, servers in
             let asked = Locked(0)

@@ -122,7 +122,7 @@ struct FetchDNSTests {
         }
     }
 
-    @Test("A slow name gets its whole timeout after quick ones, whatever the version of c-ares")
+    @Test("A slow DNS lookup after quick ones still gets its whole timeout")
     func slowAfterQuick() async throws {
         let server = try ScriptedDNS {
             .after(milliseconds: $0.name == "8.test" ? 1_500 : 0, .addresses(["127.0.0.1"]))
@@ -291,7 +291,7 @@ struct FetchDNSTests {
 
     // MARK: Concurrent lookups
 
-    @Test("A zone that never answers keeps no other name waiting", arguments: ["test", "co.zz"])
+    @Test("An unresponsive DNS zone does not delay lookups in other zones", arguments: ["test", "co.zz"])
     func tarpit(suffix: String) async throws {
         let origin = try origin()
         let server = try ScriptedDNS { question in

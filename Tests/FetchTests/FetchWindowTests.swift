@@ -21,7 +21,7 @@ struct FetchWindowTests {
         }
     }
 
-    @Test("It grows until all fetches of a slow server are in flight")
+    @Test("The concurrency limit grows until all fetches from a slow server are in flight")
     func grows() async throws {
         let origin = try ScriptedOrigin { _ in Script([.awaitRequests(100)]) + Script.html("ok") }
         try await withWindow(FetchWindow(maxBytesPerS: 1 << 39)) { fetcher in
@@ -30,7 +30,7 @@ struct FetchWindowTests {
         }
     }
 
-    @Test("Bodies beyond its memory arrive one after the other")
+    @Test("Bodies larger than the fetcher's memory budget are downloaded one at a time")
     func memory() async throws {
         let origin = try ScriptedOrigin { _ in .response(body: [UInt8](repeating: 7, count: 3 << 20)) }
         try await withWindow(FetchWindow(maxBytesPerS: 1 << 38, bodyBytesMax: 1 << 20)) { fetcher in
@@ -41,7 +41,7 @@ struct FetchWindowTests {
         }
     }
 
-    @Test("A cap delays what exceeds it, and the wait is no timeout")
+    @Test("A bandwidth cap delays fetches without making them time out")
     func cap() async throws {
         // Filling it in the handler would count against the timeout.
         let body = [UInt8](repeating: 7, count: 1_500_000)
@@ -56,7 +56,7 @@ struct FetchWindowTests {
         }
     }
 
-    @Test("A fetch that waits for the window can be cancelled")
+    @Test("A fetch that waits for the concurrency limit can be cancelled")
     func cancellation() async throws {
         let origin = try ScriptedOrigin { _ in Script([.hold]) }
         try await withWindow(FetchWindow(maxBytesPerS: 1 << 37, bodyBytesMax: 1)) { fetcher in

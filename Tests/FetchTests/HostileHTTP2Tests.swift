@@ -147,7 +147,7 @@ struct HostileHTTP2Tests {
         }
     }
 
-    @Test("a refused send leaves its connection usable")
+    @Test("a request that maySend refuses leaves its HTTP/2 connection usable")
     func refusedSend() async throws {
         let (_, caPath, good) = try await Self.origin.value
         try await withFetcher {

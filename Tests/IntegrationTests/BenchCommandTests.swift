@@ -179,7 +179,7 @@ struct BenchCommandTests {
         #expect(try figures(BenchFigures.self, result).driver == "epoll")
     }
 
-    @Test("HTTP/2 has as many streams on as many connections as asked for")
+    @Test("The fetch benchmark uses the requested HTTP/2 connections and streams")
     func speaksHTTP2() async throws {
         let server = try Server()
         let result = try await bench([
@@ -223,7 +223,7 @@ struct BenchCommandTests {
         }
     }
 
-    @Test("--gzip asks for gzip, and counts what came over the wire")
+    @Test("The fetch benchmark with --gzip counts compressed bytes")
     func gzip() async throws {
         let server = try Server()
         let result = try await bench(["--url", server.url(3), "--gzip", "--seconds", "0.3", "--json"])
@@ -251,7 +251,7 @@ struct BenchCommandTests {
         #expect(try server.requestsByConnection(site).count == 300)
     }
 
-    @Test("--active ends with 0 when every fetch went well on its own connection")
+    @Test("The fetch benchmark with --active exits with 0 if all fetches succeed")
     func keepsActive() async throws {
         let server = try Server()
         let result = try await bench([
@@ -263,7 +263,7 @@ struct BenchCommandTests {
         #expect(try server.requestsByConnection(0).count == 200)
     }
 
-    @Test("--active ends with 1 when fetches fail, and counts them")
+    @Test("The fetch benchmark with --active counts failed fetches and exits with 1")
     func countsFailures() async throws {
         // One request is answered; after every other one the connection is closed.
         let answered = PlainLock(0)

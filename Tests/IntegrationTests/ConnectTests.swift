@@ -88,7 +88,7 @@ struct SeveralAddressesTests {
         #expect(origin.counts.accepted == 0)
     }
 
-    @Test("a proxy is given an address that was checked, not the name")
+    @Test("a proxy gets an IP address that passed the address policy, not the host name")
     func checkedForProxy() async throws {
         let proxy = try ScriptedOrigin { request in
             request.method == "CONNECT" ? [.text("HTTP/1.1 200 OK\r\n\r\n")] : .html("through")

@@ -51,7 +51,9 @@ struct CrawlConnectionTests {
         }
     }
 
-    @Test("a ServerHello without RFC 5746 is accepted unless the key refuses it", arguments: [false, true])
+    @Test(
+        "a TLS server without RFC 5746 is accepted unless legacy servers are disabled",
+        arguments: [false, true])
     func legacyTLS(refuses: Bool) async throws {
         // The client reports the alert only if it got past the ServerHello.
         var flight: [UInt8] = [22, 3, 3, 0, 42, 2, 0, 0, 38, 3, 3]

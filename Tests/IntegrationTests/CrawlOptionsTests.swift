@@ -52,7 +52,7 @@ struct CrawlOptionsTests {
         expectOneClearLine(wrong, mentions: ["--include"])
     }
 
-    @Test("--select adds what a selector finds, and says what is wrong with one")
+    @Test("--select adds a selector's matches to each item, and reports an invalid selector")
     func selectedFields() async throws {
         let origin = try ScriptedOrigin { request in
             .html(request.target == "/" ? "<h1>A &amp; B</h1><a href=/2>x</a><a href=/2#y>y</a>" : "<p>")
@@ -123,7 +123,7 @@ struct CrawlOptionsTests {
             "two more confirmations, of robots.txt alone")
     }
 
-    @Test("--proxy spreads fetches over proxies that work; http_proxy counts without it")
+    @Test("a crawl uses the working proxies of --proxy, or else http_proxy")
     func proxies() async throws {
         // A forward proxy that answers by itself.
         let proxy = try ScriptedOrigin { request in

@@ -113,7 +113,7 @@ struct FieldConversionTests {
         ),
     ]
 
-    @Test("A value is converted correctly or reported", arguments: tables)
+    @Test("An extracted value is converted to its field's type, or reported", arguments: tables)
     func converts(options: String, table: String) async throws {
         let rows = ModuleRun.rows(table)
         let page = rows.map { "<p>\($0[0])</p>" }.joined()
@@ -139,7 +139,7 @@ struct FieldConversionTests {
     }
 
     @Test(
-        "Failures are counted, and wrong options are refused",
+        "Failed field conversions are counted, and invalid field options are refused",
         arguments: [
             ("type = 'list', of = 'int'", "conversion_failed m/n/f0 (2)"),
             ("type = 'int', required = true", "could not be converted to int"),

@@ -32,7 +32,7 @@ struct FirstCrawlTests {
             ])
     }
 
-    @Test("A cookie gate is passed once, and stays open on resume", arguments: ["/", "/check"])
+    @Test("A redirect that sets a required cookie is not repeated after a resume", arguments: ["/", "/check"])
     func cookieGate(location: String) async throws {
         let crawl = try ResumableCrawl { request in
             if request.target == "/robots.txt" { return nil }

@@ -110,7 +110,7 @@ struct ForeignArchiveTests {
         #expect(result.standardError.contains("damaged sections: 1, unreadable responses: 1"))
     }
 
-    @Test("bodies are read however they were stored, and incomplete ones are flagged")
+    @Test("a replay reads WARC bodies however they were stored, and flags incomplete ones")
     func bodies() async throws {
         let records = [
             record("response", "gzip", [], page("a", "Content-Encoding: gzip\r\n")),

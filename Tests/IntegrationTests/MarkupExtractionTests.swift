@@ -40,7 +40,7 @@ struct MarkupExtractionTests {
             """)
     }
 
-    @Test("Selectors written for the HTML reading of a feed keep their results")
+    @Test("Selectors that assume a feed is parsed as HTML still match")
     func workarounds() async throws {
         try await check(
             Self.feed, step: "each = 'css:item'",

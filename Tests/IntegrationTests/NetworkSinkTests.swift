@@ -27,7 +27,7 @@ struct NetworkSinkTests {
     }
 
     @Test(
-        "a webhook that fails half of the time has each item once, by the keys of its batches",
+        "a flaky webhook gets each item once after deduplication by batch key",
         arguments: TestSize.first(1, of: [1, 2] as [UInt64]))
     func webhook(seed: UInt64) async throws {
         let origin = try linkedPages(Self.pages)
@@ -58,7 +58,7 @@ struct NetworkSinkTests {
         #expect(hook.requests.count > batches.count)
     }
 
-    @Test("a table of Postgres has each item once")
+    @Test("a repeatedly killed crawl writes each item to Postgres once")
     func postgres() async throws {
         let origin = try linkedPages(Self.pages)
         let server = try await onThread { try PostgresServer() }

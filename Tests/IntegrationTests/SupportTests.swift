@@ -71,7 +71,7 @@ struct SupportTests {
         #expect(second.standardError.contains("timed out"))
     }
 
-    @Test("An origin keeps to its script, records requests with their arrival, and stops")
+    @Test("ScriptedOrigin serves its scripted responses, records requests, and stops")
     func scriptedOrigin() async throws {
         let origin = try ScriptedOrigin([
             "/page": .html("text"),
@@ -106,7 +106,7 @@ struct SupportTests {
         #expect(late.standardError.contains("ConnectionRefusedError"))
     }
 
-    @Test("nginx serves, logs and ends")
+    @Test("The nginx test fixture serves files, logs requests and stops")
     func nginxServes() async throws {
         let directory = try TemporaryDirectory()
         try directory.write("page.html", "a page")

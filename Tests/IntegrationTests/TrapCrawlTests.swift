@@ -25,7 +25,7 @@ struct TrapCrawlTests {
     }
 
     @Test(
-        "A finite site loses no page",
+        "Trap detection drops no page of a finite site",
         arguments: TestSize.first(2, of: ["leaves", "Chinese chain", "neighbours", "variants", "rate chain"]))
     func finiteSite(kind: String) async throws {
         let run = try await ResumableCrawl { Self.finite(kind, $0) }.start(["--concurrency", "8"])
@@ -48,7 +48,7 @@ struct TrapCrawlTests {
         #expect(try await crawl.start(["--no-state"], path: "/list/1").items.count == 2 * Self.count)
     }
 
-    @Test("A URL that grows past the length limit is no lost page")
+    @Test("A URL that grows past the length limit gives a warning, and the crawl succeeds")
     func growing() async throws {
         let crawl = try ResumableCrawl { .sitePage("login", links: ["/login?next=\($0.target)\($0.target)"]) }
         let run = try await crawl.start(["--no-state"])
@@ -56,7 +56,7 @@ struct TrapCrawlTests {
         #expect(run.codes == ["growing_url"])
     }
 
-    @Test("Two patterns that generate each other end")
+    @Test("Two URL patterns that link to each other endlessly are cut off as a trap")
     func alternating() async throws {
         let crawl = try ResumableCrawl { request in
             if let day = request.number(after: "/day/") { return .sitePage("day", links: ["/week/\(day)"]) }
@@ -67,7 +67,7 @@ struct TrapCrawlTests {
         #expect(run.codes == ["trap"])
     }
 
-    @Test("Resuming without the guard fetches the deferred URLs once")
+    @Test("A resume with the trap guard disabled fetches each URL that it had blocked once")
     func recovery() async throws {
         let crawl = try ResumableCrawl { request in
             request.number(after: "/p/").map { .sitePage("\($0)", links: ["/p/\(min($0 + 1, Self.count))"]) }

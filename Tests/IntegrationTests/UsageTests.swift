@@ -97,7 +97,7 @@ struct UsageTests {
         }
     }
 
-    @Test("A malformed line of --from is named with its number, and the rest goes on")
+    @Test("A malformed line of --from is reported by number, and the other URLs are crawled")
     func malformedLine() async throws {
         let origin = try ScriptedOrigin(["/": .html("<title>good</title>")])
         let directory = try TemporaryDirectory()
@@ -152,7 +152,7 @@ struct OutputFailureTests {
         expectOneClearLine(result, mentions: ["standard output"])
     }
 
-    @Test("A slow reader of a pipe loses nothing")
+    @Test("A crawl that writes to a slowly read pipe loses no item")
     func slowReader() async throws {
         let pages = 2_000
         let origin = try linkedPages(pages)
@@ -177,7 +177,7 @@ struct OutputFailureTests {
         #expect(process.standardError == "")
     }
 
-    @Test("A reader that goes away ends the crawl with 1 and a line, not with a signal")
+    @Test("A closed output pipe ends the crawl with exit code 1 and a message, not SIGPIPE")
     func closedReader() async throws {
         // Many more than all queues hold, since the crawl goes on while this test looks at the pipe.
         let pages = 20_000

@@ -34,14 +34,14 @@ struct AccountIsolationTests {
         _ = machine.apply(.submit(run: run, queueLimit: 10, sheds: false, time: "t"))
     }
 
-    @Test func evictionByCountTakesFromTheAccountWithTheMostRuns() {
+    @Test func tooManyEndedRunsCauseEvictionFromTheAccountWithTheMostRuns() {
         let many = (0..<ControlRunTable.endedCountMax).map { Self.run("a\($0)", of: "acme") }
         let table = Self.table([Self.run("z", of: "zeta", bytes: 1 << 20)] + many)
         #expect(table["z"] != nil && table["a0"] == nil && table["a1"] != nil)
         #expect(table.evictions.count == 1 && table.evictions.lastAccount == "acme")
     }
 
-    @Test func evictionBySizeTakesFromTheAccountWithTheMostBytes() {
+    @Test func tooManyBytesOfEndedRunsCauseEvictionFromTheLargestAccount() {
         let small = (0..<5).map { Self.run("z\($0)", of: "zeta") }
         let large = (0..<2).map { Self.run("a\($0)", of: "acme", bytes: ControlRunTable.endedBytesMax / 2) }
         #expect(Set(Self.table(small + large).all.keys) == Set(small.map(\.id) + ["a1"]))

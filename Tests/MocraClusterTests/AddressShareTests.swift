@@ -57,7 +57,7 @@ import Testing
         #expect(machine.next(at: at(100)) == .start(ticket: 1))
     }
 
-    @Test func aLargerShareStartsWaitingRequests() async throws {
+    @Test func waitingRequestsStartWhenANodesShareOfAnIPAddressLimitGrows() async throws {
         let (limiter, limits) = (AddressLimiter(), AddressLimitMachine.Limits(concurrency: 2, delayMs: 0))
         #expect(limiter.recentAddresses().isEmpty)
         let first = try #require(await limiter.acquire(address(1), limits, owner: nil))
@@ -92,7 +92,7 @@ import Testing
         try #require(second).release()
     }
 
-    @Test func addressesAreRememberedWhileInUseAndUpToALimit() {
+    @Test func theListOfRecentIPAddressesIsBoundedAndForgetsUnusedOnes() {
         var recent = RecentAddresses()
         for number in 0...RecentAddresses.countMax { _ = recent.use(address(number), at: at(0)) }
         #expect(recent.expire(at: at(9_999)) { _ in false }.count == RecentAddresses.countMax)
@@ -103,7 +103,7 @@ import Testing
         #expect(recent.use(address(2), at: at(10_000)) == .whole)
     }
 
-    @Test func fingerprintsSpreadOverShards() {
+    @Test func fingerprintsOfIPAddressesSpreadEvenlyOverShards() {
         let ipv6 = (0..<4_000).map { InternetAddress("2001:db8:\(String($0, radix: 16))::1")! }
         for addresses in [(0..<4_000).map(address), ipv6] {
             #expect(Set(addresses.map(\.fingerprint)).count == 4_000)
@@ -112,7 +112,7 @@ import Testing
         }
     }
 
-    @Test func randomMessagesAreRefusedOrDecodedExactly() {
+    @Test func randomBytesAsAnAddressClaimAreRefusedOrRoundTrip() {
         var random = RandomSource(seed: 1)
         var decoded = (claims: 0, responses: 0)
         for _ in 0..<5_000 {

@@ -6,7 +6,7 @@ import Testing
 /// What every adapter promises about the log. `MOCRA_TEST_KAFKA=HOST:PORT` adds a real Kafka broker.
 struct BrokerContractTests {
     @Test(arguments: BrokerUnderTest.all)
-    func recordsAreReadBackUnchanged(_ kind: BrokerUnderTest) async throws {
+    func brokerRecordsAreReadBackUnchanged(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .deadLetters) { fixture in
             let (broker, topic) = (fixture.broker, fixture.topic)
             let records = [
@@ -35,7 +35,7 @@ struct BrokerContractTests {
     }
 
     @Test(arguments: BrokerUnderTest.all)
-    func anOversizedRecordFailsAlone(_ kind: BrokerUnderTest) async throws {
+    func aBrokerRejectsOnlyTheOversizedRecordOfABatch(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .items) { fixture in
             let records = [1, 2 << 20, 1].map {
                 BrokerRecord(key: "k", value: Array(repeating: 1, count: $0))
@@ -48,7 +48,7 @@ struct BrokerContractTests {
     }
 
     @Test(arguments: BrokerUnderTest.real)
-    func trimmingDeletesOnlyThePrefix(_ kind: BrokerUnderTest) async throws {
+    func trimmingATopicDeletesOnlyRecordsBeforeTheOffset(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .deadLetters) { fixture in
             let (broker, topic) = (fixture.broker, fixture.topic)
             try await fixture.append(0..<5)
@@ -89,7 +89,7 @@ struct BrokerContractTests {
         }
     }
 
-    @Test func aBrokerWithoutAdministrationCausesWarnings() async throws {
+    @Test func aBrokerWithoutAnAdminAPIWarnsAtTopicSetupButAcceptsRecords() async throws {
         try await BrokerFixture.with(.kafkaMock, nil) { fixture in
             let warnings = try await fixture.broker.prepare(.init(fixture.topic, purpose: .deadLetters))
             #expect(

@@ -36,7 +36,7 @@ struct CommandVersionTests {
         #expect(machine.commandVersion == 2 && machine.commandVersion(understoodBy: [1, 2]) == 2)
     }
 
-    @Test func snapshotNamesTheVersionThatCanReadIt() throws {
+    @Test func aControlSnapshotRecordsItsVersionAndANewerOneIsRefused() throws {
         var machine = machine([1: 2])
         let before = ControlCodec.snapshot(machine, CacheMachine())
         #expect(before[0] == 1 && !String(decoding: before, as: UTF8.self).contains("raisedVersion"))

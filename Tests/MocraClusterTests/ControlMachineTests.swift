@@ -103,7 +103,7 @@ struct ControlMachineTests {
         #expect(control.owners("a", "b") == [2, nil])
     }
 
-    @Test func sharedDomainStaysOnOneNodeThroughThePolitenessDelay() {
+    @Test func runsOfOneDomainStayOnOneNodeUntilItsPolitenessDelayHasPassed() {
         var control = Control()
         control.join(1, capacity: 1)
         control.join(2)
@@ -121,7 +121,7 @@ struct ControlMachineTests {
         #expect(control.owners("b") == [2])
     }
 
-    @Test func lockAndRateLimitHoldAcrossNodes() {
+    @Test func aModulesLockAndRateLimitHoldAcrossNodes() {
         var (locked, limited) = (Control(), Control())
         for member: MemberID in [1, 2] {
             locked.join(member) { $0.isLocked = true }
@@ -162,7 +162,7 @@ struct ControlMachineTests {
         #expect(control.apply(.report(member: 1, run: "a", epoch: epoch, report: late)) == .stale)
     }
 
-    @Test func returnedRunKeepsItsOwnerOnlyIfItHasStarted() {
+    @Test func aRequeuedRunWaitsForItsFormerNodeOnlyIfItHasStarted() {
         var control = Control()
         control.join(1)
         for id in ["a", "b"] { control.submit(id) }
@@ -192,7 +192,7 @@ struct ControlMachineTests {
         #expect(control.owners("a") == [2])
     }
 
-    @Test func timeFromAnEarlierTermIsIgnored() {
+    @Test func theClusterClockIgnoresTimestampsFromAnEarlierRaftTerm() {
         var machine = ControlMachine()
         for (timeMs, term): (Int64, UInt64) in [(0, 1), (100, 1), (0, 2), (65_000, 1), (150, 2)] {
             machine.advance(toMs: timeMs, term: term, generation: 1)
@@ -214,7 +214,7 @@ struct ControlMachineTests {
         #expect(control.apply(.cancel(run: "z", time: "t")) == .unknownRun)
     }
 
-    @Test func fullQueueRefusesOrSheds() {
+    @Test func aFullRunQueueRefusesANewRunOrShedsOneOfLowerPriority() {
         var control = Control()
         control.join(1)
         control.apply(.setPaused(scope: "namespace", isPaused: true))

@@ -5,7 +5,7 @@ import Testing
 /// What every adapter promises about consumer groups.
 struct GroupContractTests {
     @Test(arguments: BrokerUnderTest.all)
-    func onlyUnacknowledgedMessagesReachTheNextMember(_ kind: BrokerUnderTest) async throws {
+    func onlyUnacknowledgedMessagesReachTheNextConsumer(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks) { fixture in
             try await fixture.append(0..<20, key: "k")
             let first = EventLog(try await fixture.join())
@@ -31,7 +31,7 @@ struct GroupContractTests {
     }
 
     @Test(arguments: BrokerUnderTest.all)
-    func aSaturatedMemberKeepsItsMessagesBeyondTheSessionTimeout(_ kind: BrokerUnderTest) async throws {
+    func aBusyConsumerKeepsItsMessagesBeyondTheSessionTimeout(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks, properties: ["max.poll.interval.ms": "6000"]) { fixture in
             try await fixture.append(0..<500, key: "k")
             let member = EventLog(try await fixture.join(inFlightMax: 3))
@@ -50,7 +50,7 @@ struct GroupContractTests {
     }
 
     @Test(arguments: BrokerUnderTest.all)
-    func membersShareATopicAndAPausedOneGetsNothing(_ kind: BrokerUnderTest) async throws {
+    func consumersShareATopicAndAPausedOneGetsNothing(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks) { fixture in
             let consumers = [try await fixture.join(), try await fixture.join()]
             consumers[1].setPaused(true)
@@ -73,7 +73,7 @@ struct GroupContractTests {
     }
 
     @Test(arguments: BrokerUnderTest.owned)
-    func aMemberOutlastsOutages(_ kind: BrokerUnderTest) async throws {
+    func aConsumerGetsEveryMessageDespiteBrokerOutages(_ kind: BrokerUnderTest) async throws {
         try await BrokerFixture.with(kind, .tasks) { fixture in
             try await fixture.append(0..<10)
             try await fixture.setDown(true)
@@ -92,7 +92,7 @@ struct GroupContractTests {
         }
     }
 
-    @Test func cancellingAReceiveLosesNothing() async throws {
+    @Test func cancellingAConsumersReceiveLosesNoMessage() async throws {
         try await BrokerFixture.with(.nats, .tasks) { fixture in
             let consumer = try await fixture.join()
             #expect(await consumer.receive(limit: 1) == .assigned([0]))
@@ -107,7 +107,7 @@ struct GroupContractTests {
         }
     }
 
-    @Test func aWipedNATSServerRevokesWhatTheMemberHeld() async throws {
+    @Test func aConsumersPartitionIsRevokedWhenTheNATSServerLosesItsData() async throws {
         try await BrokerFixture.with(.nats, .tasks) { fixture in
             try await fixture.append(0..<1)
             let member = EventLog(try await fixture.join())

@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test(arguments: [1, 5, 11], [false, true])
-    func everyReaderGetsTheRowsOfAnIntactCopy(lost: Int, keepsOldRecords: Bool) throws {
+    func aJournalRepairedFromAnIntactCopyGivesAllReadersItsRows(lost: Int, keepsOldRecords: Bool) throws {
         let (journal, before) = try owner(on: log)
         let follower = MemoryStore()
         try ShardJournal(log, local: follower).catchUp(with: before)
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func aRepeatedAppendDoesNotHideALostRecord() throws {
+    @Test func aLostJournalRecordIsDetectedEvenAfterADuplicateAppend() throws {
         let appends = Atomic(0)
         let log = MemoryLog { appends.add(1, ordering: .relaxed).newValue == 12 ? .lostAcknowledgement : nil }
         let (journal, _) = try owner(on: log)
@@ -59,7 +59,7 @@ import Testing
         #expect(throws: ShardJournal.lostTail) { try put(99, in: journal) }
     }
 
-    @Test func aShardWithoutACopyContinuesEmptyWithNewLinkNumbers() async throws {
+    @Test func aShardThatLostItsJournalAndCopiesRestartsEmptyWithUnusedLinkIDs() async throws {
         let (_, before) = try owner(on: log)
         log.loseTail(100)
         let after = try rewrite(MemoryStore(), before)
@@ -90,7 +90,7 @@ import Testing
         #expect(try returned.contents() == second.contents())
     }
 
-    @Test func aForcedRecoveryOfTheClusterLeavesNoCopyIntact() throws {
+    @Test func afterAForcedClusterRecoveryNoShardCopyCountsAsIntact() throws {
         var state = ControlMachine()
         _ = state.apply(.shards(.create(count: 1, key: [])))
         let (journal, _) = try owner(on: log)
@@ -111,7 +111,7 @@ import Testing
         #expect(try reader.contents() == journal.contents())
     }
 
-    @Test func aFormerOwnerReportsCommitsThatItsSuccessorNeverSaw() throws {
+    @Test func aFormerShardOwnerReportsCommitsThatItsSuccessorNeverSaw() throws {
         let (first, _) = try owner(on: log)
         log.loseTail(2)
         let second = ShardJournal(log)

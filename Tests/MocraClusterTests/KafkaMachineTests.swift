@@ -7,7 +7,7 @@ import Testing
 struct KafkaMachineTests {
     /// Owners follow each other at random points, and pass on nothing but the committed offset and metadata.
     @Test(arguments: [3, 400])
-    func noMessageIsLostAcrossOwners(inFlightMax: Int) {
+    func noKafkaMessageIsLostWhenItsPartitionChangesConsumers(inFlightMax: Int) {
         var random = SeededRandom(seed: UInt64(inFlightMax))
         var done: Set<Int64> = []
         var checkpoint = OffsetCheckpoint(next: 0, pending: [])
@@ -37,7 +37,9 @@ struct KafkaMachineTests {
         #expect(repeats == 0)
     }
 
-    @Test(arguments: [1, 40, 1 << 40] as [Int64]) func aLongListIsCutToFitTheMetadata(distance: Int64) {
+    @Test(arguments: [1, 40, 1 << 40] as [Int64]) func pendingOffsetsAreTruncatedToFitKafkaCommitMetadata(
+        distance: Int64
+    ) {
         let pending = (0..<3_000).map { 7 + $0 * distance }
         let checkpoint = OffsetCheckpoint(next: 7 + 3_000 * distance, pending: pending)
         #expect(checkpoint.metadata.utf8.count <= 4_096 && checkpoint.pending.count > 350)
@@ -55,7 +57,7 @@ struct KafkaMachineTests {
         #expect(OffsetCheckpoint(offset: 5, metadata: metadata) == OffsetCheckpoint(next: 5, pending: []))
     }
 
-    @Test func damagedMetadataNeverMovesTheOffset() {
+    @Test func damagedKafkaCommitMetadataNeverMovesTheResumeOffset() {
         var random = SeededRandom(seed: 1)
         let words = ["5", "6", "70", "-1", "", "x", "9223372036854775807", "99999999999999999999"]
         for _ in 0..<2_000 {
@@ -66,7 +68,7 @@ struct KafkaMachineTests {
         }
     }
 
-    @Test(arguments: [0, 1, 37, 1_599]) func commitsFitALowBrokerLimit(allowed: Int) {
+    @Test(arguments: [0, 1, 37, 1_599]) func kafkaOffsetCommitsFitTheBrokersMetadataSizeLimit(allowed: Int) {
         var (limit, now) = (CommitLimitMachine(), LoopInstant(nanoseconds: 0))
         var refusals: [Int] = []
         for commit in 0..<400 {
@@ -86,7 +88,7 @@ struct KafkaMachineTests {
         #expect((10...20).contains(later.count))
     }
 
-    @Test func theCommitLimitRecovers() {
+    @Test func theSizeLimitForKafkaOffsetCommitsGrowsBackAfterARefusal() {
         var limit = CommitLimitMachine()
         let start = LoopInstant(nanoseconds: 0)
         let results = [1, 0].map { limit.refuse(count: $0, at: start) }
@@ -98,7 +100,7 @@ struct KafkaMachineTests {
         #expect(limit.safeMax == 9)
     }
 
-    @Test func aTransactionMarkerAtTheEndIsNoLag() {
+    @Test func aTrailingKafkaTransactionMarkerDoesNotCountAsConsumerLag() {
         var window = OffsetWindowMachine(nil)
         _ = window.receive(0)
         window.reach(end: 2)
@@ -107,7 +109,7 @@ struct KafkaMachineTests {
         #expect(window.checkpoint == OffsetCheckpoint(next: 2, pending: []))
     }
 
-    @Test func theTopicPlanWarnsOfUnsafeRetention() {
+    @Test func aKafkaTaskTopicWithUnsafeRetentionSettingsGivesAWarning() {
         var plan = KafkaTopicPlan(.init("demo.task", purpose: .tasks), partitions: 1, replication: 3)
         #expect(plan.command.contains("unclean.leader.election.enable=false"))
         #expect(plan.warnings(settings: ["retention.ms": "604800000"], replicas: 3) == [])

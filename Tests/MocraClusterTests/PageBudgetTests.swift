@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct PageBudgetTests {
     @Test(arguments: 1...50 as ClosedRange<UInt64>)
-    func shardsBeginExactlyTheBudgetThroughLostMessagesAndRestarts(seed: UInt64) {
+    func shardsUseExactlyThePageBudgetDespiteLostMessagesAndRestarts(seed: UInt64) {
         var random = RandomSource(seed: seed)
         func chance(_ share: Double) -> Bool { Double.random(in: 0..<1, using: &random) < share }
         let limit = Int.random(in: 1...300, using: &random)

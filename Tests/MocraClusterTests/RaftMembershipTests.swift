@@ -28,7 +28,7 @@ struct RaftMembershipTests {
         await expectFailure("was removed") { try await restarted.node.propose([]) }
     }
 
-    @Test func aMemberRemovedWhileDownLearnsOfIt() async throws {
+    @Test func aRaftMemberRemovedWhileDownReportsItsRemovalOnRestart() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster()
         await members[2].node.stop()
@@ -62,7 +62,7 @@ struct RaftMembershipTests {
     }
 
     @Test(arguments: [true, false])
-    func aWipedNodeReplacesItsOldMember(keepsAddress: Bool) async throws {
+    func aWipedNodeRejoinsRaftInPlaceOfItsOldIdentity(keepsAddress: Bool) async throws {
         let fixture = try #require(RaftFixture.current)
         var members = try await fixture.cluster()
         try await members[0].write("one")
@@ -116,7 +116,7 @@ struct RaftMembershipTests {
         #expect(Set(members[0].status.members.map(\.id)) == Set(members.map(\.id)))
     }
 
-    @Test func recoveryStartsAGenerationThatRefusesOldMembers() async throws {
+    @Test func aRecoveredRaftClusterRefusesOldMembersUntilTheyAreWiped() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster()
         try await members[0].write("one")

@@ -61,7 +61,7 @@ struct RaftReplicationTests {
         #expect(try await restarted.read().isSuperset(of: ["one", "two"]))
     }
 
-    @Test func aStoppingLeaderHandsOver() async throws {
+    @Test func aStoppingRaftLeaderTransfersItsLeadership() async throws {
         let fixture = try #require(RaftFixture.current)
         // No election timeout elapses within the test's deadline, so only a handover can give a leader.
         let founder = try await fixture.start(patient(fixture.options("a")))
@@ -106,7 +106,7 @@ struct RaftReplicationTests {
         for member in restarted { #expect(try await member.read() == expected) }
     }
 
-    @Test func callsReachEveryMemberAndHaveLimits() async throws {
+    @Test func callsBetweenRaftMembersAreDeliveredWithinSizeAndTimeLimits() async throws {
         let fixture = try #require(RaftFixture.current)
         let members = try await fixture.cluster(2)
         let (caller, callee) = (members[0].node, members[1])
@@ -135,7 +135,7 @@ struct RaftReplicationTests {
         await #expect(throws: ClusterError.self) { try await caller.call(callee.id, [], timeoutMs: 20) }
     }
 
-    @Test func aCommandThatCannotBeAppliedStopsTheMember() async throws {
+    @Test func aRaftMemberStopsOnACommandThatItCannotApply() async throws {
         let fixture = try #require(RaftFixture.current)
         let member = try await fixture.start(fixture.options("a"))
         await #expect(throws: ClusterError.self) { try await member.node.propose(CommandList.poison) }
@@ -146,7 +146,7 @@ struct RaftReplicationTests {
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func sessionsApplyEachProposalAtMostOnce(seed: UInt64) throws {
+    func raftClientSessionsApplyEachProposalAtMostOnce(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var sessions = ClientSessions()
         var applied: Set<[UInt64]> = []

@@ -56,7 +56,7 @@ struct RaftStoreTests {
         #expect(contents.stored.entries.isEmpty && contents.lastIndex == 6 && contents.snapshotData == data)
     }
 
-    @Test func aFlippedByteInTheMiddleOfTheLogIsReported() async throws {
+    @Test func aFlippedByteInTheMiddleOfTheRaftLogIsReported() async throws {
         let directory = try TemporaryDirectory()
         try fill(directory.path)
         let names = try FileManager.default.contentsOfDirectory(atPath: directory.file("store"))
@@ -78,8 +78,9 @@ struct RaftStoreTests {
             (.meta, Array("raft/format".utf8), nil, "no Raft format version"),
             (.meta, Array("raft/format".utf8), [2], "upgrade mocra"),
         ] as [(StoreTable, [UInt8], [UInt8]?, String)])
-    func aChangedRowIsReported(table: StoreTable, key: [UInt8], value: [UInt8]?, message: String) async throws
-    {
+    func aDamagedRaftStoreRowIsReportedOnLoad(
+        table: StoreTable, key: [UInt8], value: [UInt8]?, message: String
+    ) async throws {
         let directory = try TemporaryDirectory()
         try fill(directory.path)
         let store = try RocksDBStore(path: directory.file("store"))

@@ -61,7 +61,7 @@ struct RaftTransportTests {
         try await member.write("one")
     }
 
-    @Test func aStrangerCannotActAsAMemberAndASilentConnectionIsClosed() async throws {
+    @Test func aRaftNodeRefusesMemberOnlyRequestsFromANonMember() async throws {
         let fixture = try #require(RaftFixture.current)
         let member = try await fixture.start(fixture.options("a"))
         for (frame, reason) in [
@@ -134,7 +134,7 @@ struct RaftTransportTests {
         #expect(await make("b").contains("must be a CA certificate"))
     }
 
-    @Test func unsafeOrInvalidSettingsAreRefused() async throws {
+    @Test func unsafeOrInvalidRaftSettingsAreRefused() async throws {
         let fixture = try #require(RaftFixture.current)
         let certificates = fixture.directory.file("tls")
         try ClusterCertificates.make(

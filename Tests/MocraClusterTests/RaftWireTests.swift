@@ -116,7 +116,7 @@ struct RaftWireTests {
         #expect(accepted > 500 && rejected > 500)
     }
 
-    @Test func theHandshakeChecksVersionsAndIdentities() {
+    @Test func theRaftHandshakeChecksAPeersVersionAndIdentity() {
         var machine = HandshakeMachine(own: Self.hello, membership: Self.membership, appliedIndex: 4)
         (machine.own.nodeName, machine.own.incarnation) = ("own", 1)
         machine.own.member?.id = 1

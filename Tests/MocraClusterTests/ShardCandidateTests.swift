@@ -52,7 +52,7 @@ import Testing
         #expect(cluster.owners == [1, 2, 3])
     }
 
-    @Test func nothingMovesWhenAllNodesFailAndRecoverOneByOne() {
+    @Test func noShardMovesWhenAllNodesFailAndRecoverOneByOne() {
         var cluster = Cluster()
         let before = cluster.state.shards!.handovers
         for member: MemberID in 1...3 { _ = cluster.state.apply(.setFault(member: member, fault: .broker)) }
@@ -65,7 +65,7 @@ import Testing
         #expect(cluster.state.shards!.handovers == before)
     }
 
-    @Test func shardsStayWithTheModuleVersionOfTheOldestRun() {
+    @Test func duringAnUpgradeShardsStayOnNodesWithTheOldestRunsModuleVersion() {
         var cluster = Cluster()
         cluster.submit("a")
         for (upgraded, owners): (MemberID, Set<MemberID?>) in [(1, [2, 3]), (2, [3])] {

@@ -39,7 +39,7 @@ import Testing
         return reason
     }
 
-    @Test func aFollowerStopsWhereTheJournalEndedAndContinuesFromThere() throws {
+    @Test func aJournalReaderStopsAtTheEndThatItFirstSawAndLaterResumesThere() throws {
         let (log, copy) = (MemoryLog(), MemoryStore())
         let journal = try trimmedOwner(log)
         let (prefix, sequence) = (try JournalPrefix(of: log), journal.sequence)
@@ -52,7 +52,7 @@ import Testing
         #expect(try late.contents() == journal.contents())
     }
 
-    @Test func aRecordOfAnOlderEpochIsSkippedEvenWithTheNextSequence() throws {
+    @Test func journalReplaySkipsARecordOfAnOlderEpochEvenIfItIsNextInSequence() throws {
         var replay = JournalReplayMachine(JournalPosition(offset: 0))
         _ = try replay.read(JournalRecord(kind: .marker, epoch: epoch(2)))
         let late = JournalRecord(kind: .commit, epoch: epoch(1), sequence: 2, payload: [7])
@@ -61,7 +61,7 @@ import Testing
         #expect(try replay.read(current) == .save(payload: [8]))
     }
 
-    @Test func aFormerOwnerCannotCommit() throws {
+    @Test func aShardsFormerOwnerCannotCommitToItsJournal() throws {
         let log = MemoryLog()
         let first = try owner(log, 1)
         try put(1, 1, in: first)
@@ -101,14 +101,14 @@ import Testing
         #expect(try owner(log, 3).contents() == second.contents())
     }
 
-    @Test func snapshotsKeepTheJournalInProportionToTheRows() throws {
+    @Test func snapshotsKeepAShardJournalShortWithoutLosingRows() throws {
         let log = MemoryLog()
         let journal = try trimmedOwner(log)
         #expect(log.offsets().count < 30 && log.offsets().lowerBound > 300)
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
-    @Test func recordsThatReturnAfterATrimAreSkipped() throws {
+    @Test func trimmedJournalRecordsThatReappearAreSkipped() throws {
         let log = MemoryLog()
         let first = try trimmedOwner(log)
         // The first owner leaves half a snapshot, with a row that the second one deletes.
@@ -129,7 +129,7 @@ import Testing
     }
 
     @Test(arguments: [false, true], [false, true])
-    func anOwnerRewritesATruncatedJournalFromItsCopy(isDuringSnapshot: Bool, restarts: Bool) throws {
+    func aTruncatedJournalIsRebuiltFromTheShardOwnersCopy(isDuringSnapshot: Bool, restarts: Bool) throws {
         let log = MemoryLog()
         var journal = try trimmedOwner(log)
         while isDuringSnapshot, !journal.wantsSnapshot { try put(0, 1, bytes: 50, in: journal) }
@@ -169,7 +169,7 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
-    @Test func aJournalGetsNoSnapshotWhileItIsSmallForItsURLs() async throws {
+    @Test func aJournalIsNotCompactedWhileItIsSmallRelativeToItsURLCount() async throws {
         let log = MemoryLog()
         let journal = try owner(log, 1)
         let store = try ShardStore(journal) { _ in 100 }
@@ -186,7 +186,7 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
-    @Test func aRestartedNodeReadsOnlyWhatItsCopyLacks() throws {
+    @Test func aRestartedNodeReplaysOnlyJournalRecordsThatItsShardCopyLacks() throws {
         let (log, local) = (MemoryLog(), MemoryStore())
         let first = try owner(log, 1, local: local)
         for number in 0..<5 { try put(number, 1, in: first) }
@@ -196,7 +196,7 @@ import Testing
         #expect(try owner(log, 3, local: local).contents() == second.contents())
     }
 
-    @Test func aCopyThatIsBehindTheTrimOrOfAnotherClusterIsReplaced() throws {
+    @Test func aShardCopyOlderThanTheJournalOrFromAnotherClusterIsReplaced() throws {
         let (log, behind, foreign) = (MemoryLog(), MemoryStore(), MemoryStore())
         try put(200, 1, in: try owner(MemoryLog(), 1, local: behind))
         try put(201, 1, in: try owner(MemoryLog(), 1, local: foreign))
@@ -229,7 +229,7 @@ import Testing
         #expect(reason { $0.records[1] = [99] }.contains("cannot be decoded"))
     }
 
-    @Test func sealedRecordsHideTheirContentAndDetectChanges() throws {
+    @Test func encryptedJournalRecordsHideTheirContentAndDetectTampering() throws {
         let (log, key) = (MemoryLog(), [UInt8](repeating: 7, count: 32))
         let secret = Array("Cookie: session=0f3a9c".utf8)
         _ = try SealedJournalLog(log, key: key, shard: 3).append(secret)

@@ -70,7 +70,7 @@ import Testing
         #expect(table.shards[0].owner == 2 && table.shards[0].epoch == nil && table.handovers == 1)
     }
 
-    @Test func aRunEndsAfterEqualIdleRoundsAndOnceAllShardsAreClosed() {
+    @Test func aShardedRunEndsOnceRepeatedPollsFindEveryShardIdleAndClosed() {
         func round(arrivals: Int = 0, isClosed: Bool = false) -> [PartObservation?] {
             [0, arrivals].map {
                 PartObservation(

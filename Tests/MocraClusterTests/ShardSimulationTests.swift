@@ -4,7 +4,7 @@ import Testing
 @Suite struct ShardSimulationTests {
     private static let seeds = ProcessInfo.processInfo.environment["MOCRA_SHARD_SEEDS"].flatMap { UInt64($0) }
 
-    @Test func everyPageAndLinkCountsOnceThroughAnyFaults() {
+    @Test func aSimulatedShardedCrawlCountsEachPageAndLinkOnceDespiteFaults() {
         var counts: [String: Int] = [:]
         for seed in 1...(Self.seeds ?? 100) {
             let simulation = ShardSimulation(

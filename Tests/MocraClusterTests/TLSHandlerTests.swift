@@ -55,7 +55,7 @@ struct TLSHandlerTests {
     }
 
     @Test(arguments: UInt64(1)...20)
-    func everyByteArrivesHoweverTheRecordsAreCut(seed: UInt64) throws {
+    func everyByteArrivesHoweverTLSRecordsAreSplit(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let pair = try Pair(seed: seed)
         let payloads = [0, 1, 16_384, 16_385, Int.random(in: 1...60_000, using: &random)].map { count in
@@ -82,7 +82,7 @@ struct TLSHandlerTests {
         #expect(try pair.received(by: pair.server).isEmpty && !pair.server.isActive)
     }
 
-    @Test func alteredRecordClosesTheConnection() throws {
+    @Test func anAlteredTLSRecordClosesTheConnection() throws {
         let pair = try Pair(seed: 1)
         try pair.exchange()
         try pair.client.writeOutbound(ByteBuffer(string: "hello"))
@@ -92,7 +92,7 @@ struct TLSHandlerTests {
         #expect(try pair.received(by: pair.server).isEmpty && !pair.server.isActive)
     }
 
-    @Test func writeFailsIfTheHandshakeNeverEnds() throws {
+    @Test func aPendingWriteFailsIfTheConnectionClosesDuringTheTLSHandshake() throws {
         let pair = try Pair(seed: 1)
         let written = pair.client.writeAndFlush(ByteBuffer(string: "hello"))
         pair.client.close(promise: nil)

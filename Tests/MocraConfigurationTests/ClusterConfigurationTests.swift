@@ -21,7 +21,7 @@ struct ClusterConfigurationTests {
         return layers
     }
 
-    @Test func `files, variables and flags combine`() throws {
+    @Test func `cluster settings from files, environment variables and flags are merged`() throws {
         var layers = try layers(
             """
             [raft]
@@ -63,7 +63,7 @@ struct ClusterConfigurationTests {
         #expect(throws: SecretFileError.self) { try configuration.channel.kafka.readPassword() }
     }
 
-    @Test func `a sink inherits the section's settings unless it names other servers`() throws {
+    @Test func `a Kafka sink inherits the shared Kafka settings unless it names other brokers`() throws {
         let layers = try layers(
             Self.kafka + """
                 enabled = false
@@ -124,7 +124,9 @@ struct ClusterConfigurationTests {
         ("[channel_config]\nbatch_concurrency = 1", "m:2: channel_config.batch_concurrency: not available"),
     ]
 
-    @Test(arguments: invalid) func `an error is reported once, with its line`(toml: String, start: String)
+    @Test(arguments: invalid) func `an invalid cluster setting is reported once, with its line`(
+        toml: String, start: String
+    )
         throws
     {
         let layers = try layers(toml)
@@ -132,7 +134,7 @@ struct ClusterConfigurationTests {
         #expect(error.faults.count == 1 && error.description.hasPrefix(start), "\(error)")
     }
 
-    @Test func `a configuration built in code is checked too`() {
+    @Test func `invalid cluster settings are reported even when they are set in code`() {
         var configuration = EngineConfiguration()
         configuration.cache.backend = .raftRocksDB
         #expect(configuration.validate().map(\.key) == ["cache.backend"])

@@ -105,7 +105,7 @@ struct ConfigurationLayersTests {
         #expect(found == expected, "\(found.joined(separator: "\n"))")
     }
 
-    @Test func `overrides of the error table come from files, and variables change one`() throws {
+    @Test func `error policy overrides load from a file, and the environment can change them`() throws {
         let toml = """
             [[policy.overrides]]
             domain = "slow.example"
@@ -134,7 +134,7 @@ struct ConfigurationLayersTests {
         #expect(wrong.count == 3 && wrong.contains { $0.contains("did you mean domain?") }, "\(wrong)")
     }
 
-    @Test func `sinks come from files, and variables change one`() throws {
+    @Test func `sinks are configured in a file, and environment variables can change them`() throws {
         let toml = """
             [[sinks]]
             type = "jsonl"
@@ -252,7 +252,7 @@ struct ConfigurationLayersTests {
         }
     }
 
-    @Test func `flags and variables reach into every list and table`() throws {
+    @Test func `flags and environment variables can set keys inside configuration lists`() throws {
         var layers = try layers(
             "[[sinks]]\ntype = \"csv\"\npath = \"{run}.csv\"\n[[limits.accounts]]\nmatch = \"a\"",
             [
@@ -278,7 +278,7 @@ struct ConfigurationLayersTests {
         ("[[sinks]]\ntype = \"csv\"\npath = \"{run}.gz\"\ncompress = \"zstd\"", "ends in .gz"),
         ("[[limits.accounts]]\nmatch = \"a\"\nitem_bytes_max = 0", "1 byte to 1 GiB"),
         ("sinks = 1", "[[sinks]]"),
-    ]) func `a wrong element of a list is named`(toml: String, words: String) throws {
+    ]) func `a configuration error names the invalid list element`(toml: String, words: String) throws {
         #expect(try faults(toml).map { $0.contains(words) } == [true])
     }
 

@@ -67,7 +67,7 @@ struct ConfigurationTests {
             ("encryption.unwrap_command", "-", nil), ("backup.destination", "-", nil),
             ("backup.interval_secs", "3600", "s"), ("backup.keep", "24", nil), ("backup.region", "-", nil),
             ("node.region", "-", nil), ("node.region_directory", "-", nil), ("limits.max_accounts", "-", nil),
-        ] as [(String, String, String?)]) func `each key has its default and unit`(
+        ] as [(String, String, String?)]) func `each configuration key has its expected default and unit`(
             name: String, text: String, unit: String?
         ) throws
     {
@@ -89,17 +89,17 @@ struct ConfigurationTests {
     }
 
     @Test(arguments: [("8Mbit", 1_000_000), ("1.5Mbit", 187_500), ("0.5MB", 500_000), ("1.2.3MB", nil)])
-    func `a rate may have decimals`(text: String, bytes: Int?) {
+    func `max_bandwidth accepts a value with decimals`(text: String, bytes: Int?) {
         var configuration = EngineConfiguration()
         try? configuration.set("download_config.max_bandwidth", text)
         #expect(configuration.download.maxBandwidthBytesPerS == bytes)
     }
 
-    @Test func `the defaults are valid`() {
+    @Test func `the default engine configuration passes validation`() {
         #expect(EngineConfiguration().validate().isEmpty)
     }
 
-    @Test func `values take the unit of the key or their own`() throws {
+    @Test func `a setting uses its key's default unit unless the value gives a unit`() throws {
         var configuration = EngineConfiguration()
         try configuration.set("politeness.delay_ms", "250")
         #expect(configuration.politeness.delayMs == 250)

@@ -37,7 +37,7 @@ import Testing
         return try #require(throws: FileFaults.self) { try layers.finish() }.description
     }
 
-    @Test func registeredSinkKeepsItsPlaceAmongBuiltInOnes() throws {
+    @Test func customAndBuiltInSinksKeepTheirConfiguredOrder() throws {
         var layers = try layers(
             """
             sinks = [
@@ -70,7 +70,7 @@ import Testing
         ("type = 'legder'", #""kafka", "nats", "ledger""#),
         ("type = 'jsonl'\npath = 's3://bucket/{run}.jsonl'", #"sinks[0].path: unsupported URL scheme "s3""#),
     ])
-    func invalidEntryIsReportedWithItsPlace(entry: String, message: String) throws {
+    func anInvalidSinkEntryIsReportedWithItsLocation(entry: String, message: String) throws {
         let text = try faults("[[sinks]]\n" + entry)
         #expect(text.contains(message), "\(text)")
     }
@@ -79,7 +79,7 @@ import Testing
         "node.data_dir = 's3://bucket/data'", "raft.data_dir = 'gs://bucket/raft'",
         "logger.outputs = [{ type = 'file', path = 'file:///tmp/log' }]",
     ])
-    func urlIsRefusedAsALocalPath(line: String) throws {
+    func aSettingThatNeedsALocalPathRefusesAURL(line: String) throws {
         #expect(try faults(line).contains("a local path"))
     }
 
@@ -89,11 +89,11 @@ import Testing
         ("postgres:items", "postgres"), ("kafka+tls://k/items", "kafka"), ("ledger://sales", "ledger"),
         ("sales.ldg", "ledger"),
     ])
-    func destinationSelectsItsType(destination: String, type: String) throws {
+    func anOutputDestinationSelectsTheMatchingSinkType(destination: String, type: String) throws {
         #expect(try layers("").registry.sink(for: SinkDestination(destination)).type == type)
     }
 
-    @Test func embedderOpensASinkByItsDestination() throws {
+    @Test func theRegistryOpensASinkByItsURLAndRefusesUnknownSchemes() throws {
         let registry = try layers("").registry
         #expect((try registry.openSink("ledger://sales") as? Ledger)?.book == "ledger://sales")
         let unknown = try #require(throws: SinkError.self) { try registry.openSink("s3://key:hush@bucket/x") }
@@ -106,7 +106,7 @@ import Testing
         #expect(unlinked.description.contains("needs a NodeService"))
     }
 
-    @Test func factoryErrorBecomesASinkError() throws {
+    @Test func aSinkFactorysFailureIsThrownAsASinkErrorThatNamesTheSink() throws {
         let sink = try #require(
             try layers("sinks = [{ type = 'ledger', book = 'locked' }]").configuredSinks.first)
         let error = try #require(throws: SinkError.self) {
@@ -115,7 +115,7 @@ import Testing
         #expect(error.description.contains("the ledger sink"))
     }
 
-    @Test func namesSchemesAndExtensionsAreUnique() throws {
+    @Test func registeringASinkTypeWithATakenNameSchemeOrExtensionFails() throws {
         var registry = try layers("").registry
         let clashes: [(String, [String], [String])] = [
             ("csv", [], []), ("Bad Name", [], []), ("other", ["HTTPS"], []), ("other", [], [".ldg"]),

@@ -53,7 +53,7 @@ import Testing
         arguments: [
             0, 1, 2, 3, 4, 257, 258, 259, 260, 32_767, 32_768, 32_769, 100_000,
         ])
-    func gzipReadsWhatWeCompress(_ size: Int) throws {
+    func gunzipDecodesTheDemoSitesCompressedOutput(_ size: Int) throws {
         var random = SplitMix64(seed: UInt64(size))
         let texts: [[UInt8]] = [
             Array(repeating: 0x41, count: size),
@@ -114,7 +114,7 @@ import Testing
     }
 
     @Test(arguments: [(80, "http://127.0.0.1/a"), (8080, "http://127.0.0.1:8080/a")])
-    func defaultPortIsOmitted(_ port: Int, _ expected: String) {
+    func demoSiteLinksOmitTheDefaultPort(_ port: Int, _ expected: String) {
         let authorities = [Authority(host: "127.0.0.1", port: port)]
         #expect(Href.text(.absolute, DemoURL(0, "/a"), from: DemoURL(0, "/"), authorities) == expected)
     }
@@ -174,7 +174,7 @@ import Testing
     // MARK: - Determinism
 
     @Test(arguments: Scenario.allCases)
-    func equalConfigurationsGiveEqualBytes(_ scenario: Scenario) {
+    func equalDemoSiteSettingsGenerateIdenticalPages(_ scenario: Scenario) {
         #expect(Self.bytes(Self.web(scenario)) == Self.bytes(Self.web(scenario)))
         #expect(Self.bytes(Self.web(scenario)) != Self.bytes(Self.web(scenario, seed: 2)))
     }
@@ -194,7 +194,7 @@ import Testing
         }
     }
 
-    @Test func ordinaryPagesVaryInSize() {
+    @Test func generatedDemoPagesVaryInSizeWithinBounds() {
         let web = Self.web(.mixed, pages: 400)
         let sizes = (1..<web.pageCounts[0]).map { web.plan(web.ordinaryURL(0, $0)).body.count }
         #expect(sizes.allSatisfy { (1024...45_000).contains($0) })

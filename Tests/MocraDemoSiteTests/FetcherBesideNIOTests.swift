@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func aFutureOfNIOWaitsForAFetch() async throws {
+    @Test func aFetchCanCompleteANIOEventLoopFuture() async throws {
         let site = try await site()
         let fetcher = try fetcher()
         let url = try WebURL(site.startURL)

@@ -130,7 +130,7 @@ import Testing
 
     // MARK: - Requests
 
-    @Test func badRequestsAreRefused() async throws {
+    @Test func theDemoSiteRefusesBadRequestsAndKeepsServing() async throws {
         let site = try await start()
         #expect(try get(site, "/", method: "POST").status == 405)
         let head = try exchange(
@@ -260,7 +260,7 @@ import Testing
         await again.shutdown()
     }
 
-    @Test func aPortTakenOnALaterHostLeavesNothingOpen() async throws {
+    @Test func aPortConflictOnOneDemoHostClosesTheOtherHostsListeners() async throws {
         // A port that the kernel picks for one address may be another test's on 127.0.0.1.
         let port = Int(try FreePort.next())
         let descriptor = try PlainHTTPClient.occupy("127.0.0.3", port: port)

@@ -117,7 +117,7 @@ import Testing
         #expect(truth.reachable.contains("http://127.0.0.3:8080/private/secret.html"))
     }
 
-    @Test func trapsAddNothingToTheReachableSetButTheirHub() {
+    @Test func enablingDemoTrapsAddsOnlyTheirIndexPageToTheExpectedURLs() {
         let mixed = TruthWalk.truth(of: CoreTests.web(.mixed))
         let traps = TruthWalk.truth(of: CoreTests.web(.traps))
         #expect(traps.traps.count == 12)

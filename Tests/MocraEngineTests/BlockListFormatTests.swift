@@ -27,7 +27,7 @@ struct BlockListFormatTests {
         "a.test#@#div > p",
         "server=/a.test/#", "server=/a.test/192.0.2.1#53", "address=/a.test/192.0.2.1",
     ])
-    func `any other rule is reported and blocks nothing`(text: String) throws {
+    func `an unsupported block list rule is reported and blocks nothing`(text: String) throws {
         let list = try read("\n" + text)
         #expect(list.isEmpty)
         #expect(list.skippedRules?.contains("line 2") == true)
@@ -38,7 +38,7 @@ struct BlockListFormatTests {
         #expect(throws: BlockList.Failure.self) { try read(text) }
     }
 
-    @Test func `no random exception becomes a block`() {
+    @Test func `a random @@ exception rule in a block list never blocks a domain`() {
         var random = SeededRandom(seed: 4)
         let pieces = ["||", "a.test", "^", "$", "/", "#", " ", "address=", "server=", "*", ",", "all", "["]
         for _ in 0..<2_000 {

@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func aFewDownloadsCanFillTheLink() {
+    @Test func saturatedBandwidthIsDetectedEvenWithFewDownloads() {
         var (one, queued, large, long) = (Link(), Link(), Link(), Link())
         let verdicts: [Set<Bool>] = [
             one.run(hosts: 1, kilobytes: 100, waitMs: 5, bodyMs: 275, delayMs: 0),
@@ -41,7 +41,7 @@ import Testing
         for verdict in verdicts { #expect(verdict == [true]) }
     }
 
-    @Test func delaysAndSlowSitesAreNoFullLink() {
+    @Test func politenessDelaysAndSlowSitesAreNotMistakenForSaturatedBandwidth() {
         var (paced, thinking, many, slowed) = (Link(), Link(), Link(), Link())
         _ = slowed.run(hosts: 4, kilobytes: 500, waitMs: 50, bodyMs: 50, delayMs: 0)
         let verdicts: [Set<Bool>] = [
@@ -53,7 +53,7 @@ import Testing
         for verdict in verdicts { #expect(verdict == [false]) }
     }
 
-    @Test func theLongestWaitIsTheMainLimit() {
+    @Test func theMostFrequentCauseOfWaitingIsReportedAsTheBottleneck() {
         var history = BottleneckHistory()
         for _ in 0..<2 { history.record(.link) }
         #expect(history.main == nil)
@@ -64,7 +64,9 @@ import Testing
     }
 
     @Test(arguments: [(1_000, 200, Bottleneck.politeness), (0, 200, .sites), (0, 503, .backoff)])
-    func onlyADelayIsCalledPoliteness(delayMs: Int, status: Int, limit: Bottleneck) throws {
+    func politenessIsTheReportedBottleneckOnlyIfHostsWaitForTheirDelay(
+        delayMs: Int, status: Int, limit: Bottleneck
+    ) throws {
         var frontier = VirtualFrontier { $0.delayMs = delayMs }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }
         let (id, _) = try frontier.fetch()
@@ -74,7 +76,7 @@ import Testing
                 == limit)
     }
 
-    @Test func aLaneThatWaitsForItsHostsDoesNotHideAnothersLimit() {
+    @Test func oneLanesCPUBottleneckIsReportedOverAnothersPolitenessWait() {
         var (polite, busy) = (BottleneckHistory(), BottleneckHistory())
         polite.record(.politeness)
         busy.record(.cpu)
@@ -90,7 +92,7 @@ import Testing
         ("5:memory:/jobs/one", "/sys/fs/cgroup/memory/jobs/one/memory.limit_in_bytes"),
         ("5:memory:/docker/1234", "/sys/fs/cgroup/memory/memory.limit_in_bytes"),
     ])
-    func theMemoryLimitIsThatOfTheProcessesOwnGroup(membership: String, file: String) {
+    func usableMemoryIsCappedByTheCgroupOfTheProcess(membership: String, file: String) {
         let files = [
             "/proc/self/cgroup": membership + "\n", "/sys/fs/cgroup/memory.max": "max\n", file: "1000\n",
         ]

@@ -110,7 +110,7 @@ struct CacheMachineTests {
         #expect(machine.entries.count == 2)
     }
 
-    @Test func `keys are compared as bytes`() {
+    @Test func `cache keys that differ only in Unicode normalization are distinct`() {
         var machine = CacheMachine()
         _ = machine.apply(.increment(key: "\u{e9}", by: 1, ttlMs: 0), atMs: 0, generation: 1)
         #expect(machine.read(.get(key: "e\u{301}"), atMs: 0) == .value(nil))

@@ -52,7 +52,7 @@ struct CrawlReviewTests {
         }
     }
 
-    @Test func `warnings are bounded without losing counts or severity`() {
+    @Test func `the crawl warning list is capped, but keeps total counts and the worst severity`() {
         var table = WarningTable()
         for number in 0..<100 {
             table.add(
@@ -64,7 +64,7 @@ struct CrawlReviewTests {
         #expect(table.sorted.map(\.count).reduce(0, +) == 100)
     }
 
-    @Test func `a blocking host is paused, and abandoned in the end`() {
+    @Test func `a host that keeps refusing the crawler is paused, and finally abandoned`() {
         var block = HostBlockMachine<Int>()
         for page in 0..<11 {
             block.refused(path: "/user/1")
@@ -80,7 +80,9 @@ struct CrawlReviewTests {
         #expect(block.isAbandoned)
     }
 
-    @Test(arguments: [false, true]) func `a resumed run keeps its defaults`(isLegacy: Bool) async throws {
+    @Test(arguments: [false, true]) func `a resumed run keeps the URL defaults of the version that began it`(
+        isLegacy: Bool
+    ) async throws {
         let link = "http://a.test/b?PHPSESSID=\(Self.token)"
         let site = FakeSite([
             "http://a.test/": .page(["/a"]), "http://a.test/a": .page([link, "http://www.a.test/"]),

@@ -221,7 +221,7 @@ struct DeclaredModuleTests {
         #expect([#"{"id":"1","tag":["X"]}"#, #"{"id":"1","tag":["YZ"]}"#].contains(body), "\(body)")
     }
 
-    @Test("Secrets stay with the sites that the module names")
+    @Test("A module's secret headers are sent only to the sites that it names")
     func secrets() async throws {
         unsafe setenv("MOCRA_TEST_TOKEN", "t0ken", 1)
         let modules = try read(

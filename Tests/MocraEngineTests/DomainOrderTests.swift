@@ -17,7 +17,7 @@ struct DomainOrderTests {
         }
     }
 
-    @Test func `a weight counts linking networks, and not linking domains`() throws {
+    @Test func `a domain's crawl weight counts the networks that link to it, not the domains`() throws {
         let weights = DomainWeights()
         try vote(for: "known.test", from: (1...100).map { "192.0.2.\($0)" }, in: weights)
         try vote(for: "ring.test", from: (1...100).map { "2001:db8::\($0)" }, in: weights)
@@ -25,7 +25,7 @@ struct DomainOrderTests {
         #expect(weights[WebURL.domainKey(ofHost: "ring.test")].weight < 2.1)
     }
 
-    @Test func `domains share the pages by weight, however many hosts they have`() throws {
+    @Test func `a domain's share of fetches follows its weight, not its number of hosts`() throws {
         let weights = DomainWeights()
         try vote(for: "known.test", from: (1...30).map { "192.0.2.\($0)" }, in: weights)
         let names = (0..<200).map { "s\($0).farm.test" } + (0..<50).map { "site\($0).test" } + ["known.test"]
@@ -52,7 +52,7 @@ struct DomainOrderTests {
         #expect(site > 0 && farm <= 2 * site && pages[250] >= 20 * site, "\(farm) \(site) \(pages[250])")
     }
 
-    @Test func `a visit stays within its domain's share, and grows with the crawl`() throws {
+    @Test func `the pages fetched per host visit grow with the domain's weight and page count`() throws {
         let (weights, domain) = (DomainWeights(), WebURL.domainKey(ofHost: "known.test"))
         #expect(weights.visitPages(of: domain) == 6)
         try vote(for: "known.test", from: (1...40).map { "192.0.2.\($0)" }, in: weights)
@@ -61,7 +61,7 @@ struct DomainOrderTests {
         #expect(weights.visitPages(of: domain) == WorkingSetMachine.visitPages)
     }
 
-    @Test func `a seed's domain comes before those with a few links, also after a restart`() throws {
+    @Test func `a seed's domain outranks domains with a few inbound links, even after a restart`() throws {
         let (weights, resumed) = (DomainWeights(), DomainWeights())
         let (seed, linked) = (WebURL.domainKey(ofHost: "seed.test"), WebURL.domainKey(ofHost: "linked.test"))
         try vote(for: "linked.test", from: (1...5).map { "192.0.2.\($0)" }, in: weights)
@@ -74,7 +74,7 @@ struct DomainOrderTests {
     }
 
     @Test(arguments: [(true, 0, 8), (true, 1, 8), (true, 2, 128), (false, 60, 6)])
-    func `a shortage of CPU lengthens only the visits of weighty domains`(
+    func `when CPU is short, only high-weight domains get more pages per host visit`(
         isSeed: Bool, busySeconds: Int, expected: Int
     ) {
         let weights = DomainWeights()
@@ -118,15 +118,14 @@ struct DomainOrderTests {
         return set.memberCount
     }
 
-    @Test func `a working set shrinks while its members are served late, but not for slow hosts or a stall`()
-    {
+    @Test func `fewer hosts stay active when the crawler lags, but not for slow hosts or a stall`() {
         // 100 keep this lane busy. A real lane admits others as soon as it is idle.
         #expect((90...300).contains(remainingMembers(pageMs: 10)))
         #expect(remainingMembers(pageMs: 1, responseMs: 4_000) == 1_000)
         #expect(remainingMembers(pageMs: 1, stallMs: 5_000) == 1_000)
     }
 
-    @Test func `hosts that have fetched get most of a crowded address, and newcomers the rest`() throws {
+    @Test func `a crowded IP address favours hosts already fetched, without starving new ones`() throws {
         let address = try #require(InternetAddress("192.0.2.1"))
         let place = AddressSlots(address, fetchesMax: 1, turns: AddressTurnMachine(delayMs: 0))
         for host in 0...200 { _ = place.begin(for: .init(lane: 0, host: host), isReturning: host > 100) }
@@ -135,7 +134,7 @@ struct DomainOrderTests {
         #expect(served.sorted() == Array(1...200) && place.end() == nil)
     }
 
-    @Test func `pages wait while the commits hold too many links, and all resume in order`() {
+    @Test func `pages wait while too many links are uncommitted, and then resume in order`() {
         var (backlog, commits, resumed) = (CommitBacklog<Int>(), [Int](), [Int]())
         func begin(_ page: Int?) {
             guard let page else { return }
@@ -164,12 +163,12 @@ struct DomainOrderTests {
         return inFlight
     }
 
-    @Test func `a queue that all responses share is kept short, and slow hosts are no such queue`() {
+    @Test func `the load is reduced if latency rises with it, but not if hosts are just slow`() {
         #expect((64...150).contains(settledLoad { max(50, 2 * $0) }))
         #expect(settledLoad { _ in 900 } == 1_000)
     }
 
-    @Test func `hosts that refuse every request do not stay a rate group`() {
+    @Test func `hosts that refuse every request stop being treated as sharing a rate limit`() {
         var (group, now) = (RateGroupMachine(), start)
         let isPaced = (0..<12).map { host in
             now = now.advanced(byMs: 2_000)
@@ -180,7 +179,7 @@ struct DomainOrderTests {
         #expect(group.intervalMs == nil)
     }
 
-    @Test func `a wildcard covers a name and its subdomains, by whole labels`() {
+    @Test func `a wildcard host rule matches a domain and its subdomains, by whole labels`() {
         var rules = HostRules()
         rules.set(FrontierOrder(isDropped: true), for: "*.farm.test")
         rules.set(FrontierOrder(isDropped: true), for: "one.test")
@@ -188,7 +187,7 @@ struct DomainOrderTests {
         #expect(hosts.map { rules.order(for: $0).isDropped } == [true, true, false, true, false])
     }
 
-    @Test func `any bytes are a block list or an error that names the file`() throws {
+    @Test func `a random block list file loads, or gives an error that names the file`() throws {
         var random = SeededRandom(seed: 9)
         let directory = try TemporaryDirectory()
         let pieces = ["a", "B", ".", "*", " ", "\t", "\n", "\r", "#", ":", "0", "[", "]", "/", "ü", "\u{1}"]

@@ -180,7 +180,9 @@ struct EngineDurableTests {
         #expect(later.allSatisfy { begun.milliseconds(to: $0.at) >= 300 })
     }
 
-    @Test(arguments: [1, 2]) func `a host's budget counts over a restart`(lanes: Int) async throws {
+    @Test(arguments: [1, 2]) func `pages fetched before a restart count against their host's budget`(
+        lanes: Int
+    ) async throws {
         let (site, _) = web()
         let store = MemoryStore()
         let first = try engine(["http://h0.test/0"], [KeepingSink()]) {
@@ -252,7 +254,7 @@ struct EngineDeadLetterTests {
         return (try await engine.run(downloader: FakeDownloader(site, lanes: 2)), sink.lines)
     }
 
-    @Test func `a history lists at most 64 referrers and says so`() async throws {
+    @Test func `a URL's referrer chain is cut at 64 entries and marked as truncated`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/65": .page()])
         for page in 1..<65 { site.set("http://a.test/\(page)", .page(["/\(page + 1)"])) }

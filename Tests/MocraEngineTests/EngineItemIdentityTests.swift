@@ -113,7 +113,7 @@ struct EngineItemIdentityTests {
         return items.identified(from: source)
     }
 
-    @Test func `a page keeps its id whichever way leads to it, and a changed page does not`() async throws {
+    @Test func `a page's item ID ignores the link path to it, but changes with its content`() async throws {
         let site = FakeSite([
             "http://a.test/": .page(["/x"]), "http://a.test/x": .page(["http://b.test/z"]),
             "http://b.test/": .page(["/z"]), "http://b.test/z": .page(title: "old"),
@@ -176,7 +176,7 @@ struct EngineItemIdentityTests {
         #expect(Array(found.keys) == ["\(run)-a6f9606bfa1b181fa2d297a35f347dd6"])
     }
 
-    @Test func `an outbox row of an earlier version keeps its ids`() async throws {
+    @Test func `undelivered items stored by an earlier version keep their IDs`() async throws {
         let site = FakeSite(["http://a.test/": .page()])
         let module = SiteModule(starts: [try WebURL("http://a.test/")])
         let store = MemoryStore()

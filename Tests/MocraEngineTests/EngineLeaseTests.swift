@@ -76,7 +76,7 @@ struct EngineLeaseTests {
         return sink.items
     }
 
-    @Test func `a lease starts expired and never moves back`() {
+    @Test func `a lease starts expired, and a renewal never shortens it`() {
         let lease = LeaseDeadline()
         #expect(!lease.isValid)
         lease.extend(to: LoopInstant.now().advanced(byMs: 3_600_000))
@@ -85,7 +85,7 @@ struct EngineLeaseTests {
     }
 
     @Test(arguments: ["page", "robots.txt", "login"])
-    func `without a lease no request is sent`(first: String) async throws {
+    func `a run without a valid lease sends no request`(first: String) async throws {
         let spider = Paged(login: first == "login" ? Paged.Token() : nil)
         let summary = try await run(spider, LeaseDeadline(), robots: first == "robots.txt" ? .obey : .ignore)
         #expect(summary.outcome == .cancelled && site.visits.isEmpty)
@@ -136,7 +136,7 @@ struct EngineLeaseTests {
         #expect(summary.outcome == .cancelled && site.visits.isEmpty && summary.ledger.dead == 0)
     }
 
-    @Test func `a request's send check follows the lease`() async throws {
+    @Test func `a request's maySend check fails once its run's lease has expired`() async throws {
         site.set("http://a.test/", FakeAnswer(hangs: true))
         let wasAllowed = Locked<Bool?>(nil)
         _ = try await run(to: RecordingServerSink()) { [site] in
@@ -147,7 +147,7 @@ struct EngineLeaseTests {
         #expect(site.visits.first?.request.maySend?() == false)
     }
 
-    @Test func `expiry aborts a fetch in flight`() async throws {
+    @Test func `the expiry of a run's lease aborts a fetch in flight`() async throws {
         site.set("http://a.test/1", FakeAnswer(hangs: true))
         let sink = RecordingServerSink()
         let summary = try await run(to: sink) { [site] in site.count("http://a.test/1") == 1 }
@@ -157,7 +157,7 @@ struct EngineLeaseTests {
         #expect(Set(items.map(\.identity)).count == 3)
     }
 
-    @Test func `expiry stops deliveries, and the items wait for the next start`() async throws {
+    @Test func `an expired lease stops sink deliveries, and a resume delivers the items`() async throws {
         let attempts = Locked(0)
         let sink = RecordingServerSink {
             attempts.update { $0 += 1 }

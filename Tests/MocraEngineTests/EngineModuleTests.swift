@@ -163,7 +163,7 @@ struct EngineModuleTests {
         #expect(site.count("http://a.test/") == 2)
     }
 
-    @Test func `a large page is parsed away from the loop, a small one on it`() async throws {
+    @Test func `a large page is parsed on a parser thread, and a small one on the I/O loop`() async throws {
         let large = [UInt8](repeating: UInt8(ascii: " "), count: ParserPool.bodyBytesMin)
         let site = FakeSite([
             "http://a.test/large": FakeAnswer(

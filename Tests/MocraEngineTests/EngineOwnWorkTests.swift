@@ -152,7 +152,7 @@ private struct FormSpider: Spider {
         #expect(result.warnings.isEmpty)
     }
 
-    @Test func aSpidersLoginIsRepeatedAndUnmatchedSelectorsAreReported() async throws {
+    @Test func aSpiderLogsInAgainWhenItsSessionExpiresAndReportsUnmatchedSelectors() async throws {
         let pagesLeft = Mutex(0)
         let result = try await crawl(SpiderModule(spider: FormSpider())) { request in
             pagesLeft.withLock { pagesLeft in

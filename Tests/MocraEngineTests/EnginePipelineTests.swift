@@ -59,11 +59,11 @@ private struct Titles: Spider {
         return (sink.lines.map { $0.replacing(/,"_mocra_id":"[^"]*"/, with: "") }, summary)
     }
 
-    @Test func theAdvisedDescriptorLimitIsAboveTheCurrentOne() {
+    @Test func theOutOfDescriptorsErrorSuggestsAUlimitAboveTheCurrentOne() {
         #expect(EngineError.descriptors(limit: 20_000, open: 19_990).description.contains("ulimit -n 40000"))
     }
 
-    @Test func middlewareRetriesAnyResponse() async throws {
+    @Test func middlewareCanRetryAResponseWhateverItsStatus() async throws {
         site.set(home, .status(404), .page(title: "Busy"), .page(title: "Oats"))
         let seen = Locked<[[Int]]>([])
         let run = try await crawl(
@@ -74,7 +74,9 @@ private struct Titles: Spider {
         #expect(seen.value == [[404, 0], [200, 1], [200, 2]] && run.items == [#"{"title":"Oats"}"#])
     }
 
-    @Test(arguments: [false, true]) func middlewareOverridesAFinalFailure(replaces: Bool) async throws {
+    @Test(arguments: [false, true]) func middlewareCanRetryOrReplaceAPermanentlyFailedFetch(replaces: Bool)
+        async throws
+    {
         site.set(home, .failure(.tls), .page(title: "Oats"))
         site.set("http://b.test/", .page(title: "Oats"))
         let run = try await crawl(
@@ -84,7 +86,7 @@ private struct Titles: Spider {
     }
 
     @Test(arguments: ["http://a.test/", "http://b.test/"])
-    func aReplacementKeepsCredentialsAtTheirOrigin(target: String) async throws {
+    func aRequestReplacedByMiddlewareSendsCredentialsOnlyToTheirOrigin(target: String) async throws {
         site.set(home, .status(403), .page(title: "Oats"))
         site.set("http://b.test/", .page(title: "Oats"))
         let run = try await crawl(
@@ -98,7 +100,8 @@ private struct Titles: Spider {
         #expect(last.request.headers.contains(Titles().field) == (target == home))
     }
 
-    @Test(arguments: ["scope", "credentials"]) func aRefusedReplacementIsADeadLetter(reason: String)
+    @Test(arguments: ["scope", "credentials"])
+    func aPageIsDeadLetteredIfMiddlewaresReplacementRequestIsRefused(reason: String)
         async throws
     {
         var spider = Titles()
@@ -117,7 +120,7 @@ private struct Titles: Spider {
         #expect(summary.notices.contains { $0.message.contains(reason) })
     }
 
-    @Test(arguments: [(false, 3), (true, 5)]) func endlessMiddlewareLeavesADeadLetter(
+    @Test(arguments: [(false, 3), (true, 5)]) func aPageThatMiddlewareRetriesOrReplacesForeverIsDeadLettered(
         replaces: Bool, fetches: Int
     ) async throws {
         site.set(home, .page(title: "Busy"))

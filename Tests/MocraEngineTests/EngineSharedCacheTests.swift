@@ -81,7 +81,7 @@ struct EngineSharedCacheTests {
         #expect(!FileManager.default.fileExists(atPath: unused.file("cache")))
     }
 
-    @Test func `a tester has one cache for all its calls`() async throws {
+    @Test func `ModuleTester keeps one shared cache across all its calls`() async throws {
         let tester = try ModuleTester(Counting())
         try await tester.cache.set("n", "40")
         #expect(try await tester.generate().map(\.url.path) == ["/41"])

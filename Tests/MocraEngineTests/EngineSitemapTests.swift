@@ -53,7 +53,7 @@ struct EngineSitemapTests {
         return site
     }
 
-    @Test func `robots_txt leads to indexes, those to sitemaps, those to pages of the scope`() async throws {
+    @Test func `a crawl follows robots_txt through sitemap indexes to the pages in scope`() async throws {
         let crawled = try await crawl(try site(), from: ["http://a.test/"])
         #expect(
             crawled.urls

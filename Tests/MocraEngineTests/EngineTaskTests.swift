@@ -160,7 +160,9 @@ struct EngineTaskTests {
     }
 
     @Test(arguments: [false, true])
-    func `a step starts with the input, and earlier steps do not run`(isPersistent: Bool) async throws {
+    func `a task that names a workflow step starts there, skipping earlier steps`(isPersistent: Bool)
+        async throws
+    {
         let store = MemoryStore()
         for _ in 0..<(isPersistent ? 2 : 1) {
             let task = TaskInput(step: "detail", input: "{\"id\": 7}")
@@ -187,7 +189,7 @@ struct EngineTaskTests {
         #expect(headers(to: "new.test") == ["X-Client"] && headers(to: "api.test").contains("Authorization"))
     }
 
-    @Test func `a declared module refuses what it cannot start with`() throws {
+    @Test func `a declared module refuses a task with out-of-scope seeds or invalid input`() throws {
         let seeds = TaskInput(seeds: ["http://new.test/"])
         let cases = [
             (try declared("hosts = [\"cdn.test\"]"), seeds, "outside"),
@@ -218,7 +220,7 @@ struct EngineTaskTests {
         }
     }
 
-    @Test func `traits give the lock, the rate limit and the seed domains`() throws {
+    @Test func `ModuleTraits reports a module's lock, rate limit and seed domains`() throws {
         let traits = ModuleTraits(try declared("lock = true, rate_limit = 2"))
         #expect(traits.isLocked && traits.hasRateLimit && traits.seedDomains == ["own.test", "api.test"])
         let plain = ModuleTraits(Member())
@@ -230,7 +232,7 @@ struct EngineTaskTests {
         #expect(ModuleTraits.domains(of: (0..<100).map { "http://h\($0).test/" }).count == 64)
     }
 
-    @Test func `runs that share paces share a module's rate limit`() throws {
+    @Test func `runs that are given the same ModulePaces share a module's rate limit`() throws {
         let paces = ModulePaces()
         func turn(_ paces: ModulePaces?) throws -> ModulePace.Turn? {
             let module = try CompiledModule(Shop(options: ModuleOptions(rateLimit: 1)))

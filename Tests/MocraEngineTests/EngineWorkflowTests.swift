@@ -305,7 +305,7 @@ struct EngineWorkflowTests {
 
     /// Cancels the engine at random moments to simulate crashes, and resumes from the store.
     @Test(arguments: TestSize.first(1, of: 1...4 as ClosedRange<UInt64>))
-    func `an aborted run joins everything once`(seed: UInt64) async throws {
+    func `a repeatedly aborted workflow completes each join once`(seed: UInt64) async throws {
         let store = MemoryStore()
         let site = Shop.site(0..<60)
         site.set("http://reviews.test/7", .status(404))

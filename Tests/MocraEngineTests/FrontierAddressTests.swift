@@ -107,7 +107,7 @@ struct FrontierAddressTests {
         _ = try lanes.begin(lane: 0)
     }
 
-    @Test func `a host that has moved counts at its new address`() throws {
+    @Test func `a host whose IP address changes counts towards the new address's fetch limit`() throws {
         var lanes = Lanes(count: 1, fetchesMax: 1) { _ in Self.one }
         for path in 0..<3 { try lanes.discover("http://a.test/\(path)", lane: 0) }
         try lanes.discover("http://b.test/", lane: 0)

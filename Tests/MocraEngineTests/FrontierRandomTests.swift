@@ -219,7 +219,7 @@ private struct RandomDrive {
 @Suite("Frontier machine, random events")
 struct FrontierRandomTests {
     @Test(arguments: TestSize.first(3, of: 1...20))
-    func `after random events, the ledger balances and no request is early`(round: Int)
+    func `under random events, the frontier loses no URL and keeps every delay`(round: Int)
         throws
     {
         // The fixed seed gives a host a delay as long as the lifetime of its robots.txt.

@@ -250,7 +250,7 @@ struct FrontierRobotsAnswerTests {
         #expect(machine.step(refresh, .failed(reset), random: .max) == .failed(reset))
     }
 
-    @Test func `five redirects are followed, the sixth is not`() throws {
+    @Test func `robots.txt is followed through five redirects, and a sixth allows all URLs`() throws {
         let target = try WebURL("http://b.test/robots.txt")
         var hop = ticket
         hop.redirects = 4

@@ -24,7 +24,7 @@ struct FrontierStoreTests {
     }
 
     @Test(arguments: [true, false])
-    func `a URL that is found again before it is written is a known one`(isWritten: Bool) throws {
+    func `a rediscovered URL is a duplicate even before it is stored`(isWritten: Bool) throws {
         let frontier = try frontier()
         let found = try (0..<100).map { (candidate: try candidate($0), refusal: SkipReason?.none) }
         var batch = StoreBatch()
@@ -38,7 +38,7 @@ struct FrontierStoreTests {
         #expect(frontier.counts.ledger.queued == 100 && frontier.counts.ledger.duplicates == 200)
     }
 
-    @Test func `a shorter way to a URL does not make its tries undone`() throws {
+    @Test func `finding a queued URL at a lower depth keeps its retry count and backoff`() throws {
         let frontier = try frontier(maxDepth: 9)
         var batch = StoreBatch()
         let queued = try #require(
@@ -56,7 +56,7 @@ struct FrontierStoreTests {
         #expect(row.tries.starts == 2 && row.notBefore == moment && row.depth == 2)
     }
 
-    @Test func `an idempotency key names one request on all hosts, also on a shorter way`() throws {
+    @Test func `requests with one idempotency key are queued once, whatever their host or depth`() throws {
         let frontier = try frontier(maxDepth: 9)
         var batch = StoreBatch()
         for (host, depth) in [("a.test", 5), ("b.test", 2)] {
@@ -72,7 +72,7 @@ struct FrontierStoreTests {
     }
 
     /// What became of it in the same batch counts, not what it was before.
-    @Test func `a URL is settled and found again in one batch`() throws {
+    @Test func `a URL that is completed and rediscovered in one batch is not queued again`() throws {
         let frontier = try frontier()
         var batch = StoreBatch()
         let admission = try frontier.admit([(try candidate(1), nil)], parentLog: 1, &batch)

@@ -29,7 +29,7 @@ struct FrontierWindowTests {
         FrontierKey(host: host, order: 0, depth: depth, sequence: sequence)
     }
 
-    @Test func `a full window leaves the rest on the disk, and asks for it when half is done`() {
+    @Test func `a host's URL buffer overflows to disk, and refills when it is half empty`() {
         let machine = Windows(budget: 16)
         for sequence in 1...16 as ClosedRange<UInt64> { #expect(machine.found(key(sequence))) }
         #expect(!machine.found(key(17)) && !machine.found(key(18)))
@@ -43,7 +43,7 @@ struct FrontierWindowTests {
         #expect(machine.found(key(19)))
     }
 
-    @Test func `once a lane has many URLs in memory, a window grows only as its host is crawled`() {
+    @Test func `with many URLs in memory, a host's URL buffer grows only as the host is crawled`() {
         let machine = Windows(budget: 1 << 18)
         let taken = (1...4 as ClosedRange<UInt64>).map { host in
             (1...5_000 as ClosedRange<UInt64>).count { machine.found(key(host << 20 | $0, host: host)) }
@@ -62,7 +62,7 @@ struct FrontierWindowTests {
         #expect(counts == counts.sorted() && counts.first == 16 && (100...400).contains(counts.last ?? 0))
     }
 
-    @Test func `what waits for its moment leaves the others their places`() {
+    @Test func `URLs scheduled for later do not stop a host's other URLs loading from disk`() {
         let machine = Windows(budget: 16)
         for sequence in 1...16 as ClosedRange<UInt64> { #expect(machine.found(key(sequence))) }
         #expect(!machine.found(key(17)))
@@ -77,7 +77,7 @@ struct FrontierWindowTests {
         for sequence in 1...16 as ClosedRange<UInt64> { #expect(machine.settled(key(sequence)).isEmpty) }
     }
 
-    @Test func `one that goes before the others moves the tail, also while rows are read`() {
+    @Test func `a higher-priority URL left on disk during a buffer refill is loaded next`() {
         let machine = Windows(budget: 16)
         for sequence in 1...16 as ClosedRange<UInt64> { _ = machine.found(key(sequence, depth: 5)) }
         _ = machine.found(key(17, depth: 5))
@@ -96,7 +96,7 @@ struct FrontierWindowTests {
         #expect(reading?.from == key(28, depth: 4))
     }
 
-    @Test func `hosts for which there is no room take turns`() {
+    @Test func `when frontier memory is full, hosts take turns to load URLs from disk`() {
         let machine = Windows(budget: 32)
         // Each host has forty URLs, of which sixteen may be in memory: four hosts fill what there is.
         for host in 1...10 as ClosedRange<UInt64> {
@@ -114,7 +114,8 @@ struct FrontierWindowTests {
         #expect(readings.allSatisfy { $0.from.sequence == $0.host * 100 && $0.count == 16 })
     }
 
-    @Test(arguments: TestSize.first(2, of: 1...20), [3, 200]) func `against a model`(seed: Int, hosts: Int) {
+    @Test(arguments: TestSize.first(2, of: 1...20), [3, 200])
+    func `under random events, frontier buffers stay bounded and lose no URL`(seed: Int, hosts: Int) {
         var model = Model(seed: UInt64(seed), hosts: hosts)
         for step in 0..<20_000 {
             switch model.draw(step < 12_000 ? 5 : 4) {

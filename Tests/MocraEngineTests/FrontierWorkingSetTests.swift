@@ -168,7 +168,7 @@ private struct BroadCrawl {
 
 @Suite("Frontier: working set")
 struct FrontierWorkingSetTests {
-    @Test func `hosts that wait for a rate limit bring in no others`() throws {
+    @Test func `waiting for a module's rate limit does not activate ever more hosts`() throws {
         var crawl = try BroadCrawl(hosts: 5_000)
         crawl.pace = ModulePace(rate: 50)
         crawl.frontier.hasOneModule = true
@@ -200,7 +200,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.delivered.suffix(3).allSatisfy { $0 >= 900 }, "\(crawl.delivered)")
     }
 
-    @Test func `a pause is not blamed on a sink`() throws {
+    @Test func `a crawl regains its speed after a pause, which is not taken for a slow sink`() throws {
         var crawl = try BroadCrawl(hosts: 2_000)
         crawl.pagesPerSecond = 600
         try crawl.run(seconds: 6)
@@ -220,7 +220,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.pages.count >= roundRobin.pages.count * 97 / 100)
     }
 
-    @Test func `a few hosts are scheduled exactly as without a working set`() throws {
+    @Test func `a crawl of only a few hosts visits them in plain round-robin order`() throws {
         var crawl = try BroadCrawl(hosts: 10)
         var roundRobin = try BroadCrawl(hosts: 10, hasWorkingSet: false)
         try crawl.run(seconds: 150)
@@ -239,7 +239,7 @@ struct FrontierWorkingSetTests {
         #expect(crawl.pages.count - before >= 15 * crawl.pagesPerSecond * 95 / 100)
     }
 
-    @Test func `the working set outgrows a pool that is too small to keep the lane busy`() throws {
+    @Test func `active hosts may outnumber the connection pool if the crawler has spare capacity`() throws {
         var crawl = try BroadCrawl(hosts: 2_000)
         crawl.pagesPerSecond = 10_000
         try crawl.run(seconds: 8)
@@ -247,7 +247,9 @@ struct FrontierWorkingSetTests {
     }
 
     /// The bound that docs/limits.md states.
-    @Test(arguments: 1...3) func `a host waits for at most one visit of every other host`(seed: Int) {
+    @Test(arguments: 1...3) func `a waiting host is crawled before any other host gets a second turn`(
+        seed: Int
+    ) {
         let hosts = 150
         var random = RandomSource(seed: UInt64(seed))
         var set = WorkingSetMachine(poolSize: 256)
@@ -283,7 +285,7 @@ struct FrontierWorkingSetTests {
         #expect(admissions > hosts && fetches.allSatisfy { $0 >= WorkingSetMachine.visitPages })
     }
 
-    @Test func `a waiting host starts with its highest priority, and a dropped one does not wait`() throws {
+    @Test func `a newly active host fetches its top-priority URL, and a dropped host stops waiting`() throws {
         var frontier = VirtualFrontier {
             $0.poolSize = 256
             $0.delayMs = 0
@@ -303,7 +305,9 @@ struct FrontierWorkingSetTests {
         (1, 20_000, 16_384, 8_192), (4, 20_000, 16_384, 3_750), (1, 1_024, 16_384, 1_024),
         (1, 1 << 20, 1_024, 4_096), (16, 20_000, 16_384, 1_024),
     ])
-    func `the default pool follows descriptors and memory`(loops: Int, files: Int, mib: Int, size: Int) {
+    func `the default connection pool size depends on descriptors and memory`(
+        loops: Int, files: Int, mib: Int, size: Int
+    ) {
         #expect(PoolSize.automatic(loops: loops, descriptors: files, memoryBytes: mib << 20) == size)
     }
 

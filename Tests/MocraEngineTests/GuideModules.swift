@@ -38,7 +38,7 @@ struct GuideModulesTests {
         }
     }
 
-    @Test func `a page`() async throws {
+    @Test func `the guide's Quotes spider extracts a quote and its author from a page`() async throws {
         let tester = try ModuleTester(Quotes())
         let text = "<p class=quote><b class=text>Less is more</b> <i class=author>Mies</i></p>"
         let page = try FixturePage("https://quotes.example/", html: text)

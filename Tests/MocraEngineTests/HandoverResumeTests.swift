@@ -22,14 +22,14 @@ struct HandoverResumeTests {
         return reads.filter { !$0.isEmpty }
     }
 
-    @Test func theLastOwnersHostsAreReadFirstAndReadsThenGrow() {
+    @Test func afterAShardHandoverTheLastOwnersHostsLoadFirstThenGrowingBatches() {
         let reads = reads(beginningWith: [900, 7, 900])
         #expect(reads.first == [900, 7])
         #expect(reads.map(\.count) == [2, 34, 68, 136, 272, 488])
         #expect(reads.joined().sorted() == Array(1...1_000))
     }
 
-    @Test func anyOtherResumeReadsAllHostsAtOnce() {
+    @Test func aResumeWithoutAShardHandoverLoadsAllHostsAtOnce() {
         #expect(reads(beginningWith: []) == [Array(1...1_000)])
     }
 }

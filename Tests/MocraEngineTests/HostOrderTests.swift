@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Orders for a host")
 struct HostOrderTests {
-    @Test("a delay takes the place of the configured one, but not of a longer Crawl-delay")
+    @Test("a host's delay override replaces the configured delay until it is cleared")
     func delay() throws {
         var frontier = VirtualFrontier { $0.delayMs = 1_000 }
         for page in 1...4 { try frontier.discover("http://a.test/\(page)") }
@@ -20,7 +20,7 @@ struct HostOrderTests {
         #expect(frontier.isWaiting(frontier.next(), ms: 1_000))
     }
 
-    @Test("a block holds a host up, and can be taken back")
+    @Test("a host that an operator blocks is not fetched until the block is lifted")
     func block() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
         // Before any URL of it is found.
@@ -34,7 +34,7 @@ struct HostOrderTests {
         #expect(try frontier.crawl() == "http://a.test/")
     }
 
-    @Test("a dropped host is asked nothing, its robots.txt neither, and its URLs are refused")
+    @Test("a dropped host gets no request, even for robots.txt, and its URLs are filtered")
     func drop() throws {
         var frontier = VirtualFrontier {
             $0.obeysRobots = true
@@ -61,7 +61,7 @@ struct HostOrderTests {
         #expect(try frontier.robots().home.href == "http://a.test/robots.txt")
     }
 
-    @Test("patterns say which links count; starts always do")
+    @Test("include and exclude patterns filter links, but never seed URLs")
     func filter() throws {
         var frontier = VirtualFrontier {
             $0.filter = URLFilter(include: [#"/docs/"#, #"\.html$"#], exclude: ["print=1"])

@@ -13,7 +13,7 @@ struct LoopPoolTests {
         return LoopPool.Settings(fetch, loops: 1, parsers: 1)
     }
 
-    @Test func onlyEqualSettingsShareLoops() async throws {
+    @Test func runsShareIOLoopsOnlyIfTheirFetchSettingsAreEqual() async throws {
         let (pool, folder) = (LoopPool(), try TemporaryDirectory())
         let hosts = try folder.write("hosts", "127.0.0.1 a.test\n")
         func borrow(_ settings: LoopPool.Settings, alone: Bool = false) throws -> PooledDownloader {
@@ -40,7 +40,7 @@ struct LoopPoolTests {
         #expect(await pool.statistics().isEmpty)
     }
 
-    @Test func aFreedSlotGoesToTheRunWithTheFewest() {
+    @Test func aFreedFetchSlotGoesToTheRunWithTheFewestFetchesInFlight() {
         var machine = FetchShareMachine(capacity: 8)
         #expect((0..<9).count { _ in machine.start(1) } == 8)
         // The second run may take half of the reserve. The rest is for runs with nothing in flight.
@@ -54,7 +54,7 @@ struct LoopPoolTests {
             [1, 3, 4, 5, 1, 1, 1, 1, 1].map { machine.end($0) } == [13, nil, nil, nil, nil, 11, 14, 10, nil])
     }
 
-    @Test func aCancelledFetchStopsWaiting() async {
+    @Test func aCancelledFetchStopsWaitingForASlotAndTheNextOneGetsIt() async {
         let limiter = FetchLimiter(FetchShareMachine(capacity: 1))
         #expect(await limiter.acquire(for: 1))
         // The reserve.

@@ -102,7 +102,7 @@ private func witness(_ host: String, _ address: String? = nil) -> OutageMachine.
 @Suite("Outages")
 struct OutageMachineTests {
     @Test(arguments: [0, 3_000], [false, true])
-    func `an outage charges no live host`(startMs: Int, rejects: Bool) {
+    func `a local network outage counts no failure against a live host`(startMs: Int, rejects: Bool) {
         for seed in TestSize.first(1, of: 1...3 as ClosedRange<UInt64>) {
             var simulation = Simulation(seed: seed, deadShare: 0.1, rejects: rejects) {
                 (startMs..<startMs + 60_000).contains($0)
@@ -115,7 +115,7 @@ struct OutageMachineTests {
     }
 
     @Test(arguments: [1_500, 7_000, 20_000], [false, true])
-    func `a flapping link loses no live host`(periodMs: Int, rejects: Bool) {
+    func `every live host is reached although the network keeps going down`(periodMs: Int, rejects: Bool) {
         for seed in TestSize.first(1, of: 1...3 as ClosedRange<UInt64>) {
             var simulation = Simulation(seed: seed, deadShare: 0.1, rejects: rejects) {
                 $0 < 120_000 && ($0 + 700 * Int(seed)) / periodMs % 2 == 1
@@ -126,7 +126,7 @@ struct OutageMachineTests {
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
-    func `a list that is 90% dead is no outage`(seed: UInt64) {
+    func `a seed list with 90% dead hosts is not taken for a network outage`(seed: UInt64) {
         var simulation = Simulation(seed: seed, deadShare: 0.9, rejects: false) { _ in false }
         let hasEnded = simulation.run()
         #expect(hasEnded && simulation.pausedMs == 0)
@@ -134,7 +134,7 @@ struct OutageMachineTests {
         #expect(simulation.checks * 5 < simulation.charges.reduce(0, +), "failures share their checks")
     }
 
-    @Test func `only what began after a failure clears it`() {
+    @Test func `a site is blamed for a failure only once a fetch that began later succeeds`() {
         var machine = OutageMachine()
         machine.worked(startedAt: at(900), at: at(1_100))
         #expect(machine.verdict(startedAt: at(0), failedAt: at(1_000), at: at(1_100)) == .check)
@@ -144,7 +144,7 @@ struct OutageMachineTests {
         #expect(machine.verdict(startedAt: at(0), failedAt: at(1_000), at: at(1_400)) == .theirs)
     }
 
-    @Test func `witnesses are unrelated to the failure and to each other, and take turns`() throws {
+    @Test func `connectivity checks rotate among sites at addresses other than the failed one`() throws {
         var machine = OutageMachine()
         for number in 1...5 { machine.add(witness("site\(number).test", "192.0.2.\(number)")) }
         machine.add(witness("parked.test", "192.0.2.5"))

@@ -63,7 +63,7 @@ import Testing
         #expect(compareWithParser(Array(text.utf8), base: try WebURL("https://a.test/x/y/z.html")))
     }
 
-    @Test func `only the first link to the page itself needs a fingerprint`() throws {
+    @Test func `a page's links to itself are marked as duplicates after the first`() throws {
         let html =
             ##"<a href="#a"></a><a href="b.html"></a><a href="#c"></a><a href=""></a><a href="?q"></a>"##
         let bytes = Array(html.utf8)

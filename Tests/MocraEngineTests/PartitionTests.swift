@@ -98,7 +98,7 @@ import Testing
         }
     }
 
-    @Test func `join parts in transit survive a crash`() async throws {
+    @Test func `inputs of a workflow join survive a crash while they move between partitions`() async throws {
         let (_, second) = try await partitions()
         let parts = [1, 2].map {
             JoinPart(node: 2, from: 0, rule: .count(2), key: "k", value: [UInt8($0)], depth: $0)
@@ -189,7 +189,7 @@ import Testing
     }
 
     @Test(arguments: [[5, 1, 1], [1, 5, 1], [1, 1, 5], [0, 1, 1], [2, 0, 0]])
-    func `the halves of step inputs have each entry once and in order`(counts: [Int]) {
+    func `halving a batch of step inputs keeps each entry once, in order`(counts: [Int]) {
         func task(_ depth: Int) -> StoredStepInput {
             StoredStepInput(node: 1, depth: depth, parent: nil, input: [0xc0])
         }

@@ -25,7 +25,7 @@ struct RateLimitTests {
     }
 
     @Test(arguments: [2, 10, 50])
-    func `settles just under a sliding window`(limit: Int) {
+    func `the request rate settles just under a site's sliding-window limit`(limit: Int) {
         var allowed: [Int] = []
         let result = rate(seconds: 300) { ms in
             guard allowed.count < limit || allowed[allowed.count - limit] <= ms - 1_000 else { return false }
@@ -36,7 +36,7 @@ struct RateLimitTests {
     }
 
     @Test(arguments: [0.5, 5, 40])
-    func `settles just under a token bucket`(perSecond: Double) {
+    func `the request rate settles just under a site's token-bucket limit`(perSecond: Double) {
         var (tokens, filledMs) = (5.0, 0)
         let result = rate(seconds: 600) { ms in
             (tokens, filledMs) = (min(5, tokens + Double(ms - filledMs) / 1_000 * perSecond), ms)

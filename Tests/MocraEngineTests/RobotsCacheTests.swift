@@ -58,7 +58,7 @@ struct RobotsCacheTests {
         #expect(await age(key("a.test") { $0.addressPolicy = .any }, in: cache) == nil)
     }
 
-    @Test func largeRulesEvictTheLeastRecentlyUsed() async {
+    @Test func aRobotsCacheOverItsByteLimitEvictsTheLeastRecentlyUsedRules() async {
         let text = Array(("User-agent: *\n" + (0..<1_000).map { "Disallow: /\($0)\n" }.joined()).utf8)
         let response = RobotsCache.Response.rules(.parse(text.span, productToken: "mocra"), freshMs: nil)
         let cache = RobotsCache(bytesMax: 60_000)

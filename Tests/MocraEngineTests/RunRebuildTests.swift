@@ -57,7 +57,7 @@ import Testing
         #expect(queued.allSatisfy { $0.key.sequence < counts.frontierSequence })
     }
 
-    @Test func `the seen rows of queued URLs are restored`() throws {
+    @Test func `a rebuild restores missing deduplication records of queued URLs`() throws {
         try change { $0.deleteRange(.seen, from: [], below: [UInt8](repeating: 0xFF, count: 25)) }
         let rebuild = try RunRebuild(store)
         #expect(rebuild.repairedSeenRows == 30 && rebuild.ledger == ledger)

@@ -206,7 +206,7 @@ struct SharedAddressTests {
         configuration.politeness.perAddressConcurrency = 2
     }
 
-    @Test func runsTakeTurnsWithinTheLimit() async throws {
+    @Test func runsTakeTurnsWithinTheConcurrencyLimitOfAnIPAddress() async throws {
         let (test, released, early) = (try TestRuntime(), Locked(0), Locked(0))
         let origin = try ScriptedOrigin { request in
             if request.index >= released.value + 2 { early.update { $0 += 1 } }
@@ -380,7 +380,7 @@ struct SharedAddressTests {
         #expect(origin.requests.count == 1)
     }
 
-    @Test func theDelayHoldsBetweenRuns() async throws {
+    @Test func theDelayPerIPAddressHoldsAcrossConcurrentRuns() async throws {
         let test = try TestRuntime()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
         let start = monotonicNanoseconds()

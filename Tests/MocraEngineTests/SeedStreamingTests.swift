@@ -162,7 +162,7 @@ struct SeedStreamingTests {
         #expect(resumed.ledger.discovered + resumed.progress.seedsUnread == 30_001)
     }
 
-    @Test func `start origins are stored one by one, beside the released format`() throws {
+    @Test func `seed origins stored in the old and the new row format are read together`() throws {
         let store = MemoryStore()
         let opening = try RunOpening(
             store, [try CompiledModule(SiteModule(starts: []))], newRun: RunIdentifier(high: 1, low: 1))

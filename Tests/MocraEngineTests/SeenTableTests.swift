@@ -77,7 +77,7 @@ import Testing
         #expect(try (logRowCount() > 0) == storesLogs)
     }
 
-    @Test func `a page's links take one row, and about 16 bytes each`() throws {
+    @Test func `the seen-URL table stores a page's links in one row, at about 16 bytes each`() throws {
         let table = SeenTable(store, .sharded, storesLogs: true)
         var batch = StoreBatch()
         for number in UInt64(0)..<96 {
@@ -91,7 +91,7 @@ import Testing
         #expect(try reader.row(key(40, host: 1))?.fate == .queued(order: 1, keyDepth: 1, sequence: 104))
     }
 
-    @Test func `a large host spills, and later entries replace the spilled ones`() throws {
+    @Test func `a large host's seen URLs spill to their own rows, and can still be updated`() throws {
         let table = SeenTable(store, .sharded, storesLogs: true)
         var batch = StoreBatch()
         let count = UInt64(SeenTable.logBytesMax / 40)
@@ -110,7 +110,7 @@ import Testing
         #expect(try HostLogRows.urlCount(in: store, from: [], below: [0xff]) == Int(count))
     }
 
-    @Test func `a long log that is read for one link spills when it is evicted`() throws {
+    @Test func `a host's long seen-URL log that was loaded for one link is compacted on eviction`() throws {
         var table = SeenTable(store, .sharded, storesLogs: true)
         var batch = StoreBatch()
         for number in UInt64(0)..<500 {
@@ -125,7 +125,7 @@ import Testing
         #expect(try logRowCount() == 1 && table.lookUp(key(499, host: 1), wanted: []).isKnown)
     }
 
-    @Test func `a damaged log is an error and never a crash`() throws {
+    @Test func `a damaged seen-URL log gives an error and never a crash`() throws {
         var (log, scratch, valid) = (HostLog(), RowWriter(), RowWriter())
         var random = RandomSource(seed: 5)
         for number in UInt64(0)..<20 {

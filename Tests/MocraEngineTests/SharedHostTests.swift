@@ -53,7 +53,7 @@ struct SharedHostTests {
         #expect(!host.isIdle(at: Self.at(660_009)) && host.isIdle(at: Self.at(660_010)))
     }
 
-    @Test func idleHostsAreDroppedAndNoLaterRunIsEarly() async {
+    @Test func idleSharedHostsAreForgottenWithoutLettingALaterRunSkipTheirDelay() async {
         let hosts = SharedHosts(restartedAt: nil, graceMs: 0)
         let (first, second) = (hosts.join(), hosts.join())
         func isBlocked(_ host: String, delayMs: Int) async -> Bool {

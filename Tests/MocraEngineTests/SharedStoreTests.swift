@@ -65,7 +65,7 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test func aRunsNumberAndItsDeferredRowsShareItsFirstWrite() async throws {
+    @Test func aNewRunsKeyPrefixAndDeferredRowsAreStoredWithItsFirstCommit() async throws {
         let shared = try SharedStore(dataDirectory: folder.path)
         let (store, writer) = try open("a", in: shared)
         var first = StoreBatch()
@@ -78,7 +78,7 @@ struct SharedStoreTests {
         await shared.close()
     }
 
-    @Test func runsShareABatchButNotItsErrors() async throws {
+    @Test func oneRunsErrorInASharedWriteBatchDoesNotFailAnotherRun() async throws {
         let shared = try SharedStore(dataDirectory: folder.path)
         let (first, second) = (try open("a", in: shared), try open("b", in: shared))
         try await shared.commit { _ in }
@@ -218,7 +218,7 @@ struct SharedStoreTests {
         #expect(store.ranges.value == 0)
     }
 
-    @Test func sinksAreNamedRelativeToTheStoreAndTheNode() {
+    @Test func storedSinkNamesUsePathsRelativeToTheDataDirectory() {
         let names = SinkNames(beside: MemoryStore(), below: "/dätä")
         #expect(names.name("jsonl:/dätä/é:/a.jsonl") == "jsonl:~/é:/a.jsonl")
         #expect(names.name("jsonl:gz:/dätä/a") == "jsonl:gz:~/a")
@@ -264,7 +264,7 @@ struct SharedStoreTests {
         return try result.get()
     }
 
-    @Test func aCopyInPlaceOfTheLinkIsRefusedUntilItIsDeleted() async throws {
+    @Test func aRunWhoseStoreSymlinkBecameACopyIsRefusedUntilTheCopyIsDeleted() async throws {
         try await makeNode()
         let (files, link) = (FileManager.default, folder.file("runs/a/store"))
         try files.removeItem(atPath: link)

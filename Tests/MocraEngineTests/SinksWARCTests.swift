@@ -152,7 +152,9 @@ struct SinksWARCTests {
         #expect(urls == (0..<200).map { "http://a.test/\($0)" })
     }
 
-    @Test(arguments: [16, 700, 1 << 20]) func `an index is sorted in runs of any size`(runBytes: Int) throws {
+    @Test(arguments: [16, 700, 1 << 20]) func `a CDXJ index is sorted correctly with any sort buffer size`(
+        runBytes: Int
+    ) throws {
         var random = SeededRandom(seed: 5)
         let directory = try TemporaryDirectory()
         let unsorted = (0..<500).map { _ in

@@ -13,7 +13,7 @@ struct StepInputQueueTests {
         return values
     }
 
-    @Test func plainInputsGoBeforeStreams() {
+    @Test func inputsOfOrdinaryStepsAreDequeuedBeforeThoseOfStreamingSteps() {
         var queue = StepInputQueue()
         queue.add(input(node: 0, 1), isStreaming: false)
         queue.add(input(node: 1, 2), isStreaming: true)

@@ -24,14 +24,14 @@ struct StoredSiteTests {
         ).map(\.rules)
     }
 
-    @Test func `stored rules serve only their own host and crawler, for 30 days`() throws {
+    @Test func `stored robots.txt rules apply only to their host and user agent, for 30 days`() throws {
         #expect(try fallbacks(days: 30) == [rules])
         #expect(try fallbacks(days: 31) == [])
         #expect(try fallbacks(host: "www.a.test") == [])
         #expect(try fallbacks(agent: "other") == [])
     }
 
-    @Test func `a damaged row gives no rule outside its patterns`() throws {
+    @Test func `damaged stored robots.txt rules never point outside their pattern buffer`() throws {
         var random = SeededRandom(seed: 1)
         for _ in 0..<500 {
             let found = try fallbacks { bytes in

@@ -5,7 +5,9 @@ import Testing
 
 @Suite("Hosts in a stream")
 struct StreamHostTests {
-    @Test(arguments: [false, true]) func `an abandoned host gets a trial for a later task`(isStream: Bool)
+    @Test(arguments: [false, true]) func `a task stream tries an abandoned host again for a later task`(
+        isStream: Bool
+    )
         throws
     {
         let limits = FrontierLimits(delayMs: 0, obeysRobots: false, reopensHosts: isStream)
@@ -19,7 +21,7 @@ struct StreamHostTests {
         #expect((action == .fetch(RequestID(slot: 0, generation: 0))) == isStream)
     }
 
-    @Test func `only a host with most of a full backlog lets others exceed it`() {
+    @Test func `a full task backlog admits other hosts only if one host holds most of it`() {
         var share = BacklogShareMachine(backlogMax: 10)
         for number in 0..<5 { share.opened(TaskKey(id: "\(number)"), host: 1) }
         #expect(share.takes([1], openCount: 9) && !share.takes([2], openCount: 10))

@@ -70,7 +70,7 @@ struct TaskStreamTests {
             options, downloader: FakeDownloader(site, lanes: 3), store: Reopened(store))
     }
 
-    @Test func aSequenceGetsResultsWhileItIsOpen() async throws {
+    @Test func tasksFromAnAsyncSequenceYieldResultsBeforeTheSequenceEnds() async throws {
         let origin = try ScriptedOrigin(["/": .html("<a href=/a>a</a>"), "/a": .html("a")])
         let directory = try TemporaryDirectory()
         let engine = try engine(items, results, in: directory.path)
@@ -89,7 +89,7 @@ struct TaskStreamTests {
         #expect(items.lines.count == 152 && tagged.map(\.taskId) == ["first", "first"])
     }
 
-    @Test func aSequencesErrorIsThrownAfterItsTasks() async throws {
+    @Test func aTaskSequencesErrorIsThrownAfterItsEarlierTasksComplete() async throws {
         let origin = try ScriptedOrigin(["/": .html("a")])
         let directory = try TemporaryDirectory()
         let engine = try engine(items, results, in: directory.path)
@@ -116,7 +116,7 @@ struct TaskStreamTests {
     }
 
     /// A host and its `www` twin give a task's pages concurrent commits.
-    @Test func everyTaskEndsOnceThroughCancellations() async throws {
+    @Test func everyStreamedTaskGetsOneResultDespiteRepeatedRunCancellations() async throws {
         let (site, store, directory) = (FakeSite(), MemoryStore(), try TemporaryDirectory())
         var tasks: [StreamTask] = []
         for host in 0..<8 {
@@ -141,7 +141,9 @@ struct TaskStreamTests {
         #expect(files[1].allSatisfy { $0.state == "completed" && $0.pages == 6 && $0.items == 6 })
     }
 
-    @Test(arguments: 0..<20 as Range<UInt64>) func aTaskEndsWithItsLastPageWithinItsBudget(seed: UInt64) {
+    @Test(arguments: 0..<20 as Range<UInt64>) func aStreamedTaskKeepsToItsPageBudgetAndEndsWithItsLastPage(
+        seed: UInt64
+    ) {
         var (random, machine) = (SeededRandom(seed: seed), TaskPagesMachine())
         var (open, seen, charged): ([UInt64], Set<UInt64>, Int) = ([0], [0], 1)
         _ = machine.admit(0, isFree: false, pagesMax: 12)

@@ -145,7 +145,7 @@ struct TrapGuardTests {
         #expect((1_050...1_150).contains(host.fetched), "\(host.fetched) pages")
     }
 
-    @Test func `a trap whose pages show a timer ends later, and spares links from an index`() throws {
+    @Test func `a trap whose pages differ by a timer is cut off, except for links from an index`() throws {
         var host = GuardedHost()
         for page in 0..<2_000 { try host.visit("/list?page=\(page)", filler + "took \(9_000 + page) ms") }
         #expect((1_500...1_700).contains(host.fetched))
@@ -215,7 +215,7 @@ struct TrapGuardTests {
         #expect(fetched <= 200 && known.closedShapes.count == 1, "\(fetched) pages, \(known)")
     }
 
-    @Test func `a host row of format 1 has no closed shapes`() throws {
+    @Test func `a host row stored in format 1 loads with no URL patterns blocked as traps`() throws {
         var writer = RowWriter(capacity: 16)
         writer.byte(1)
         writer.number(2_000)

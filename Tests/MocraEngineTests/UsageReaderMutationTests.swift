@@ -27,7 +27,7 @@ struct UsageReaderMutationTests {
         return all
     }
 
-    @Test func `only the value 1 in a tdmrep file reserves`() throws {
+    @Test func `a mutated tdmrep.json opts out of AI training only with tdm-reservation 1`() throws {
         let url = try WebURL("https://example.org/a/b")
         let text = #"[{"location": "/a/*b$", "tdm-reservation": 1, "tdm-policy": "/p"}, {"location": "/"}]"#
         for (index, bytes) in variants(of: text).enumerated() {
@@ -39,7 +39,7 @@ struct UsageReaderMutationTests {
         }
     }
 
-    @Test func `only the value 1 in a meta element reserves`() throws {
+    @Test func `a mutated meta element opts out of AI training only with tdm-reservation 1`() throws {
         let url = try WebURL("https://example.org/")
         let text = #"<head><meta name="tdm-reservation" content="1"><meta name=tdm-policy content=/p></head>"#
         for (index, bytes) in variants(of: text).enumerated() {

@@ -12,13 +12,13 @@ import Testing
         return machine
     }
 
-    @Test func callsBeyondTheDepthWait() {
+    @Test func callsBeyondAWorkersPipelineDepthWaitForAnEarlierResponse() {
         var machine = busy(DispatchMachine.depth + 1)
         let actions = machine.answered(0, atMs: 1)
         #expect(actions == [.deliver(call: DispatchMachine.depth + 1, worker: 0)])
     }
 
-    @Test func onlyTheOldestCallIsBlamedForACrash() {
+    @Test func repeatedWorkerCrashesFailOnlyTheOldestPendingCall() {
         var machine = busy(2)
         var actions = machine.exited(0, .crashed, atMs: 1) + machine.becameReady(0, atMs: 2)
         #expect(actions == [.spawn(worker: 0), .deliver(call: 1, worker: 0), .deliver(call: 2, worker: 0)])
@@ -26,7 +26,7 @@ import Testing
         #expect(actions == [.fail(call: 1), .spawn(worker: 0), .deliver(call: 2, worker: 0)])
     }
 
-    @Test func theDeadlineStartsWhenACallIsTheOldest() {
+    @Test func aWorkerCallsTimeoutStartsWhenTheCallsBeforeItHaveFinished() {
         var machine = busy(2)
         _ = machine.answered(0, atMs: 90)
         #expect(!machine.isHung(0, atMs: 190))
@@ -77,7 +77,7 @@ import Testing
         #expect(messages == [.error(call: nil, rest)])
     }
 
-    @Test func aLongFrameIsRefusedByItsHeader() {
+    @Test func anOversizedWorkerFrameIsRefusedFromItsLengthHeaderAlone() {
         #expect(throws: ProtocolError.self) {
             var reader = FrameReader()
             reader.append([2, 0, 0, 1])

@@ -68,7 +68,7 @@ struct WrappedJSONTests {
         #expect(page.js("x").texts.joined(separator: " ") == expected)
     }
 
-    @Test func aBrokenBlockIsNotSearchedForFragments() throws {
+    @Test func malformedJSONInAScriptIsReportedAndYieldsNoNestedObjects() throws {
         let page = HTMLDocument(
             #"<script>{"id": 1 "offer": {"id": 2}}</script>"#, url: try WebURL("http://a.test/"))
         #expect(page.css("script").json("$.id").isEmpty && page.fault != nil)

@@ -18,7 +18,7 @@ struct LanguageDetectorTests {
         #expect(try language("<\(german)>".utf8) == "de")
     }
 
-    @Test func `codes are current, and an unknown language has none`() throws {
+    @Test func `language detection gives he for Hebrew, and no code for text without words`() throws {
         #expect(try language("הרכבת לחיפה תצא היום מאוחר יותר, כי המסילה עדיין סגורה לתנועה.".utf8) == "he")
         for text in ["", "12 34 56", "<p>"] { #expect(try language(text.utf8, isHTML: true) == nil) }
     }

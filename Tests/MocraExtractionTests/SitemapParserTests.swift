@@ -72,7 +72,7 @@ struct SitemapParserTests {
         ("<url><loc>/relative</loc></url>", ["/relative"]),
         ("<url><loc>http://h/ü</loc></url>", ["http://h/ü"]),
     ])
-    func entries(_ entries: String, _ locations: [String]) {
+    func aSitemapYieldsItsURLsWholeOrByteByByte(_ entries: String, _ locations: [String]) {
         let text = urlset(entries)
         let read = ReadSitemap(text)
         #expect(read.locations == locations)
@@ -179,7 +179,9 @@ struct SitemapParserTests {
                 + "<a:updated>2002-09-07T00:00:01Z</a:updated></a:entry></a:feed>", .atom, ["http://h/1"], 0
         ),
     ])
-    func feeds(_ text: String, _ format: SitemapFormat, _ locations: [String], _ skipped: Int) {
+    func aFeedReadAsASitemapYieldsItsLinksAndDates(
+        _ text: String, _ format: SitemapFormat, _ locations: [String], _ skipped: Int
+    ) {
         let read = ReadSitemap(text)
         #expect(read.locations == locations)
         #expect(read.report == SitemapReport(format: format, entries: locations.count, skipped: skipped))

@@ -122,7 +122,7 @@ struct UsagePreferencesTests {
         #expect(reserved(preferences) == (isReserved ? "ai-train ai-input" : ""))
     }
 
-    @Test func `no later statement lifts one of another kind`() {
+    @Test func `response headers do not lift an AI training opt-out in robots.txt`() {
         var preferences = UsagePreferences()
         preferences.add([UsageStatement(.contentUsage, "train-ai=n", from: .robots)])
         preferences.add([
@@ -141,7 +141,7 @@ struct UsagePreferencesTests {
             ("Content-Signal: / ai-train=no\nContent-Signal: /a search=yes", true),
             ("Content-Signal: ai-train=no\nContent-Signal: /a ai-train=yes", false), ("Disallow: /", false),
         ])
-    func `a file can reserve every path`(rules: String, isAll: Bool) {
+    func `a site-wide AI training opt-out in robots.txt is recognized`(rules: String, isAll: Bool) {
         #expect(robots("User-agent: *\n" + rules).reservesEverything(for: .aiTrain) == isAll)
     }
 }

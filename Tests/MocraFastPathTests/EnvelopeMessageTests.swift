@@ -107,7 +107,7 @@ private struct BrokenStore: BlobStore {
         #expect(throws: EnvelopeError.self) { _ = try RequestMessage(bytes.span) }
     }
 
-    @Test func unorderedFieldsAreRefused() {
+    @Test func aRequestMessageWithFieldsOutOfOrderIsRefused() {
         let bytes = encoded { writer in
             writer.writeMapHeader(count: 2)
             writer.write(1)

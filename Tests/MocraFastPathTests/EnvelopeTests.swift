@@ -169,7 +169,7 @@ private let created: Pair = (15, { $0.write(5) })
         #expect(fault(of: bytes) == .messagePack(MessagePackError(.trailingBytes, at: 5)))
     }
 
-    @Test func encodesIntoTheCallersBuffer() throws {
+    @Test func anEnvelopeEncodesIntoTheCallersBufferOrThrowsIfItIsTooSmall() throws {
         let envelope = plain()
         var buffer = [UInt8](repeating: 0xaa, count: 200)
         let count = try envelope.encode(into: buffer.mutableSpan)

@@ -97,7 +97,9 @@ struct URLCanonicalizationTests {
         #expect(URLCanonicalization.default.isDisjoint(with: .rewriting))
     }
 
-    @Test(arguments: [UInt64(41), 42, 43]) func everySetOfRulesIsIdempotent(_ seed: UInt64) throws {
+    @Test(arguments: [UInt64(41), 42, 43]) func canonicalizingAURLAgainChangesNothingUnderAnyRules(
+        _ seed: UInt64
+    ) throws {
         var random = SeededRandom(seed: seed)
         let pieces = [
             "%", "%4", "%41", "%2e", "%2E", "%7e", "%e9", "%25", "%34", "%31", "4", "1", "e", "/", "//", ".",

@@ -22,7 +22,7 @@ private func fingerprint(_ text: String) -> String { URLFingerprint(Array(text.u
 struct URLQueryEncodingTests {
     // MARK: Labels
 
-    @Test func everyLabelOfTheStandardIsKnown() {
+    @Test func everyCharsetLabelOfTheEncodingStandardIsKnown() {
         // The expected value is the 128-bit XXH3 of sorted "label name" lines. They come from the Encoding
         // Standard's encodings.json, and name each label's output encoding.
         let lines = URLQueryEncoding.kindsByLabel.map { "\($0.key) \(URLQueryEncoding($0.value).name)\n" }
@@ -39,7 +39,7 @@ struct URLQueryEncodingTests {
             ("iso-2022-kr", "UTF-8"), ("replacement", "UTF-8"), ("UTF8", "UTF-8"), ("visual", "ISO-8859-8"),
             ("logical", "ISO-8859-8-I"), ("x-user-defined", "x-user-defined"),
         ])
-    func labelsAreReadAsTheStandardSays(_ label: String, _ name: String) {
+    func aCharsetLabelMapsToItsStandardQueryEncoding(_ label: String, _ name: String) {
         #expect(URLQueryEncoding(label: label)?.name == name)
     }
 

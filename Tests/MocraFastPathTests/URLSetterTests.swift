@@ -9,7 +9,7 @@ import Testing
 @Suite("URL setters")
 struct URLSetterTests {
     @Test(.enabled(if: TestData.directory("url") != nil, "the url test data is absent"))
-    func settersChangeWhatTheStandardSays() throws {
+    func urlSettersPassTheURLStandardsTestCases() throws {
         let directory = try #require(TestData.directory("url"))
         let data = try Data(contentsOf: URL(fileURLWithPath: directory + "/setters_tests.json"))
         let repaired = Data(withoutLoneSurrogates([UInt8](data)))

@@ -201,7 +201,7 @@ struct URLTableTests {
         #expect(throws: URLError.self) { try WebURL(utf8: [0x68, 0xFF].span) }
     }
 
-    @Test func percentEncodeSetsAreTheStandards() {
+    @Test func percentEncodeSetsMatchTheURLStandard() {
         let c0 = (0...0x1F).map { UInt8($0) } + [0x7F]
         func members(_ set: ASCIISet) -> [UInt8] { (UInt8(0)...0xFF).filter { set.contains($0) } }
         func expected(_ text: String) -> [UInt8] { (c0 + Array(text.utf8)).sorted() }

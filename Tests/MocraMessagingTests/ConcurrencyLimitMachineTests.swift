@@ -133,7 +133,7 @@ struct ConcurrencyLimitMachineTests {
         #expect(model.limit(100 * second, 400 * second) < 55)
     }
 
-    @Test("a limit that is not used does not grow", arguments: [1, 5, 12])
+    @Test("the concurrency limit does not grow while demand is below it", arguments: [1, 5, 12])
     func unused(demand: Int) {
         var model = OriginModel(workers: 1_000)
         model.demand = demand

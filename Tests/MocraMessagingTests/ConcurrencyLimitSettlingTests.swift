@@ -51,7 +51,7 @@ struct ConcurrencyLimitSettlingTests {
         }
     }
 
-    @Test("the best fixed limit is where the workers are busy and nothing waits", arguments: origins)
+    @Test("the best fixed concurrency keeps a simulated origin busy without queueing", arguments: origins)
     func best(origin: Origin) {
         let network = origin.network * second
         let knee = OriginModel(workers: origin.workers, networkNs: network).knee

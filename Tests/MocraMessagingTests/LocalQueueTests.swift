@@ -97,7 +97,7 @@ struct LocalQueueTests {
 
     /// Every lane always has elements, so each must get its reserved turns.
     @Test(arguments: [(2, 2), (2, 8), (3, 4), (5, 2), (64, 3)])
-    func noLaneStarves(lanes: Int, stride: Int) {
+    func aBusyQueueStarvesNoPriorityLane(lanes: Int, stride: Int) {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: lanes * 2, lanes: lanes, laneStride: stride))
         for lane in 0..<lanes {
             for _ in 0..<2 { #expect(reason(queue.trySend(lane, lane: lane)) == nil) }
@@ -134,7 +134,7 @@ struct LocalQueueTests {
 
     // MARK: Shedding
 
-    @Test func shedsTheOldestOfTheLowestLane() {
+    @Test func aFullQueueShedsTheOldestElementOfTheLowestPriority() {
         var queue = LocalQueue<Int>(QueueLimits(messagesMax: 4, lanes: 3))
         for (number, lane) in [(1, 0), (2, 2), (3, 1), (4, 2)] {
             #expect(reason(queue.trySend(number, lane: lane)) == nil)
@@ -185,7 +185,7 @@ struct LocalQueueTests {
         }
     }
 
-    @Test func shedsNothingWhileThereIsRoom() {
+    @Test func aQueueWithFreeCapacityShedsNothing() {
         var queue = LocalQueue<Int>(capacity: 1)
         var shed = RingBuffer<Int>(capacity: 0)
         #expect(reason(queue.trySend(1, shedding: &shed)) == nil)

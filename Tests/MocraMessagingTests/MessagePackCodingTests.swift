@@ -266,7 +266,7 @@ struct MessagePackCodingTests {
         #expect(failure(Three.self, [0x92, 1, 2])?.name == "value")
     }
 
-    @Test("an error has the path of keys that leads to it")
+    @Test("a MessagePack decoding error has the coding path of the invalid value")
     func codingPath() throws {
         let bytes = try MessagePackEncoder().encode(["a": [[1], [2, 300]]])
         let error = #expect(throws: DecodingError.self) {

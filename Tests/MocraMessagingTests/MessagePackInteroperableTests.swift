@@ -15,7 +15,7 @@ private func read<Value: Decodable>(_ type: Value.Type, _ value: MessagePackValu
 
 @Suite("MessagePack: the interoperable mode")
 struct MessagePackInteroperableTests {
-    @Test func theStandardModeKeepsFoundationsEncodings() throws {
+    @Test func standardMessagePackModeEncodesDatesAndDataAsCodableDoes() throws {
         #expect(try written(Date(timeIntervalSinceReferenceDate: 5), .standard) == .double(5))
         #expect(try written(Data([1, 2]), .standard) == .array([.integer(1), .integer(2)]))
         #expect(try written([7: true], .standard) == .map([.init(.string("7"), .boolean(true))]))

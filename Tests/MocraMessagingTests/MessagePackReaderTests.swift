@@ -236,7 +236,7 @@ struct MessagePackReaderTests {
         #expect(skipped(input) == nil)
     }
 
-    @Test("an extension of an unknown type passes through")
+    @Test("a MessagePack extension of an unknown type is read as raw bytes")
     func unknownExtension() throws {
         let input: [UInt8] = [0xc7, 3, 0x9c, 1, 2, 3]
         var reader = MessagePackReader(input.span)

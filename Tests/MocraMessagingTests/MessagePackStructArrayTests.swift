@@ -32,7 +32,7 @@ private func written(_ value: some Encodable) throws -> [UInt8] {
 struct MessagePackStructArrayTests {
     private let decoder = MessagePackDecoder(.interoperable)
 
-    @Test func fieldsAreInOrderWithNilForAbsentOnes() throws {
+    @Test func aStructEncodesAsAnArrayInFieldOrderWithNilForAbsentFields() throws {
         let point = Point(x: 1, y: 2, next: [Point(x: 3, label: "a", y: 4)])
         let bytes: [UInt8] = [0x94, 1, 0xc0, 2, 0x91, 0x94, 3, 0xa1, 0x61, 4, 0xc0]
         #expect(try written(point) == bytes)
@@ -40,14 +40,14 @@ struct MessagePackStructArrayTests {
         #expect(throws: DecodingError.self) { try MessagePackDecoder().decode(Point.self, from: bytes) }
     }
 
-    @Test func fieldsMayBeAddedAtTheEnd() throws {
+    @Test func aStructDecodesFromAnArrayWithExtraOrMissingOptionalTrailingFields() throws {
         #expect(try decoder.decode(Point.self, from: [0x93, 1, 0xc0, 2]) == Point(x: 1, y: 2))
         #expect(try decoder.decode(Point.self, from: [0x95, 1, 0xc0, 2, 0xc0, 9]) == Point(x: 1, y: 2))
         let error = #expect(throws: DecodingError.self) { try decoder.decode(Point.self, from: [0x91, 1]) }
         #expect("\(try #require(error))".contains("has no key y"))
     }
 
-    @Test func theOrderOfCallsDoesNotMatter() throws {
+    @Test func aStructsArrayPositionsDoNotDependOnTheOrderOfCodingCalls() throws {
         let value = Forwarding {
             var fields = $0.container(keyedBy: Key.self)
             try fields.encode(4, forKey: .fourth)
@@ -68,7 +68,7 @@ struct MessagePackStructArrayTests {
         #expect(try decoder.decode(Backwards.self, from: written(value)).numbers == [4, nil, 1])
     }
 
-    @Test func dictionariesEnumsAndClassesRemainMaps() throws {
+    @Test func dictionariesEnumsAndClassesRemainMapsWhenStructsEncodeAsArrays() throws {
         final class Box: Encodable { let size = 1 }
         let shape = Shape.circle(radius: 2)
         let values: [any Encodable] = [["a": 1], shape, Shape.point, Forwarding(body: shape.encode), Box()]
@@ -77,14 +77,14 @@ struct MessagePackStructArrayTests {
         #expect(throws: DecodingError.self) { try decoder.decode(Shape.self, from: [0x91, 0x80]) }
     }
 
-    @Test func anEnumsPayloadMayBeAnArray() throws {
+    @Test func anEnumsAssociatedValuesDecodeFromAnArray() throws {
         let bytes = encoded {
             $0.write(MessagePackValue.map([.init(.string("circle"), .array([.integer(2)]))]))
         }
         #expect(try decoder.decode(Shape.self, from: bytes) == .circle(radius: 2))
     }
 
-    @Test func twoTypesOfKeysCannotShareAnArray() {
+    @Test func decodingOneArrayWithTwoCodingKeyTypesFails() {
         struct Flattened: Decodable {
             init(from decoder: any Decoder) throws {
                 _ = try decoder.container(keyedBy: Key.self).decode(Int.self, forKey: .first)
@@ -94,7 +94,7 @@ struct MessagePackStructArrayTests {
         #expect(throws: DecodingError.self) { try decoder.decode(Flattened.self, from: [0x93, 1, 0xc0, 2]) }
     }
 
-    @Test func aTypeMayTryAnotherAfterAnArrayWasRefused() throws {
+    @Test func anArrayThatFailsToDecodeAsOneTypeStillDecodesAsAnother() throws {
         struct Wrapper: Decodable {
             init(from decoder: any Decoder) throws { _ = try Shape(from: decoder) }
         }

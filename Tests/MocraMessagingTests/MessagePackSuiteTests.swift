@@ -120,7 +120,7 @@ struct MessagePackSuiteTests {
         }
     }
 
-    @Test("integers are read as integers from each encoding")
+    @Test("every MessagePack encoding of an integer reads as that integer")
     func integers() throws {
         for testCase in try suite() {
             for encoding in testCase.encodings {
@@ -134,7 +134,7 @@ struct MessagePackSuiteTests {
         }
     }
 
-    @Test("a value is written in its smallest encoding")
+    @Test("a value is written in its shortest MessagePack encoding")
     func writing() throws {
         for testCase in try suite() {
             let written = encoded { $0.write(testCase.value) }

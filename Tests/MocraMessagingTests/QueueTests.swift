@@ -147,7 +147,7 @@ struct QueueTests {
     }
 
     /// The producer counts its completed sends, which never get more than the capacity ahead.
-    @Test func aFullQueueHoldsItsProducer() async throws {
+    @Test func aFullQueueMakesItsProducerWait() async throws {
         let queue = BoundedQueue<Int>(capacity: 3)
         let sent = Counter()
         let end = 50

@@ -286,7 +286,7 @@ struct QueueWaitTests {
 
     // MARK: Draining and finishing
 
-    @Test func drainingTakesAllAndAdmitsThoseWhoWait() async throws {
+    @Test func drainingAQueueTakesAllElementsAndAdmitsWaitingSenders() async throws {
         let queue = BoundedQueue<Int>(QueueLimits(messagesMax: 3, lanes: 2))
         #expect(queue.trySend(contentsOf: [1, 2], lane: 1).count == 2)
         try await queue.send(0)
@@ -302,7 +302,7 @@ struct QueueWaitTests {
         #expect(queue.drain().count == 0)
     }
 
-    @Test func finishingWaitsForTheLastElement() async throws {
+    @Test func finishingAQueueWaitsUntilItsLastElementIsReceived() async throws {
         let queue = BoundedQueue<Int>(capacity: 4)
         #expect(queue.trySend(contentsOf: 0..<3).count == 3)
         let isOver = Counter()

@@ -10,7 +10,7 @@ private func at(_ ms: Int) -> LoopInstant { LoopInstant(nanoseconds: 0).advanced
 
 @Suite("Rate limits")
 struct RateLimitMachineTests {
-    @Test("requests are spaced by the rate")
+    @Test("the rate limiter spaces each key's requests by the configured rate")
     func rate() {
         var limits = Limits(defaultLimit: .init(perSecond: 10))
         #expect(limits.acquire(["a"], at: at(1_000)) == .go)

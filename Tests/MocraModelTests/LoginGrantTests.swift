@@ -7,7 +7,7 @@ struct LoginGrantTests {
     private let start = LoopInstant(nanoseconds: 1)
     private func session(_ id: Int) -> LoginGrantMachine.Session { .init(id: UInt64(id), headers: []) }
 
-    @Test func oneShardSignsInForAll() {
+    @Test func oneShardLogsInAndTheOthersWaitToReuseItsSession() {
         var grants = LoginGrantMachine(grantMs: 1_000)
         #expect(grants.requested(by: 1, expired: nil, at: start) == .signIn)
         #expect(grants.requested(by: 2, expired: nil, at: start) == .wait)

@@ -12,7 +12,7 @@ struct SeedRankTests {
         "{\"url\":\"a.test\",\"rank\":1}\n{\"url\":\"b.test\",\"rank\":2000}",
         "[1,\"a.test\"]\n[2000,\"b.test\"]",
     ])
-    func `every notation gives the same ranks`(text: String) throws {
+    func `a seed list gives the same ranks in every supported notation`(text: String) throws {
         let list = try seedList(Array(text.utf8))
         #expect(list.seeds.map(\.rank) == [1, 2_000])
         #expect(list.warnings.isEmpty)

@@ -77,7 +77,9 @@ struct SeedReadingTests {
     }
 
     /// Indentation takes a row off the fast path without changing its meaning.
-    @Test(arguments: ["", "1,"]) func `the fast path agrees with the general one`(prefix: String) throws {
+    @Test(arguments: ["", "1,"]) func `the fast and general seed list parsers agree on random input`(
+        prefix: String
+    ) throws {
         var random = SeededRandom(seed: 23)
         let parts = [
             "http://", "HTTPS://", "a", "b", "A", "1", ".", ".", ".test", ".csv", "-", "_", ":", ":81", "/",

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Installed public suffix lists")
 struct SuffixListFileTests {
-    @Test func `the newest complete list wins unless the built-in one is newer`() throws {
+    @Test func `the newest complete Public Suffix List is used, unless the built-in one is newer`() throws {
         let end = "// ===END ICANN DOMAINS===\n"
         let directories = try [(2_001, end), (2_902, end), (2_901, end), (2_903, "")].map { year, end in
             let directory = try TemporaryDirectory()

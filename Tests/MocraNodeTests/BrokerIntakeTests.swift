@@ -160,7 +160,7 @@ private struct Simulation {
         #expect(node.finished.count == 11_000)
     }
 
-    @Test func aBatchIsSharedBetweenHosts() throws {
+    @Test func aBatchOfBrokerTasksIncludesTasksOfEveryWaitingHost() throws {
         var intake = BrokerIntakeMachine(canPostpone: true)
         let now = BrokerIntakeMachine.Time(
             loop: LoopInstant(nanoseconds: 0), wall: WallClockInstant(milliseconds: 0))

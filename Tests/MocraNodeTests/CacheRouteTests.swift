@@ -4,7 +4,7 @@ import Testing
 
 @Suite("The cache routes")
 struct CacheRouteTests {
-    @Test func `values and counters survive a restart`() async throws {
+    @Test func `values and counters set through the cache API survive a node's restart`() async throws {
         let folder = try TemporaryDirectory()
         var node = try await TestNode(TestNode.titles(), in: folder)
         let long = String(repeating: "é", count: 100_000)

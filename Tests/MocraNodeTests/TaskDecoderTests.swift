@@ -68,7 +68,7 @@ struct TaskDecoderTests {
         }
     }
 
-    @Test func theRunIDDerivesFromTheMessage() throws {
+    @Test func aRedeliveredTaskMessageGetsTheSameRunID() throws {
         let body = Array(#"{"module": "books"}"#.utf8)
         func id(_ message: BrokerMessage) throws -> UUIDv7 { try #require(decoder.decode(message).order?.id) }
         var again = message(body)

@@ -70,7 +70,7 @@ struct ElectionTests {
         #expect(group.leader == 3 && group.commands[3] == [[1], [2], [3]])
     }
 
-    @Test func aTransferToAnUnreachableVoterIsAbandoned() throws {
+    @Test func aLeadershipTransferToAnUnreachableVoterIsAbandoned() throws {
         let group = try Group(learners: [4])
         group.isolate(3)
         #expect(throws: RaftError.notVoter(4)) { try group[1].transferLeadership(to: 4) }

@@ -42,7 +42,7 @@ struct MembershipTests {
         #expect(group.commands[2] == [[1]])
     }
 
-    @Test func aRemovedFollowerLearnsOfItAndIsThenDropped() throws {
+    @Test func aFollowerLearnsOfItsRemovalBeforeTheLeaderStopsTrackingIt() throws {
         let group = try Group()
         let index = try group[1].proposeChange(.remove(3))
         group.advance(ms: 1_200)

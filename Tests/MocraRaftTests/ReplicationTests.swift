@@ -10,7 +10,7 @@ struct ReplicationTests {
         for id in group.cores.keys { #expect(group.commands[id] == [[1], [2], [3]]) }
     }
 
-    @Test func theLeaderSendsBeforeItsWriteButCountsItselfOnlyAfter() throws {
+    @Test func aLeaderReplicatesAnEntryAtOnceButJoinsItsQuorumOnlyAfterPersistingIt() throws {
         let group = try Group()
         group.isolate(3)
         try group[1].propose([1])
@@ -90,7 +90,7 @@ struct ReplicationTests {
         #expect(group[3].appliedIndex == group[1].lastIndex && group.commands[3]?.count == kept + 1)
     }
 
-    @Test func aFailedSnapshotIsRetriedAfterItsReport() throws {
+    @Test func aSnapshotIsSentAgainOnceItsTransferIsReportedAsFailed() throws {
         let group = try Group(voters: 1)
         try group[1].proposeChange(.add(2))
         group.settle()

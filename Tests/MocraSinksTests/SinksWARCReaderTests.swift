@@ -45,7 +45,7 @@ struct SinksWARCReaderTests {
 
     /// Members of all sizes over several ranges, some with gzip files inside, and some damaged.
     @Test(arguments: TestSize.first(2, of: 1...20 as ClosedRange<UInt64>))
-    func `reading ahead changes nothing`(seed: UInt64) throws {
+    func `a WARC file reads the same with and without read-ahead`(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let noise = (0..<800_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
         var file: [UInt8] = []
@@ -77,7 +77,7 @@ struct SinksWARCReaderTests {
         #expect(found > offsets.count / 2)
     }
 
-    @Test func `skimming omits only the blocks of large responses with their own member`() throws {
+    @Test func `skimming a WARC file skips only large, separately gzipped response bodies`() throws {
         func bytes(_ kind: WARCRecord.Kind, _ size: Int) -> [UInt8] {
             WARCRecord(kind, id: ids.next(), date: .now(), block: Array(repeating: 65, count: size)).bytes
         }
@@ -95,7 +95,7 @@ struct SinksWARCReaderTests {
     private static let sizes = [0, 1, 700, 65_000, 65_535, 65_536, 65_537, 200_000, 3]
 
     @Test(arguments: ["plain", "member", "whole"])
-    func `records are as they were written`(kind: String) throws {
+    func `plain and gzipped WARC records are read back unchanged`(kind: String) throws {
         let records = Self.sizes.enumerated().map { record($0, bytes: $1) }
         let parts = records.map(\.bytes)
         let bytes: [UInt8] =
@@ -124,7 +124,9 @@ struct SinksWARCReaderTests {
         #expect(cut.entries.map(\.isCut) == records.map { $0.block.count > 10 })
     }
 
-    @Test(arguments: [false, true]) func `a file may end anywhere`(isPacked: Bool) throws {
+    @Test(arguments: [false, true]) func `a WARC file truncated at any byte yields its complete records`(
+        isPacked: Bool
+    ) throws {
         let parts = try (0..<3).map { number in
             let bytes = record(number, bytes: 90).bytes
             return isPacked ? try packed(bytes) : bytes
@@ -146,14 +148,14 @@ struct SinksWARCReaderTests {
         "WARC/1.1\r\nContent-Length: +1\r\n\r\na\r\n\r\n",
         "WARC/1.1\r\nContent-Length:\r\n\r\n", "WARC/1.1\r\nContent-Length: 5\r\n",
     ])
-    func `what is no record is refused`(text: String) throws {
+    func `the WARC reader refuses input that is not a WARC record`(text: String) throws {
         for bytes in [Array(text.utf8), try packed(Array(text.utf8))] {
             let (entries, error) = try read(bytes)
             #expect(entries.isEmpty && error != nil)
         }
     }
 
-    @Test func `fields without end take no memory without end`() throws {
+    @Test func `a WARC record with endless header fields is reported as damaged`() throws {
         let endless = Array(("WARC/1.1\r\n" + String(repeating: "A: b\r\n", count: 1 << 20)).utf8)
         for bytes in [endless, try packed(endless)] {
             guard case .damaged = try read(bytes).error else {
@@ -166,7 +168,7 @@ struct SinksWARCReaderTests {
         #expect(entries.isEmpty && error == nil)
     }
 
-    @Test func `damaged bytes end in records or an error`() throws {
+    @Test func `randomly damaged WARC files do not crash the reader`() throws {
         var random = SeededRandom(seed: 7)
         let bytes = try (0..<4).flatMap { try packed(record($0, bytes: 300).bytes) }
         let plain = (0..<4).flatMap { record($0, bytes: 300).bytes }
@@ -182,7 +184,9 @@ struct SinksWARCReaderTests {
         }
     }
 
-    @Test(arguments: [false, true]) func `damage to one record spares the others`(isPacked: Bool) throws {
+    @Test(arguments: [false, true]) func `damage to one WARC record leaves the others readable`(
+        isPacked: Bool
+    ) throws {
         var random = SeededRandom(seed: 11)
         let directory = try TemporaryDirectory()
         let records = (0..<5).map { record($0, bytes: 200) }
@@ -207,7 +211,7 @@ struct SinksWARCReaderTests {
             ("5\r\nhel", "hel"), ("hello", nil), ("zz\r\nhello", nil), ("-5\r\nhello", nil), ("", nil),
             ("ffffffffffffffff\r\nhello", nil), ("FFFFFFF\r\nhello", "hello"),
         ] as [(String, String?)])
-    func `chunks of other archives are undone`(body: String, data: String?) {
+    func `a chunked HTTP body from another tool's WARC is decoded`(body: String, data: String?) {
         #expect(
             HTTPHead.unchunked(Array(body.utf8)).map { String(decoding: $0.bytes, as: UTF8.self) } == data)
     }
@@ -224,7 +228,9 @@ struct SinksWARCReaderTests {
             ),
             ("Content-Encoding: identity\r\n", nil),
         ] as [(String, String?)])
-    func `a head says what is below it`(fields: String, stored: String?) throws {
+    func `archived HTTP headers match the stored body, and the originals are recoverable`(
+        fields: String, stored: String?
+    ) throws {
         let head = Array("HTTP/1.1 200 Fine\r\n\(fields)\r\n".utf8)
         let found = HTTPHead.forStoredBody(head, bodyBytes: 5)
         #expect(String(decoding: found, as: UTF8.self) == "HTTP/1.1 200 Fine\r\n\(stored ?? fields)\r\n")

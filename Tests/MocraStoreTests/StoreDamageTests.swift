@@ -80,7 +80,7 @@ import Testing
     private static let kinds = ["CURRENT", "IDENTITY", "LOG", "MANIFEST-", ".log", ".sst"]
 
     @Test(arguments: kinds, [false, true])
-    func aFlippedBitIsAnErrorOrDoesNoHarm(kind: String, readOnly: Bool) async throws {
+    func aFlippedBitInAStoreFileGivesAnErrorOrIntactRows(kind: String, readOnly: Bool) async throws {
         try await onThread {
             let (place, rows) = try StorePlace.filled()
             let seed: UInt64 = readOnly ? 1 : 2
@@ -145,7 +145,7 @@ import Testing
     }
 
     @Test(arguments: [".sst", "MANIFEST-", "CURRENT"])
-    func aMissingFileIsAnError(kind: String) throws {
+    func readingAStoreWithAMissingFileIsAnError(kind: String) throws {
         let (place, _) = try StorePlace.filled()
         for name in try place.files() where name.hasPrefix(kind) || name.hasSuffix(kind) {
             for readOnly in [true, false] {

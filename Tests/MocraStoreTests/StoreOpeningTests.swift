@@ -110,7 +110,7 @@ import Testing
         #expect(refusal(path) == .io(path: path, reason: "invalid directory path"))
     }
 
-    @Test func refusesAFileInPlaceOfADirectory() throws {
+    @Test func openingAStoreAtARegularFileFailsAndLeavesTheFileUnchanged() throws {
         let directory = try TemporaryDirectory()
         let file = try directory.write("file", "hello")
         for path in [file, file + "/store"] {
@@ -192,7 +192,7 @@ import Testing
         #expect(refusal(place.path) == .corrupt(path: place.path, reason: "the file CURRENT is missing"))
     }
 
-    @Test func refusesToReplaceACheckpoint() throws {
+    @Test func aStoreCheckpointNeverOverwritesAnExistingOne() throws {
         let place = try StorePlace()
         let store = try place.open()
         try store.checkpoint(to: place.path + "-copy")

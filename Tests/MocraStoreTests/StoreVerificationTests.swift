@@ -66,7 +66,7 @@ import Testing
     }
 
     /// The table files hold both rows and range deletions, as the outbox's do.
-    @Test func findsADamagedFileAmongDeletedRanges() async throws {
+    @Test func verificationFindsADamagedTableFileThatHasRangeDeletions() async throws {
         try await onThread {
             let place = try StorePlace()
             let store = try place.open()

@@ -120,7 +120,7 @@ private final class GatedStore: StoreWrapper {
         #expect(writer.statistics.failures == 1)
     }
 
-    @Test func afterAFailedWriteEverythingFails() async throws {
+    @Test func afterAFailedStoreWriteAllLaterCommitsFail() async throws {
         let store = GatedStore()
         store.state.withLock { $0.failsFrom = 1 }
         let writer = StoreWriter(store, syncMode: .fsync)
@@ -166,7 +166,7 @@ private final class GatedStore: StoreWrapper {
         #expect(store.batches == [] && writer.statistics.submissions == 1)
     }
 
-    @Test func stopWritesWhatWasSubmittedAndRefusesTheRest() async throws {
+    @Test func aStoppingStoreWriterFinishesPendingCommitsAndRefusesNewOnes() async throws {
         let store = GatedStore()
         let writer = StoreWriter(store, syncMode: .fsync)
         let outcomes = Locked<[StoreError?]>([])

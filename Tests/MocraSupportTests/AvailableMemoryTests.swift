@@ -9,7 +9,9 @@ struct AvailableMemoryTests {
         ("0::/a.slice/b.service", "a.slice/b.service", "memory.high", "memory.current"),
         ("5:memory:/jobs/one", "memory/jobs/one", "memory.limit_in_bytes", "memory.usage_in_bytes"),
     ])
-    func `any enclosing limit counts`(membership: String, group: String, limit: String, usage: String) {
+    func `available memory is capped by the limit of any enclosing cgroup`(
+        membership: String, group: String, limit: String, usage: String
+    ) {
         let path = "/sys/fs/cgroup/\(group)/"
         var files = ["/proc/self/cgroup": membership + "\n", "/proc/meminfo": "MemAvailable:   2 kB\n"]
         files[path + usage] = "900\n"

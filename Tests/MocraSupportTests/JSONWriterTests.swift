@@ -181,7 +181,7 @@ import Testing
         }
     }
 
-    @Test func encodesAnyEncodable() throws {
+    @Test func theJSONWriterEmbedsAnyEncodableValue() throws {
         struct Item: Encodable {
             var url = "https://a.example/"
             var tags = ["x", "y"]

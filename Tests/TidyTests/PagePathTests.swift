@@ -83,7 +83,7 @@ import Testing
     }
 
     @Test(
-        "a planted dependency between page processing and a feature is reported",
+        "the source lint reports code that couples the crawl core and an optional feature",
         arguments: [
             ("Runtime/Lane/CrawlLane+New.swift", "if record.isRendered {}"),
             ("Runtime/Robots/New.swift", "lane.frontier.putBack(id)"),

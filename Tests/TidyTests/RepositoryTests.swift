@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    @Test func upwardReferenceIsFound() {
+    @Test func theSourceLintReportsAReferenceToATypeInAHigherLayer() {
         let low = SourceText(
             path: FolderOrder.root + "Frontier/Low.swift", text: "struct Low { let high: High }\n")
         let high = SourceText(

@@ -14,12 +14,12 @@ import Testing
         ("findsItsOwnFiles|URLIDNATests", ["MocraFastPathTests", "TidyTests"]),
         ("ClusterConfigurationTests/`credentials come from files", ["MocraConfigurationTests"]),
     ])
-    func aFilterSelectsItsTargets(filter: String, expected: [Substring]) async throws {
+    func aTestFilterSelectsOnlyTheTargetsThatItNames(filter: String, expected: [Substring]) async throws {
         #expect(try await targets(filter) == expected)
     }
 
     @Test(arguments: [#"XPathTests|Tests\.swift:12"#, "XPathTests/("])
-    func anUnrecognizedFilterSelectsAll(filter: String) async throws {
+    func anUnrecognizedTestFilterSelectsAllTestTargets(filter: String) async throws {
         #expect(try await targets(filter).contains("MocraNodeTests"))
     }
 }

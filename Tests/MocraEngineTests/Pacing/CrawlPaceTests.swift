@@ -6,7 +6,7 @@ import Testing
 @Suite("The pace of whole simulated crawls")
 struct CrawlPaceTests {
     @Test(arguments: [(330, 6_000, 0), (120, 300, 4_000)])
-    func `one near site does not make far ones look like a full link`(
+    func `one low-latency site does not make distant ones look like saturated bandwidth`(
         roundTripMs: Int, latencyMs: Int, bodyMs: Int
     ) throws {
         var web = PlantedWeb(pageBytes: 20_000)
@@ -22,7 +22,7 @@ struct CrawlPaceTests {
     }
 
     @Test(arguments: [Bottleneck.link, .store, .sink, .politeness, .sites, .backoff])
-    func `a single planted limit is named`(limit: Bottleneck) throws {
+    func `a simulated crawl with one bottleneck reports that bottleneck`(limit: Bottleneck) throws {
         let names = try (0..<TestSize.pick(1, full: 12)).map { number in
             var web = PlantedWeb(delayMs: limit == .sites ? 0 : 1_000, lanes: [2, 1, 8, 64][number % 4])
             let rate = [20.0, 10, 40][number % 3]
@@ -39,7 +39,7 @@ struct CrawlPaceTests {
         #expect(names.allSatisfy { $0 == limit }, "\(names.map { $0?.rawValue ?? "none" })")
     }
 
-    @Test func `a fast link is filled`() throws {
+    @Test func `a simulated crawl on a gigabit network reaches 85% of the ideal speed`() throws {
         let gigabits = TestSize.pick(1, full: 10)
         var web = PlantedWeb(
             delayMs: 1_000, lanes: 16, pageBytes: 1_250_000, linkRate: 100 * Double(gigabits))
@@ -50,8 +50,7 @@ struct CrawlPaceTests {
         #expect(crawl.efficiency >= 0.85)
     }
 
-    @Test func `mixtures of sites and machines are crawled politely, and nearly as fast as possible`() throws
-    {
+    @Test func `random simulated crawls stay polite, and come close to the ideal speed`() throws {
         var results: [(efficiency: Double, seed: Int)] = []
         var (wrong, pages) = (0, 0)
         let seeds = (1...).lazy.filter { PlantedWeb.mixture(seed: UInt64($0)).idealMs >= 120_000 }

@@ -9,7 +9,7 @@ struct PathPaceTests {
     private let start = LoopInstant(nanoseconds: 1_000_000_000)
 
     @Test(arguments: [(10_000, true, true), (1_000, true, false), (10_000, false, false)])
-    func `ten dead hosts of 50 are confirmed once the path is idle and tested`(
+    func `ten of 50 hosts count as dead only once the idle network has been tested`(
         afterMs: Int, isTested: Bool, isConfirmed: Bool
     ) {
         var machine = ConfirmationMachine()
@@ -21,7 +21,7 @@ struct PathPaceTests {
         #expect((verdict == .confirmed) == isConfirmed)
     }
 
-    @Test func `a message's text does not decide whose failure it is`() {
+    @Test func `a fetch error is classified by its code and flags, not by its message`() {
         var error = FetchError(
             kind: .timeoutConnect, code: "CONNECT_TIMEOUT", message: "local overload: TLS handshake",
             isRetryable: true)
@@ -42,7 +42,7 @@ struct PathPaceTests {
     }
 
     @Test(arguments: [false, true])
-    func `a large pool spreads its fetches, and finds its last working proxy`(keepsHosts: Bool) throws {
+    func `a large proxy pool spreads fetches, and finds its last working proxy`(keepsHosts: Bool) throws {
         var options = ProxyPool.Options()
         options.keepsHosts = keepsHosts
         options.failuresMax = 1

@@ -14,7 +14,7 @@ struct SitePaceTests {
     }
 
     @Test(arguments: [1, 60], [nil, 1_000])
-    func `a real limit is used well, and seldom exceeded`(hosts: Int, windowMs: Int?) throws {
+    func `a crawl nears a site's rate limit, and seldom exceeds it`(hosts: Int, windowMs: Int?) throws {
         for retryAfterMs in [nil, 1_000] {
             var web = PlantedWeb(lanes: 2)
             web.add(
