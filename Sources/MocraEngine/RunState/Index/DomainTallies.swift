@@ -94,7 +94,7 @@ extension DomainTally {
 /// Changes a partition's `DomainTally` rows, and keeps the run's weights in step with them.
 ///
 /// Isolation: the partition's store thread.
-struct DomainTallies {
+final class DomainTallies {
     private final class Entry {
         let key: UInt64
         /// The end of its rows' keys.
@@ -130,19 +130,19 @@ struct DomainTallies {
     }
 
     /// Changes a domain's row. It is written with the domain's latest votes.
-    mutating func update(_ domain: String, _ change: (inout DomainTally) -> Void) throws(StoreError) {
+    func update(_ domain: String, _ change: (inout DomainTally) -> Void) throws(StoreError) {
         let entry = try entry(domain)
         change(&entry.row)
         if !exchange(&entry.isChanged, with: true) { changed.append(entry) }
     }
 
     /// The domain's bucket in the `WaitingOrder`.
-    mutating func bucket(of domain: String) throws(StoreError) -> UInt8 {
+    func bucket(of domain: String) throws(StoreError) -> UInt8 {
         guard weights != nil, let standing = standing(of: try entry(domain)) else { return 0 }
         return WaitingOrder.bucket(rank: standing.rank)
     }
 
-    mutating func flush(_ batch: inout StoreBatch) {
+    func flush(_ batch: inout StoreBatch) {
         for entry in changed {
             entry.isChanged = false
             entry.row.standing = standing(of: entry)
@@ -167,7 +167,7 @@ struct DomainTallies {
         return weights?.restore(stored, of: entry.key) ?? stored
     }
 
-    private mutating func entry(_ domain: String) throws(StoreError) -> Entry {
+    private func entry(_ domain: String) throws(StoreError) -> Entry {
         if let known = cache.row(domain[...].stableHash) { return known }
         let entry = Entry(domain, partition: partition)
         let stored = try IndexRow.read(IndexRow.domain.key() + entry.name, in: store) {

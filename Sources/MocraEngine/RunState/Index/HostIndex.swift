@@ -30,7 +30,7 @@ final class HostIndex {
         }
     }
 
-    var domains: DomainTallies
+    let domains: DomainTallies
     /// This partition's part of the run's totals. That of partition 0 includes earlier processes.
     private(set) var totals: IndexTotals
     private let store: any Store
