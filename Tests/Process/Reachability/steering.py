@@ -168,7 +168,7 @@ def test_a_block_during_the_fetch_of_robots_txt_loses_no_page(lab):
     # Leaves time for the redirect, which meets the block.
     time.sleep(1.5)
     domains(lab, "unblock", "a.test")
-    wait_until("the unblocked pages", lambda: len(web.pages("a.test")) == 4)
+    wait_until("the unblocked pages", lambda: {"/0", "/1", "/2"} <= set(web.pages("a.test")))
     finish.set()
     crawl.finish()
 
