@@ -286,8 +286,7 @@ struct RestoreCommand: ParsableCommand {
                 ExitError.wrongUse, "--at needs the destination of `backup stream`, not a snapshot")
         }
         if let name = try ExitError.reporting({ () throws(StoreError) in try source.latest(atOrBefore: limit)
-            })
-        {
+        }) {
             return name
         }
         var hint = "see `mocra backup ls`"

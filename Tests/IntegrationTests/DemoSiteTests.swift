@@ -119,8 +119,12 @@ struct DemoSiteTests {
         let counts = Dictionary(log.map { ($0.url, 1) }, uniquingKeysWith: +)
         let mayRepeat = Set(truth.heals.map(\.url) + truth.errors.map(\.url) + truth.broken.map(\.url))
         for (url, count) in counts where !mayRepeat.contains(url) {
-            // A robots.txt that fails is tried again like a page.
-            let countMax = url.hasSuffix("/robots.txt") ? 4 : 1
+            // A robots.txt that fails is tried again like a page, and then every 30 s at most.
+            var countMax = 1
+            if url.hasSuffix("/robots.txt") {
+                let times = log.filter { $0.url == url }.map(\.tNs).sorted()
+                countMax = 4 + Int((times[count - 1] - times[0]) / 30_000_000_000)
+            }
             #expect(count <= countMax, "\(url) was asked for \(count) times")
         }
         for heal in truth.heals {

@@ -32,7 +32,7 @@ struct FirstCrawlTests {
             ])
     }
 
-    @Test("A redirect that sets a required cookie is not repeated after a resume", arguments: ["/", "/check"])
+    @Test("A resume does not repeat a redirect that set a required cookie", arguments: ["/", "/check"])
     func cookieGate(location: String) async throws {
         let crawl = try ResumableCrawl { request in
             if request.target == "/robots.txt" { return nil }
