@@ -32,6 +32,10 @@ package enum CommandVersion {
     package static let scheduledTasks: UInt8 = 5
     /// Introduced votes between shards.
     package static let votes: UInt8 = 6
+    /// Introduced resuming a sharded run that has ended.
+    package static let resumes: UInt8 = 6
+    /// Introduced the digest of a shard's block lists in its reports.
+    package static let blockDigests: UInt8 = 6
     /// The newest version that this build understands.
     package static let supported: UInt8 = 6
 
@@ -47,6 +51,7 @@ extension ControlCommand {
         switch self {
         case .shards(.override(let host, _?)) where host.hasPrefix("*."): CommandVersion.domains
         case .cancelTasks: CommandVersion.scheduledTasks
+        case .resume: CommandVersion.resumes
         case .renew, .expire, .forget, .submit, .adopt, .claim, .report, .cancel, .setPaused,
             .replaceSettings, .resetSchedule, .fire, .shards, .setBusyRuns, .reopen, .removedLetters:
             CommandVersion.initial

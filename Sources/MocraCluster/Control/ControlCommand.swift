@@ -39,6 +39,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case erase(runs: [String])
     /// Makes a stream's run give each unfinished task a result, and then end as cancelled.
     case cancelTasks(run: String)
+    /// Queues a sharded run with a new record, if it has not been active since `epoch`.
+    case resume(run: String, epoch: FencingToken?, record: String)
 }
 
 /// What a command did.

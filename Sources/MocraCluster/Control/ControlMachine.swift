@@ -104,13 +104,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         case .setBusyRuns(let member, let ids):
             nodes[member]?.busyRuns = ids
         case .reopen(let id):
-            guard var run = runs[id] else { return .unknownRun }
-            guard run.isSharded == true, run.cancellation == nil, run.isCancelling != true else {
-                return .stale
-            }
-            (run.phase, run.owner, run.epoch, run.endedAtMs) = (.queued, nil, nil, nil)
-            run.isReopened = true
-            runs.put(run)
+            return runs[id].map { reopen($0) } ?? .unknownRun
+        case .resume(let id, let epoch, let record):
+            return resume(id, endedIn: epoch, record: record)
         case .removedLetters(let id, let count):
             guard var run = runs[id], run.phase != .active else { return .stale }
             run.removedLetters = (run.removedLetters ?? 0) + count
@@ -331,6 +327,28 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil
         runs.put(run)
         return .done
+    }
+
+    private mutating func reopen(_ known: ControlRun) -> ControlResult {
+        var run = known
+        guard run.isSharded == true, run.cancellation == nil, run.isCancelling != true else { return .stale }
+        run.phase = .queued
+        run.owner = nil
+        run.epoch = nil
+        run.endedAtMs = nil
+        run.isReopened = true
+        runs.put(run)
+        return .done
+    }
+
+    private mutating func resume(_ id: String, endedIn epoch: FencingToken?, record: String) -> ControlResult
+    {
+        guard var run = runs[id] else { return .unknownRun }
+        guard !run.isUnfinished, run.epoch == epoch else { return .stale }
+        run.record = record
+        run.removedLetters = nil
+        run.resumes = (run.resumes ?? 0) + 1
+        return reopen(run)
     }
 
     private mutating func prolongAffinity(of run: ControlRun) {

@@ -57,6 +57,8 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var hasStarted = false
     /// True from the time a sharded run is reopened until its next report, so the record is outdated.
     package var isReopened: Bool?
+    /// How often an operator has resumed a sharded run. A node that missed its end sees the change.
+    package var resumes: Int?
     /// Dead letters deleted from its shards since its last report, which the record still counts.
     package var removedLetters: Int?
     /// Why the owner holds the run back. Such a run does not occupy a slot.

@@ -60,6 +60,19 @@ final class AccountGate: Sendable {
         return try await dispatcher.dispatch(order)
     }
 
+    /// Queues a run that has ended, and stores `change` to its record in the same step. In a cluster, an
+    /// unsharded run resumes only through its own node.
+    func resume(_ id: String, changing change: RunChange = { _ in }) async throws {
+        if let account = await runIndex.account(of: id),
+            let most = manager.setup.configuration.limits.accounts.first(where: { $0.matches(account) })?
+                .retainedBytesMax
+        {
+            try await checkRetainedBytes(of: account, most: most)
+        }
+        guard let control else { return try await manager.resume(id, changing: change) }
+        try await control.resume(id, changing: change)
+    }
+
     /// Throws 403 if the account's retained runs have `most` bytes or more. A 429 would be retried, and a
     /// broker task could then hold up the queue for the weeks that runs take to expire.
     private func checkRetainedBytes(of account: String, most: Int) async throws(APIError) {

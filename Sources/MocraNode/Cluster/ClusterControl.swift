@@ -8,6 +8,8 @@ import MocraFastPath
 struct ClusterControl: RunDispatcher {
     /// The settings are replicated as one document.
     private static let settingsBytesMax = 1 << 20
+    /// How long a resume waits for the control state to show it.
+    private static let reportMs: Int = 5_000
     private static let identifiers = UUIDv7Generator()
 
     let client: ControlClient
@@ -49,10 +51,13 @@ struct ClusterControl: RunDispatcher {
 
     private var supportsAccounts: Bool { client.replica.read(\.commandVersion) >= CommandVersion.accounts }
 
-    func requireAccountSupport() throws(APIError) {
-        guard !supportsAccounts else { return }
+    func requireAccountSupport() throws(APIError) { try require(CommandVersion.accounts, for: "accounts") }
+
+    /// - Parameter feature: A noun in the plural.
+    func require(_ version: UInt8, for feature: String) throws(APIError) {
+        guard client.replica.read(\.commandVersion) < version else { return }
         throw APIError(
-            503, "command_version", "accounts need command version \(CommandVersion.accounts) in the cluster",
+            503, "command_version", "\(feature) need command version \(version) in the cluster",
             hint: "finish upgrading its nodes; see mocra cluster status", retryAfterS: 2)
     }
 
@@ -121,6 +126,26 @@ struct ClusterControl: RunDispatcher {
         case .unknownRun: throw .noRun(id)
         case .stale: throw .state("run \(id) has already ended")
         case .done, .run, .queueFull, .unknownModule, .acquired: break
+        }
+    }
+
+    /// Queues a run that has ended. Unless it is sharded, this node must be the one that has it.
+    func resume(_ id: String, changing change: RunChange) async throws {
+        guard let run = client.replica.read({ $0.runs[id] }), let ended = RunRecord(run) else {
+            throw NodeError.noRun(id)
+        }
+        guard run.isSharded == true else {
+            try await manager.resume(id, changing: change)
+            // Until this node has reported, the others would still show the run as ended.
+            let deadline = LoopInstant.now().advanced(byMs: Self.reportMs)
+            while client.replica.read({ $0.runs[id] }) == run, .now() < deadline {
+                try await Task.sleep(for: .milliseconds(20))
+            }
+            return
+        }
+        try require(CommandVersion.resumes, for: "resumed runs")
+        guard try await send(.resume(run, with: try ended.resumed(change))) == .done else {
+            throw NodeError.state("run \(id) has just been resumed or cancelled")
         }
     }
 

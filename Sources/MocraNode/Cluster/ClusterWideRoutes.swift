@@ -33,7 +33,8 @@ struct ClusterWideRoutes: Sendable {
             (.get, DomainRoutes.queuePattern):
             route.handle = refreshing { try await askOwner(local, $0) }
             route.answers.1 = Self.listingUnavailable(local.answers.1)
-        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
+        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"),
+            (.post, RunRoutes.resumePattern):
             route.handle = refreshing { try await askOwner(local, $0) }
         case (_, RetryRoutes.pattern):
             route.handle = refreshing { try await askOwner(local, $0) }
@@ -88,6 +89,9 @@ struct ClusterWideRoutes: Sendable {
         }
         if run.isSharded == true, route.method == .get || route.pattern == RetryRoutes.pattern {
             return try await askAll(route, call)
+        }
+        if run.isSharded == true, route.pattern == RunRoutes.resumePattern {
+            return try await route.handle(call)
         }
         if run.isSharded == true, route.pattern == "/frontier/urls" {
             return try await ShardedFrontierRoutes(cluster: cluster, node: node, route: route).add(call)

@@ -98,6 +98,12 @@ extension RunRecord {
     }
 }
 
+extension ControlCommand {
+    static func resume(_ run: ControlRun, with record: RunRecord) -> ControlCommand {
+        .resume(run: run.id, epoch: run.epoch, record: json(record))
+    }
+}
+
 extension ControlSettings {
     init(_ table: NodeSettings.Table) { self.init(revision: table.revision, document: json(table)) }
 }

@@ -507,37 +507,6 @@ actor RunManager: RunDispatcher {
     /// The engine of a running run.
     func engine(of id: String) -> Engine? { engines[id] }
 
-    /// Passes the directory of a run that is not running to `body`. The run does not start meanwhile.
-    /// `body` returns whether it has added work. Set `goesOn` if it may add any. A cancelled run then throws.
-    func withDirectory<Value: Sendable>(
-        of id: String, goesOn: Bool, _ body: @Sendable (String) async throws -> (Value, hasMore: Bool)
-    ) async throws -> Value {
-        try RunRetention.recall([id], on: self)
-        guard var record = table.runs[id] else { throw NodeError.noRun(id) }
-        guard !goesOn || record.state != .cancelled else {
-            throw NodeError.state("run \(id) was cancelled and cannot be resumed")
-        }
-        guard table.hold(id) else { throw NodeError.state("run \(id) is starting or stopping: try again") }
-        // The work may be stored even if `body` fails or the process ends. A run that resumes needlessly ends
-        // at once, whereas work in a run that never resumes would be lost.
-        var hasMore = goesOn
-        let result: Result<Value, any Error>
-        do {
-            record.state = .queued
-            if goesOn { try await records.write(record) }
-            let (value, more) = try await body(files.directory(of: id))
-            (result, hasMore) = (.success(value), more)
-            table.note(id, deadLetters: await factory.deadLetterCount(of: id))
-        } catch {
-            result = .failure(error)
-        }
-        table.release(id, hasMore: hasMore)
-        save(id)
-        beginNext()
-        await records.flush()
-        return try result.get()
-    }
-
     // MARK: Shutdown
 
     /// Starts no more runs, and gives fetches in flight `drainMs` to finish. The next process resumes.

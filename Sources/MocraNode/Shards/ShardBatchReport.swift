@@ -65,6 +65,7 @@ private struct Remarks: Codable, Equatable {
     var end: PartEnd?
     var problem: String?
     var changedModules: [String: Int]?
+    var blockDigest: UInt64?
     var notices: [String] = []
     var warnings: [CrawlWarning]?
     var changes: ChangeCounts?
@@ -108,7 +109,8 @@ extension RowWriter {
         optional(part.totals) { $0.totals($1) }
         let remarks = Remarks(
             storedLetters: part.storedLetters, end: part.end, problem: part.problem,
-            changedModules: part.changedModules, notices: part.totals?.figures.notices ?? [],
+            changedModules: part.changedModules, blockDigest: part.blockDigest,
+            notices: part.totals?.figures.notices ?? [],
             warnings: part.totals?.figures.warnings, changes: part.totals?.figures.changes,
             backlog: part.totals?.figures.backlog, sweepResult: part.sweepResult,
             interruptedWriters: part.interruptedWriters)
@@ -165,6 +167,7 @@ extension RowReader {
         let remarks = try JSONDecoder().decode(Remarks.self, from: Data(json))
         (part.storedLetters, part.end) = (remarks.storedLetters, remarks.end)
         (part.problem, part.changedModules) = (remarks.problem, remarks.changedModules)
+        part.blockDigest = remarks.blockDigest
         part.totals?.figures.notices = remarks.notices
         part.totals?.figures.warnings = remarks.warnings
         part.totals?.figures.changes = remarks.changes

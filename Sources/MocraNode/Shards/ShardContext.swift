@@ -33,8 +33,8 @@ final class ShardContext: Sendable {
     let standingRuns: Mutex<[NodeStreams.Name: String]> = Mutex([:])
     /// The hosts whose override has changed since the running engines were last told.
     private let changedHosts: Mutex<Set<String>> = Mutex([])
-    /// By run.
-    private let plans: Mutex<[String: SharedRunPlan]> = Mutex([:])
+    /// By run, each with its `ControlRun.resumes`, since a resume may change the record.
+    private let plans: Mutex<[String: (resumes: Int?, plan: SharedRunPlan)]> = Mutex([:])
     private let hasWarned: Atomic<Bool> = Atomic(false)
 
     /// Returns nil if `raft.shards` is 0 or no broker is configured for the journals.
@@ -149,9 +149,11 @@ final class ShardContext: Sendable {
 
     /// Returns the run's plan, creating it from `record` at first use. Nil if `record` then returns nil.
     func plan(of run: String, _ record: () -> RunRecord?) -> SharedRunPlan? {
-        plans.withLock { all in
-            if all[run] == nil { all[run] = record().map(SharedRunPlan.init) }
-            return all[run]
+        let resumes = client.replica.read { $0.runs[run]?.resumes }
+        return plans.withLock { all in
+            if let known = all[run], known.resumes == resumes { return known.plan }
+            all[run] = record().map { (resumes, SharedRunPlan($0)) }
+            return all[run]?.plan
         }
     }
 

@@ -39,6 +39,8 @@ struct ShardReport: Codable, Sendable {
         var problem: String?
         /// The modules that its engine has in another form than the run began with, and their versions.
         var changedModules: [String: Int]?
+        /// `RunPart.blockDigest` of its running engine.
+        var blockDigest: UInt64?
         /// The result of the poll's `sweep`, once that has ended.
         var sweepResult: Bool?
         /// Earlier owners that had output of the run on their disks when they lost the shard.

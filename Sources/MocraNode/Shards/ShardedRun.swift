@@ -26,6 +26,7 @@ struct ShardedRun {
     /// By shard. An unavailable shard keeps its last value.
     private var spentBytes: [Int: Int] = [:]
     private var warnings: ShardedRunWarnings
+    private var blockLists: BlockListComparison = BlockListComparison()
     private var interruptedWriters: Set<OutputWriter> = []
     private var rounds: Int = 0
     private var totalledAt: LoopInstant?
@@ -179,9 +180,11 @@ struct ShardedRun {
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         interruptedWriters.formUnion(parts.flatMap { $0?.interruptedWriters ?? [] })
         update(from: reports)
+        context.client.replica.read { blockLists.observe(reports, in: $0) }
         if let run {
-            let all = warnings.adding(to: record.figures.warnings ?? [], of: run, reports)
-            if !all.isEmpty { record.figures.warnings = all }
+            let all = warnings.adding(
+                to: blockLists.adding(to: record.figures.warnings ?? []), of: run, reports)
+            record.figures.warnings = all.isEmpty ? nil : all
         }
         if let cancelledAt {
             let isRunning = parts.contains { $0?.isRunning == true }

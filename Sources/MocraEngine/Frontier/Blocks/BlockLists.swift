@@ -78,6 +78,9 @@ final class BlockLists: Sendable {
 
     var current: [BlockList] { files.withLock { $0.flatMap { [$0.list] + $0.held } } }
 
+    /// Identifies the files' entries, whatever their paths and order.
+    var digest: UInt64 { files.withLock { $0.reduce(0) { $0 &+ $1.list.digest } } }
+
     /// It grows with each change.
     var version: Int { changes.load(ordering: .acquiring) }
 

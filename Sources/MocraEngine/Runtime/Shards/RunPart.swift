@@ -62,6 +62,7 @@ package final class RunPart: Sendable {
         let outbox: ShardOutbox
         let allowance: PageAllowance?
         let bytesMax: Int?
+        let blockLists: BlockLists?
     }
 
     package let shards: ShardMap
@@ -114,11 +115,15 @@ package final class RunPart: Sendable {
             isActive: live.coordinator.isActive)
     }
 
+    /// Identifies the entries of its block lists. Nil without any list, and as long as `spending` is nil.
+    package var blockDigest: UInt64? { live.withLock { $0 }?.blockLists?.digest }
+
     /// Takes over the unit of outstanding work that stood for the resume, which keeps the engine open.
     func resumed(_ context: RunContext, _ outbox: ShardOutbox, bytesMax: Int?) {
         let state = Live(
-            coordinator: context.coordinator, outbox: outbox, allowance: context.allowance, bytesMax: bytesMax
-        )
+            coordinator: context.coordinator, outbox: outbox, allowance: context.allowance,
+            bytesMax: bytesMax,
+            blockLists: context.plan.blockLists)
         live.withLock { $0 = state }
     }
 }

@@ -3,8 +3,10 @@ import MocraCluster
 import MocraEngine
 import MocraFastPath
 
-/// Dispatches, lists and cancels runs, and reads their fetch logs.
+/// Dispatches, lists, cancels and resumes runs, and reads their fetch logs.
 struct RunRoutes: RouteGroup {
+    static let resumePattern: String = "/runs/{id}/resume"
+
     let node: NodeContext
 
     /// A run in an API response: its record, with live progress.
@@ -92,6 +94,18 @@ struct RunRoutes: RouteGroup {
             ])),
     ])
 
+    private var resumeRoute: APIRoute {
+        APIRoute(
+            method: .post, pattern: Self.resumePattern, access: .write, scope: .run,
+            text: "Continue a run that has ended, such as one whose limit has been raised.",
+            others: [(404, "Run not found."), (409, "The run was cancelled, or has not ended.")],
+            answers: (200, .done),
+            handle: { call in
+                try await node.gate.resume(try call.runID())
+                return .done
+            })
+    }
+
     var routes: [APIRoute] {
         [
             APIRoute(
@@ -141,6 +155,7 @@ struct RunRoutes: RouteGroup {
                     await manager.records.flush()
                     return .done
                 }),
+            resumeRoute,
             APIRoute(
                 method: .get, pattern: "/why", access: .read, scope: .accounts,
                 text: "Explain what happened to a URL in recent runs, or in one run.",
