@@ -24,7 +24,10 @@ public struct FetchFailure: Error, Sendable, Equatable {
 
     /// Whether the URL may work later. Unlike `isRetryable`, this can be true after its host was abandoned.
     package var isTransient: Bool {
-        kind == .dns || kind == .tls || kind == .robots ? isRetryable : kind.isTransient
+        switch kind {
+        case .dns, .tls, .robots, .budget, .scope: isRetryable
+        default: kind.isTransient
+        }
     }
 
     /// Whether no TCP connection was established.

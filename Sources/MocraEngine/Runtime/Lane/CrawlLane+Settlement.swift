@@ -91,9 +91,11 @@ extension CrawlLane {
         }
         switch verdict {
         case .filter(let reason):
+            // An operator can lift the block or raise the budget, and then retry the input.
+            let isLiftable = attempt.rules?.reach == .listInput && HoldReason(reason) != nil
             return FetchFailure(
                 kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
-                isRetryable: reason == .robots && lacksRobots(attempt.id))
+                isRetryable: isLiftable || reason == .robots && lacksRobots(attempt.id))
         case .deadLetter(let kind, let message) where !keepsDeadLetter(attempt.id):
             return FetchFailure(kind: kind, message: message, isRetryable: false)
         default: return nil
