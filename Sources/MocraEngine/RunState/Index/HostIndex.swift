@@ -142,9 +142,15 @@ final class HostIndex {
         return try queue(of: host)?.hold != nil
     }
 
-    /// Drops the URLs of held hosts from those that the last batch has queued.
+    /// Drops the URLs of held hosts from those that the last batch has queued. New seeds stay, with their
+    /// `hold` set.
     func withoutHeld(_ urls: [QueuedURL]) -> [QueuedURL] {
-        mayHaveHolds ? urls.filter { cache.row($0.key.host)?.row.hold == nil } : urls
+        guard mayHaveHolds else { return urls }
+        return urls.compactMap { url in
+            var url = url
+            url.hold = cache.row(url.key.host)?.row.hold
+            return url.hold == nil || url.isSeed && !url.isMoved ? url : nil
+        }
     }
 
     func queue(of host: UInt64) throws(StoreError) -> HostQueue? {

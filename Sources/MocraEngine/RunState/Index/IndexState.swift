@@ -58,7 +58,7 @@ struct IndexState: Sendable {
     private(set) var shares: [Int: IndexTotals] = [:]
     private(set) var sum: IndexTotals = IndexTotals()
     private(set) var isCurrent: Bool = true
-    /// Whether reports can use it. On a node, commits may come between the reads that `isCurrent` compares.
+    /// Whether reports can use it. A node's finished runs keep the domains of their own suffix list.
     private(set) var isReadable: Bool = true
     /// Where an interrupted build can continue.
     private(set) var checkpoint: Checkpoint?
@@ -91,12 +91,26 @@ struct IndexState: Sendable {
             )
         }
         let isBuilt = mark != nil && mark?.checkpoint == nil
-        let isUnchanged =
-            mark?.suffixes == PublicSuffixes.digest ?? 0 && sum.sequence == counts.frontierSequence
+        let matchesQueue =
+            sum.sequence == counts.frontierSequence
             && mark?.checkpoint?.queued ?? sum.urls == counts.ledger.queued - absent.queued
+        let isUnchanged = matchesQueue && mark?.suffixes == PublicSuffixes.digest ?? 0
         isCurrent = isBuilt && isUnchanged
-        isReadable = isCurrent || isBuilt && store is RunStore
+        isReadable = isCurrent
+        if isBuilt, store is RunStore {
+            isReadable = try matchesQueue || Self.hasQueueChanged(since: counts, in: store)
+        }
         if isUnchanged { checkpoint = mark?.checkpoint }
+    }
+
+    /// On a node, a running crawl may commit between the reads of its counters and of the index. It keeps the
+    /// index up to date, so their difference then means nothing.
+    private static func hasQueueChanged(since counts: StoredCounts, in store: any Store) throws(StoreError)
+        -> Bool
+    {
+        guard let latest = try PartitionRows(store).total else { return false }
+        return latest.frontierSequence != counts.frontierSequence
+            || latest.ledger.queued != counts.ledger.queued
     }
 
     /// - Parameter checkpoint: Nil once the index is complete.

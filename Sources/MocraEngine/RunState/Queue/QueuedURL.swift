@@ -17,6 +17,8 @@ struct QueuedURL: Sendable {
     private(set) var notBefore: WallClockInstant?
     /// It was queued before, and a shorter way to it was found.
     private(set) var isMoved: Bool = false
+    /// Set for a seed of a held host. Its lane reports it, and leaves it on disk.
+    var hold: HoldReason?
 
     init(_ candidate: FrontierStore.Candidate, at place: StoredPlace, notBefore: WallClockInstant?) {
         (source, self.place, self.notBefore) = (.found(candidate), place, notBefore)
@@ -72,6 +74,10 @@ struct QueuedURL: Sendable {
     var isUrgent: Bool {
         guard case .found(let found) = source else { return false }
         return found.priority > 0 && found.subject.payload.request.has(.urgent)
+    }
+
+    var isSeed: Bool {
+        if case .found(let found) = source { found.subject.payload.isStart } else { false }
     }
 
     var isRedirect: Bool {

@@ -56,7 +56,7 @@ struct FrontierPager {
         var refused: FrontierKey?
         for index in rows.indices {
             let key = rows[index].key
-            if !holding.isEmpty, holding.contains(key.host) { continue }
+            if rows[index].hold != nil || !holding.isEmpty && holding.contains(key.host) { continue }
             if rows[index].isMoved {
                 // It may be settled by now.
                 if windows.holds(key) { restore(rows[index], &frontier) }

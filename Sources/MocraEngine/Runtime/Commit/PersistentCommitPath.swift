@@ -310,7 +310,12 @@ final class PersistentCommitPath: CommitPath {
             context.coordinator.removeOutstanding(1)
         case .delivery(.held(let hosts)): pager.held(hosts)
         case .delivery(.released(let hosts)): pager.released(hosts)
-        case .delivery(.queued(let queued)): pager.committed(queued, &lane.frontier)
+        case .delivery(.queued(let queued)):
+            for index in queued.indices {
+                guard let hold = queued[index].hold else { continue }
+                lane.statistics.note(seed: queued[index].candidate.url, skipped: hold.skip)
+            }
+            pager.committed(queued, &lane.frontier)
         case .delivery(.transferred(let admission)):
             followUp(admission, on: lane)
             context.coordinator.removeOutstanding(1)
