@@ -22,8 +22,8 @@ struct FrontierPager {
     private var isQuerying = false
     /// Hosts whose hold is not written yet. URLs that were committed before it must stay on disk.
     private var holding: Set<UInt64> = []
-    /// The key sequences of suspended modules' rows, which this process no longer counts as outstanding.
-    private var setAsideRows: Set<UInt64> = []
+    /// By host, the key sequences of suspended modules' rows, which no longer count as outstanding.
+    private var setAsideRows: [UInt64: Set<UInt64>] = [:]
 
     init(_ durable: DurableRun, lane: Int, _ context: RunContext) {
         self.durable = durable
@@ -143,7 +143,7 @@ struct FrontierPager {
     /// A suspended module's request has left memory. Its row stays, and may be read again.
     mutating func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {
         guard let place = pending.place else { return }
-        setAsideRows.insert(place.key.sequence)
+        setAsideRows[place.key.host, default: []].insert(place.key.sequence)
         read(windows.settled(place.key), &frontier)
     }
 
@@ -170,7 +170,11 @@ struct FrontierPager {
     private mutating func read(_ readings: [FrontierWindowMachine.Reading], _ frontier: inout LaneFrontier) {
         if !windows.refused.isEmpty, let holds {
             let refused = exchange(&windows.refused, with: [])
-            holding.formUnion(refused.map(\.host))
+            for (host, _) in refused {
+                holding.insert(host)
+                // The hold subtracts all of the host's rows, and its release adds them all again.
+                if let rows = setAsideRows.removeValue(forKey: host) { coordinator.addOutstanding(rows.count) }
+            }
             HostChanges(durable: durable, lane: lane).hold(refused, under: holds)
         }
         if !readings.isEmpty { query.readings += readings }
@@ -182,7 +186,7 @@ struct FrontierPager {
     }
 
     private mutating func load(_ row: QueuedURL, _ frontier: inout LaneFrontier) {
-        if setAsideRows.contains(row.key.sequence) {
+        if !setAsideRows.isEmpty, setAsideRows[row.key.host]?.contains(row.key.sequence) == true {
             read(windows.settled(row.key), &frontier)
         } else if errorWatch.isHeld(row.module) {
             setAside(row.candidate.payload, &frontier)

@@ -22,10 +22,10 @@ struct HoldRules: Sendable {
 
 extension RunPlan {
     /// Whether blocks and budgets hold whole hosts. The inputs of lists and streams each need a row instead,
-    /// and recrawls and link checks record each URL. Several modules can be suspended one by one.
+    /// and recrawls and link checks record each URL.
     var holdsHosts: Bool {
-        guard modules.count == 1, !isStanding, modules[0].changes == nil else { return false }
-        return modules[0].nodes.allSatisfy {
+        guard !isStanding, modules.allSatisfy({ $0.changes == nil }) else { return false }
+        return modules.flatMap(\.nodes).allSatisfy {
             $0.rules?.reach ?? .scope == .scope && $0.rules?.logsRefusals != true
         }
     }
