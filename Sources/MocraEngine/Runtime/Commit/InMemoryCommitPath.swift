@@ -120,7 +120,9 @@ final class InMemoryCommitPath: CommitPath {
             }
         }
         let suspended = context.errorWatch.heldModules
-        if candidates.contains(where: { suspended.contains($0.payload.moduleIndex) }) { lane.setAsideHeld() }
+        if candidates.contains(where: { suspended.contains($0.payload.moduleIndex) }) {
+            lane.supervisor.setAsideSuspended(on: lane)
+        }
         context.coordinator.removeOutstanding(candidates.count - queued)
     }
 
@@ -161,7 +163,7 @@ final class InMemoryCommitPath: CommitPath {
     ) {
         if !refetchOrigin(of: input, on: lane) {
             lane.statistics.count(kind)
-            lane.checkErrorLimits(kind, module: input.moduleIndex)
+            lane.supervisor.checkErrorLimits(kind, module: input.moduleIndex, on: lane)
         }
         context.coordinator.removeOutstanding(1)
     }

@@ -342,7 +342,7 @@ final class PersistentCommitPath: CommitPath {
         durable.bury(row(of: input), kind, message, delta: lane.statistics.takeCounters()) {
             lane.post { lane in
                 lane.statistics.meter.count(letter)
-                lane.checkErrorLimits(kind, module: module)
+                lane.supervisor.checkErrorLimits(kind, module: module, on: lane)
             }
         }
     }

@@ -46,42 +46,6 @@ extension CrawlLane {
         return look
     }
 
-    /// Applies the operator's overrides, also for hosts that have no URL yet.
-    func heed(_ orders: [String: HostOrder]) {
-        let (now, moment) = (LoopInstant.now(), WallClockInstant.now())
-        var lifted: Set<DeferredURLs.Reason> = []
-        for (name, order) in orders {
-            let waitMs = (order.blockedUntilMs ?? 0) - moment.milliseconds
-            let previous = frontier.order(
-                FrontierOrder(
-                    delayMs: order.delayMs,
-                    blockedUntil: waitMs > 0 ? now.advanced(byMs: Int(waitMs)) : nil,
-                    isDropped: order.droppedFor != nil, maxPages: order.maxPages), host: name)
-            guard HostRules.isWildcard(name) || KeyLayout.lane(ofHost: name[...], count: peers.count) == index
-            else { continue }
-            if order.droppedFor != nil { commitPath.expedite(host: name, &frontier) }
-            if previous?.isDropped == true, order.droppedFor == nil { lifted.insert(.blocked) }
-            guard let domains = context.politeness.domains, order.maxPages != previous?.maxPages else {
-                continue
-            }
-            domains.setBudget(order.maxPages, of: String(name.dropFirst(2)))
-            if order.maxPages ?? domains.pagesMax > previous?.maxPages ?? domains.pagesMax {
-                lifted.insert(.budget)
-            }
-        }
-        let only = orders.count == 1 ? orders.keys.first : nil
-        let domain = only.map { String($0.dropFirst(HostRules.isWildcard($0) ? 2 : 0)) }
-        commitPath.recheckHolds(of: domain, on: self)
-        for reason in lifted { commitPath.requeueDeferred(reason, of: domain, on: self) }
-    }
-
-    func heed(_ lists: [BlockList]) {
-        frontier.hosts.rules.lists = lists
-        frontier.applyRules()
-        commitPath.recheckHolds(of: nil, on: self)
-        commitPath.requeueDeferred(.blocked, of: nil, on: self)
-    }
-
     /// Refuses every queued URL, now and from now on.
     func dropAllHosts() {
         frontier.hosts.rules.dropsAll = true

@@ -80,7 +80,7 @@ extension CrawlLane {
     func countFailure(_ attempt: Attempt, _ kind: ErrorKind, _ message: String, isNoted: Bool) {
         context.telemetry.events.tell(.failure(eventPage(attempt.id), kind, message: message))
         statistics.count(kind)
-        checkErrorLimits(kind, module: attempt.module, host: attempt.url.host)
+        supervisor.checkErrorLimits(kind, module: attempt.module, host: attempt.url.host, on: self)
         if isNoted { alert(attempt.url, kind, message) }
     }
 

@@ -48,6 +48,7 @@ import MocraFastPath
     var robots: RobotsFetcher { RobotsFetcher(context: context) }
     var pages: PageProcessor { PageProcessor(context: context) }
     var failures: FailureHandler { FailureHandler(context: context) }
+    var supervisor: ModuleSupervisor { ModuleSupervisor(context: context) }
     nonisolated var shards: ShardClient { ShardClient(context: context) }
 
     var frontier: LaneFrontier
@@ -121,7 +122,7 @@ import MocraFastPath
     /// Sets the run's lanes and installs the alarms' actions. Call it before anything else.
     func connect(_ peers: [CrawlLane]) {
         self.peers = peers
-        deadlines.onExpiry { [weak self] in self?.assumeIsolated { $0.abandonHungCalls() } }
+        deadlines.onExpiry { [weak self] in self?.assumeIsolated { $0.supervisor.abandonHungCalls(on: $0) } }
         hostAlarm.action = { [weak self] in
             self?.assumeIsolated { lane in
                 lane.hostAlarm.fired()
@@ -460,58 +461,6 @@ import MocraFastPath
     /// Whether to discard what a cancelled module returns. It may be partial, and a resume repeats the call.
     var isAborted: Bool { isClosing && policy.isResumable }
 
-    private func abandonHungCalls() {
-        for (worker, call) in deadlines.takeExpired(context.modules) {
-            var module: Int?
-            if case .page(let page, _, let turn?) = call, !isClosing {
-                turn.leaveThread()
-                module = page.module
-            }
-            workers.abandon(worker, parserThreadOf: module)
-            if let module, let stop = context.errorWatch.keepsThread(module: module) { enforce(stop) }
-            if let slot = call.mark { commitPath.clearMark(slot) }
-            expire(call)
-            context.coordinator.ended()
-        }
-        pump()
-    }
-
-    /// Retries or fails the work of a module call that has missed its deadline.
-    private func expire(_ call: ModuleCall) {
-        let timeout = HumanText.duration(ms: context.limits.moduleTimeoutMs)
-        let message =
-            "it did not return within \(timeout): limit what it waits for, or raise crawler.module_locker_ttl"
-        switch call {
-        case .input(let input, _):
-            if generator.endStream(of: input) { pump() }
-            if !isClosing { generator.inputFailed(input, .hang, message, on: self) }
-        case .page(let page, _, _): end(page, failures.moduleHung(page, message, on: self))
-        case .stage(let page, _, let onExpiry): end(page, onExpiry(message))
-        }
-    }
-
-    // MARK: Error limits
-
-    /// Counts a failure that may not be the site's fault. Too many in a row stop the run, or suspend the
-    /// module if the run has others.
-    func checkErrorLimits(_ kind: ErrorKind, module: Int, host: Substring? = nil) {
-        if let stop = context.errorWatch.failed(kind, module: module, host: host) { enforce(stop) }
-    }
-
-    private func enforce(_ stop: ErrorThresholdMachine.Stop) {
-        guard stop.module != nil, context.modules.count > 1 else { return stopRun(.errors(stop)) }
-        guard context.errorWatch.hold(stop) else { return }
-        for peer in peers { peer.post(.moduleSuspended) }
-    }
-
-    /// Drops all queued pages of suspended modules, so that the run does not wait for their hosts.
-    func setAsideHeld() {
-        for pending in frontier.setAside(where: { context.errorWatch.isHeld($0.moduleIndex) }) {
-            setAside(pending)
-        }
-        pump()
-    }
-
     /// Called after a suspended module's page has left the frontier. The page stops counting as outstanding,
     /// but the ledger still counts it as queued.
     func setAside(_ pending: PendingRequest) {
@@ -530,10 +479,10 @@ import MocraFastPath
         case .robotsKnown(let outcome, let home, let freshMs, let ageMs):
             robots.apply(outcome, of: home, freshMs: freshMs, ageMs: ageMs, on: self)
         case .served(let host): frontier.served(host)
-        case .orders(let orders): heed(orders)
-        case .blockLists(let lists): heed(lists)
+        case .orders(let orders): LaneSteering.apply(orders, on: self)
+        case .blockLists(let lists): LaneSteering.apply(lists, on: self)
         case .pageBudgetUsed: return filterUnstarted()
-        case .moduleSuspended: return setAsideHeld()
+        case .moduleSuspended: return supervisor.setAsideSuspended(on: self)
         }
         pump()
     }
