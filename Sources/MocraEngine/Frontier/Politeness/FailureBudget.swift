@@ -13,10 +13,14 @@ struct FailureBudget: Sendable {
         let hasSeveralSites: Atomic<Bool> = Atomic(false)
     }
 
+    /// False for a shard, whose hosts may wait while other shards work. It only waits for robots.txt.
+    let abandonsHosts: Bool
     private let shared: Shared = Shared()
     /// By host index, when the first of its failures in a row began, and the last of them.
     private var failing: [Int: (since: LoopInstant, failure: FetchFailure)] = [:]
     private var busyUntil: LoopInstant = LoopInstant(nanoseconds: 0)
+
+    init(abandonsHosts: Bool = true) { self.abandonsHosts = abandonsHosts }
 
     func add(host: Substring) {
         guard !shared.hasSeveralSites.load(ordering: .relaxed) else { return }
@@ -26,6 +30,7 @@ struct FailureBudget: Sendable {
     }
 
     mutating func failed(_ host: Int, _ failure: FetchFailure, startedAt: LoopInstant) {
+        guard abandonsHosts else { return }
         failing[host] = (failing[host]?.since ?? startedAt, failure)
     }
 
@@ -34,15 +39,21 @@ struct FailureBudget: Sendable {
     /// The crawl has other work, or cannot work at all, so this time counts against nobody.
     mutating func busy(until instant: LoopInstant) { busyUntil = max(busyUntil, instant) }
 
-    /// When to ask again for a robots.txt that has used up its retries on server errors. Nil once the crawl
-    /// has no other work, or after about half an hour.
-    func robotsRetryMs(afterRetries retries: Int, at now: LoopInstant) -> Int? {
+    /// Until when the crawl counts as making progress.
+    var progressUntil: LoopInstant {
         let latest = max(busyUntil, LoopInstant(nanoseconds: shared.busyUntil.load(ordering: .relaxed)))
-        guard shared.hasSeveralSites.load(ordering: .relaxed), latest.nanoseconds > 0,
-            now < latest.advanced(byMs: 3_000),
-            1..<36 ~= retries
-        else { return nil }
-        return retries < 8 ? Self.waitMs / 2 : Self.waitMs
+        return latest.nanoseconds > 0 ? latest.advanced(byMs: 3_000) : latest
+    }
+
+    func hasOtherWork(at now: LoopInstant) -> Bool {
+        shared.hasSeveralSites.load(ordering: .relaxed) && now < progressUntil
+    }
+
+    /// When to ask again for a robots.txt that has used up its retries on server errors, while the crawl has
+    /// other work. Nil after about half an hour.
+    static func robotsRetryMs(afterRetries retries: Int) -> Int? {
+        guard 1..<36 ~= retries else { return nil }
+        return retries < 8 ? waitMs / 2 : waitMs
     }
 
     /// Tells the other lanes of this one's progress, and returns the hosts whose time is over.

@@ -233,6 +233,7 @@ import MocraFastPath
         let now = LoopInstant.now()
         let isHeld = admission.hold(facts, at: now) != nil || reachability.outage != nil
         let abandoned = frontier.abandonExpiredHosts(isLaneHeld: isHeld, at: now)
+        if let budget = frontier.sites.failureBudget { context.shardCalls?.progress.note(budget) }
         for host in abandoned { statistics.warn(.hostAbandoned(host)) }
         if !abandoned.isEmpty { pump() }
     }

@@ -28,7 +28,7 @@ struct ResponsePolicy: Sendable {
             status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
             random: random, at: now)
         let answer = SiteResponse(status: status, retryAfterMs: retryAfterMs, startedAt: attempt.startedAt)
-        if 200..<300 ~= status, context.politeness.failureBudget != nil,
+        if 200..<300 ~= status, context.politeness.failureBudget?.abandonsHosts == true,
             !lane.frontier.hosts[attempt.entry.host].isWorthWaiting
         {
             let row = StoredSite.row(served: attempt.url.host)

@@ -66,16 +66,32 @@ struct RobotsFetcher: Sendable {
                 lane.reachability.responded(
                     download, ticket.url, host: host, module: nil, startedAt: startedAt, at: .now(), on: lane)
             }
-            return received(download, ticket, startedAt: startedAt, on: lane)
+            let hasOtherWork = await hasOtherWork(after: download.status, ticket, on: lane)
+            return received(download, ticket, startedAt: startedAt, hasOtherWork: hasOtherWork, on: lane)
         } catch {
             await failed(error, ticket, startedAt: startedAt, on: lane)
             return nil
         }
     }
 
+    /// Whether the run can afford to wait for a failing robots.txt. A shard without other work asks the other
+    /// shards, once the retry policy has no attempt left.
+    private func hasOtherWork(after status: Int, _ ticket: RobotsTicket, on lane: isolated CrawlLane) async
+        -> Bool
+    {
+        guard status >= 500 || status == 429, let budget = lane.frontier.sites.failureBudget else {
+            return false
+        }
+        if budget.hasOtherWork(at: .now()) { return true }
+        guard let calls = context.shardCalls,
+            ticket.retries >= max(1, context.plan.configuration.crawler.requestMaxRetries)
+        else { return false }
+        return await calls.progress.isAnyOtherShardBusy(calls)
+    }
+
     @inline(never)
     private func received(
-        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant,
+        _ download: consuming Download, _ ticket: RobotsTicket, startedAt: LoopInstant, hasOtherWork: Bool,
         on lane: isolated CrawlLane
     ) -> RobotsCache.Response? {
         lane.statistics.inFlight -= 1
@@ -99,8 +115,8 @@ struct RobotsFetcher: Sendable {
             var free = ticket
             free.localRetries += 1
             step = .fetch(free, afterMs: 0, blocksHost: false)
-        } else if step == .disallowAll,
-            let afterMs = sites.failureBudget?.robotsRetryMs(afterRetries: ticket.retries, at: .now())
+        } else if step == .disallowAll, hasOtherWork,
+            let afterMs = FailureBudget.robotsRetryMs(afterRetries: ticket.retries)
         {
             var next = ticket
             next.retries += 1

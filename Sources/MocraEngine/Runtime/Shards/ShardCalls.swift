@@ -15,6 +15,7 @@ final class ShardCalls: Sendable {
         /// The request is a `FrontierRow`.
         case login(module: Int, request: Data)
         case robots(url: String)
+        case progress
     }
 
     /// A request to send for another shard.
@@ -26,6 +27,7 @@ final class ShardCalls: Sendable {
     enum Reply: Codable {
         case decision(LoginGrantMachine.Decision)
         case done
+        case progress(isBusy: Bool)
         case response(status: Int, headers: [Session.Field], body: Data, isTruncated: Bool)
         case failure(kind: String, code: String, message: String, isRetryable: Bool)
     }
@@ -34,6 +36,7 @@ final class ShardCalls: Sendable {
     static let bodyBytesMax: Int = 8 << 20
 
     let shards: ShardMap
+    let progress: ShardProgress = ShardProgress()
     private let send: RunPart.Call
     /// By module. Only the home shard's are used.
     private let grants: Mutex<[LoginGrantMachine]>
@@ -82,6 +85,7 @@ final class ShardCalls: Sendable {
         case .robots(let href):
             // The calling shard serialized a valid URL, so it parses.
             if let url = try? WebURL(href) { reply = await fetch(.robots(url)) }
+        case .progress: reply = .progress(isBusy: progress.isBusy)
         default: break
         }
         // Encoding cannot fail.
@@ -134,7 +138,7 @@ extension ShardCalls.Reply {
             throw FetchError(
                 kind: FetchErrorKind(rawValue: kind) ?? .internal, code: code, message: message,
                 isRetryable: isRetryable)
-        case .decision, .done:
+        case .decision, .done, .progress:
             throw FetchError(
                 kind: .internal, code: "SHARD_REPLY", message: "another node sent an invalid reply",
                 isRetryable: false)
