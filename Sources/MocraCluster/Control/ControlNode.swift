@@ -30,6 +30,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
         package var shards: Int?
         /// The newest `CommandVersion` that the node understands and is configured to allow.
         package var commandVersion = CommandVersion.supported
+        /// Identifies the node's public suffix list. Nil before `CommandVersion.votes`.
+        package var suffixList: String?
 
         package init(name: String) { self.name = name }
     }

@@ -90,13 +90,13 @@ struct ClusterReport: Sendable {
         let unsharded = nodes.values.filter { shards != nil && $0.isLive && $0.profile.shards == nil }.map {
             "node \($0.profile.name) takes no shards: set raft.shards = \(shards?.shards.count ?? 0) on it"
         }
+        let raft: [String] = [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
         return Summary(
             clusterId: status.clusterID, generation: status.generation, node: setup.nodeID,
             role: status.role.rawValue, term: status.term, commitIndex: status.commitIndex,
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
             votersWanted: setup.configuration.raft.voters, commandVersion: commandVersion,
-            warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
-                + clocks + unsharded.sorted() + faultWarnings + versionWarnings,
+            warnings: raft + clocks + unsharded.sorted() + faultWarnings + versionWarnings + suffixWarnings,
             nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
             handovers: shards?.handovers)
     }
@@ -108,6 +108,19 @@ struct ClusterReport: Sendable {
                 "node \(member.name) takes no shards while other nodes have the module version of run \($0)"
             }
         }
+    }
+
+    /// Nodes with different lists disagree on which hosts share a budget, a weight and cookies.
+    private var suffixWarnings: [String] {
+        let profiles = nodes.values.filter { $0.isLive && $0.profile.suffixList != nil }.map(\.profile)
+        let groups = Dictionary(grouping: profiles, by: \.suffixList).values.map { group in
+            group.map(\.name).sorted().joined(separator: ", ")
+        }
+        guard groups.count > 1 else { return [] }
+        return [
+            "the nodes have different public suffix lists (\(groups.sorted().joined(separator: " | "))):"
+                + " give them all the same file in MOCRA_PUBLIC_SUFFIX_LIST"
+        ]
     }
 
     private func fault(of member: RaftStatus.Member) -> ControlNode.Fault? {

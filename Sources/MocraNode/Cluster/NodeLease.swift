@@ -74,6 +74,10 @@ extension ControlNode.Profile {
         retentionMs = Int64(configuration.store.runsKeptMs)
         commandVersion = CommandVersion.allowed(by: configuration.raft)
         if configuration.raft.shards > 0 { shards = configuration.raft.shards }
+        if version >= CommandVersion.votes {
+            suffixList =
+                PublicSuffixes.digest.map { String($0, radix: 16) } ?? "libpsl \(PublicSuffixes.builtInTime)"
+        }
         for module in setup.modules {
             modules[module.name] = ControlNode.Module(module)
             if module.traits.locksPerAccount, version >= CommandVersion.isolation {
