@@ -98,7 +98,7 @@ struct IndexState: Sendable {
         isCurrent = isBuilt && isUnchanged
         isReadable = isCurrent
         if isBuilt, store is RunStore {
-            isReadable = try matchesQueue || Self.hasQueueChanged(since: counts, in: store)
+            isReadable = matchesQueue ? true : try Self.hasQueueChanged(since: counts, in: store)
         }
         if isUnchanged { checkpoint = mark?.checkpoint }
     }

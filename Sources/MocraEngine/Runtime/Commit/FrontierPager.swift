@@ -173,7 +173,9 @@ struct FrontierPager {
             for (host, _) in refused {
                 holding.insert(host)
                 // The hold subtracts all of the host's rows, and its release adds them all again.
-                if let rows = setAsideRows.removeValue(forKey: host) { coordinator.addOutstanding(rows.count) }
+                if let rows = setAsideRows.removeValue(forKey: host) {
+                    coordinator.addOutstanding(rows.count)
+                }
             }
             HostChanges(durable: durable, lane: lane).hold(refused, under: holds)
         }

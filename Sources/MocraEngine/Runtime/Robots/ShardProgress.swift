@@ -23,7 +23,9 @@ final class ShardProgress: Sendable {
     var isBusy: Bool { LoopInstant.now().nanoseconds < busyUntil.load(ordering: .relaxed) }
 
     /// The lane calls it once a second.
-    func note(_ budget: FailureBudget) { busyUntil.store(budget.progressUntil.nanoseconds, ordering: .relaxed) }
+    func note(_ budget: FailureBudget) {
+        busyUntil.store(budget.progressUntil.nanoseconds, ordering: .relaxed)
+    }
 
     /// A shard that does not respond counts as idle, as does one on a node of an earlier version.
     func isAnyOtherShardBusy(_ calls: ShardCalls) async -> Bool {
