@@ -42,7 +42,7 @@ package struct CrawlOutputs {
         }
         let usage = plan.purposes == nil ? [] : [UsageConfiguration.itemField]
         let own = plan.standardFields + selected + (try plan.featureFields()) + usage
-        let listed = ListColumns(plan.listColumns ?? [], beside: own)
+        let listed = ListColumns(plan.module == nil ? plan.listColumns ?? [] : [], beside: own)
         let known = own + listed.fields
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
             throw ExitError(

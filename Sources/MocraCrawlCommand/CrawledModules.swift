@@ -1,6 +1,7 @@
 // What `mocra crawl` runs: the site module as its flags configure it, or the modules of a file.
 package import MocraEngine
 package import MocraFastPath
+internal import Synchronization
 
 extension CrawlCommand {
     /// Registers the plan's modules with the engine.
@@ -8,9 +9,14 @@ extension CrawlCommand {
         _ plan: CrawlPlan, _ seedFiles: [SeedFile], pipe: PipedInputs?, state: String?, in engine: Engine
     ) throws {
         for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
+        let canonicalization = engine.configuration.frontier.canonicalization
         if let modules = try plan.declaredModules() {
             for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
-            for module in modules { try engine.register(module) }
+            var overrides = try overrides(plan)
+            if !seedFiles.isEmpty {
+                overrides.streamedSeeds = try StreamedSeeds(seedFiles, canonicalization: canonicalization)
+            }
+            for module in modules { try engine.register(try apply(overrides, to: module, plan)) }
             return
         }
         let starts = try plan.starts.map { try WebURL($0) }
@@ -22,7 +28,6 @@ extension CrawlCommand {
         let (fields, cookies) = (
             try siteFields(plan.select ?? []), try plan.cookies?.cookies(cookieURLs) ?? []
         )
-        let canonicalization = engine.configuration.frontier.canonicalization
         let features = try plan.openFeatures(state: state, canonicalization: canonicalization)
         if plan.isList == true {
             var list = ListModule(
@@ -47,29 +52,74 @@ extension CrawlCommand {
         try engine.register(site)
     }
 
+    /// What the flags set for a declared module, except streamed seeds and cookies.
+    private static func overrides(_ plan: CrawlPlan) throws -> ModuleOverrides {
+        var overrides = ModuleOverrides()
+        let bare = Set(plan.bareStarts ?? [])
+        if plan.isList != true {
+            overrides.seeds = try plan.starts.map { Seed(try WebURL($0), isBareDomain: bare.contains($0)) }
+        }
+        overrides.headers = try headers(plan)
+        overrides.hosts = try allowedHosts(plan)
+        overrides.findsSitemaps = plan.sitemap
+        return overrides
+    }
+
+    private static func apply(_ overrides: ModuleOverrides, to module: DeclaredModule, _ plan: CrawlPlan)
+        throws -> DeclaredModule
+    {
+        try checkOrigins(of: overrides, for: module)
+        guard let cookies = plan.cookies else { return module.applying(overrides) }
+        var overrides = overrides
+        // Each seed host gets its own copy of a --cookie.
+        overrides.cookies = try cookies.cookies(
+            cookies.pairs.isEmpty ? [] : try module.applying(overrides).seedURLs())
+        return module.applying(overrides)
+    }
+
+    private static func checkOrigins(of overrides: ModuleOverrides, for module: DeclaredModule) throws {
+        guard let seed = try module.foreignSeed(in: overrides) else { return }
+        throw ExitError(
+            ExitError.wrongUse,
+            "module \"\(module.name)\" has secrets or credentials, and does not name \(seed.origin): add"
+                + " that to its start, or remove start to send them to any seed")
+    }
+
     /// Refuses invalid modules, and flags that conflict with a module file.
     static func checkModules(_ plan: CrawlPlan) throws {
-        guard plan.module != nil else {
-            _ = try allowedHosts(plan)
-            _ = try headers(plan)
-            _ = try siteFields(plan.select ?? [])
-            _ = try plan.cookies?.cookies([])
-            return
+        let overrides = try overrides(plan)
+        _ = try siteFields(plan.select ?? [])
+        _ = try plan.cookies?.cookies([])
+        guard plan.module != nil else { return }
+        var given = [("--select", plan.select?.isEmpty == false), ("--follow-rel", plan.followRel != nil)]
+        if plan.spider != nil {
+            given += [
+                ("URLs and --from", !plan.starts.isEmpty), ("--header", !plan.header.isEmpty),
+                ("--allow-host", !plan.allowHost.isEmpty), ("--sitemap", plan.sitemap),
+                ("--cookies", plan.cookies != nil),
+            ]
         }
-        let given = [
-            ("a URL", !plan.starts.isEmpty), ("--select", plan.select?.isEmpty == false),
-            ("--header", !plan.header.isEmpty), ("--allow-host", !plan.allowHost.isEmpty),
-            ("--sitemap", plan.sitemap), ("--follow-rel", plan.followRel != nil),
-            ("--cookies", plan.cookies != nil),
-        ]
         if let (flag, _) = given.first(where: \.1) {
             throw ExitError(ExitError.wrongUse, "the \(plan.moduleFlag) file defines the crawl: omit \(flag)")
         }
-        if let module = try plan.declaredModules()?.first(where: \.needsTasks) {
-            throw ExitError(
-                ExitError.wrongUse,
-                "module \"\(module.name)\" takes a stream of tasks: use mocra run, or give it a start")
+        let modules = try plan.declaredModules() ?? []
+        for module in modules {
+            if let reason = refusal(of: module, plan, moduleCount: modules.count) {
+                throw ExitError(ExitError.wrongUse, "module \"\(module.name)\" \(reason)")
+            }
+            try checkOrigins(of: overrides, for: module)
         }
+    }
+
+    /// Why a module cannot run with the plan's seeds, or without any. Nil if it can.
+    private static func refusal(of module: DeclaredModule, _ plan: CrawlPlan, moduleCount: Int) -> String? {
+        if module.isList, plan.sitemap { return "is a list, and reads no sitemap: omit --sitemap" }
+        guard !plan.starts.isEmpty else {
+            if plan.isList == true { return "needs inputs for --list: pass them with --from FILE" }
+            return module.needsTasks ? "takes a stream of tasks: use mocra run, or give it a start" : nil
+        }
+        if moduleCount > 1 { return "is one of several, but URLs and --from need one: disable the others" }
+        return module.isList && plan.isList != true ? "is a list: pass its inputs with --list --from FILE" : nil
     }
 
     static func allowedHosts(_ plan: CrawlPlan) throws -> [HostPattern] {
@@ -145,10 +195,30 @@ extension CrawlPlan {
         return try modules.map { $0.tracking(try changes.tracking(over: $0.changes)) }
     }
 
+    /// A module file, and what else decides how it is read.
+    private struct ModuleFile: Equatable {
+        let path: String
+        let filesDirectory: String?
+        let seeds: DeclaredModule.SeedSource
+    }
+
+    /// A plan's modules are needed many times, and their seed lists may be large.
+    private static let lastRead: Mutex<(file: ModuleFile, modules: [DeclaredModule])?> = Mutex(nil)
+
+    /// Makes the next plan read its module file, seed lists and secrets again.
+    static func forgetModules() { lastRead.withLock { $0 = nil } }
+
     private func enabledModules(in path: String) throws -> [DeclaredModule] {
+        let file = ModuleFile(
+            path: path, filesDirectory: files?.directory,
+            seeds: starts.isEmpty ? .start : isList == true ? .callerList : .caller)
+        if let last = Self.lastRead.withLock({ $0 }), last.file == file { return last.modules }
         do throws(FileFaults) {
-            let file = try ConfigurationFile(path: path)
-            return try DeclaredModule.read(file, filesDirectory: files?.directory).filter(\.isEnabled)
+            let modules = try DeclaredModule.read(
+                try ConfigurationFile(path: path), filesDirectory: file.filesDirectory, seeds: file.seeds
+            ).filter(\.isEnabled)
+            Self.lastRead.withLock { $0 = (file, modules) }
+            return modules
         } catch {
             throw ExitError(ExitError.wrongUse, error.description)
         }

@@ -5,9 +5,6 @@ extension CrawlPlan {
     /// Refuses the flags that would give an input more or less than one row.
     func checkList() throws {
         guard isList == true else { return }
-        guard module == nil else {
-            throw ExitError(ExitError.wrongUse, "--list: set list = true in the --module file instead")
-        }
         let conflicts: [(flag: String, isGiven: Bool)] = [
             ("--depth", depth.map { Int($0) != 0 } ?? false), ("--sitemap", sitemap),
             ("--follow-rel", followRel != nil), ("--include", include != nil), ("--exclude", exclude != nil),
@@ -24,7 +21,7 @@ extension CrawlPlan {
         }
     }
 
-    /// Refuses to mix a list's inputs with the seeds of an ordinary crawl.
+    /// Refuses seeds of another kind than those of the stored crawl.
     func checkResumingList(_ earlier: CrawlPlan) throws {
         if isList == true, earlier.isList != true {
             throw ExitError(
@@ -34,12 +31,19 @@ extension CrawlPlan {
         if earlier.isList == true, isList != true, !starts.isEmpty {
             throw ExitError(ExitError.wrongUse, "the stored crawl is a list, and takes no other seeds")
         }
+        // The seeds would replace the module's, whose hosts would then leave the scope.
+        if earlier.module != nil, earlier.starts.isEmpty, !starts.isEmpty {
+            throw ExitError(
+                ExitError.wrongUse,
+                "the stored crawl began at its module's start: omit URLs and --from, or start again with"
+                    + " --fresh")
+        }
     }
 
-    /// The pipe that the crawl reads while it runs. Nil if its list is copied first: `--cookie` needs all
-    /// hosts in advance, and a stored copy must be compared with the whole list.
+    /// The pipe that the crawl reads while it runs. Nil if its list is copied first: `--cookie` and a
+    /// module need all hosts in advance, and a stored copy must be compared with the whole list.
     func pipe(of list: StartList) -> PipedInputs? {
-        guard isList == true, seedFiles == nil else { return nil }
+        guard isList == true, seedFiles == nil, module == nil else { return nil }
         guard !list.seeds.isEmpty else { return PipedInputs() }
         return cookies?.pairs.isEmpty == false ? nil : list.pipe
     }

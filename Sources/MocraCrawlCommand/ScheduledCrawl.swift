@@ -159,6 +159,7 @@ actor ScheduledCrawl {
             (one.storage.state, one.storage.resume) = goesOn ? (nil, shared.path) : (shared.path, nil)
         }
         CrawlPlan.forgetSpiders()
+        CrawlPlan.forgetModules()
         var (engine, options, plan, state) = try one.prepare(
             continued: continued, held: shared, scheduleDirectory: directory)
         let wanted = exchange(&options.hostOrders, with: orders)?.all ?? [:]

@@ -141,9 +141,9 @@ struct DeclaredCommandTests {
         expectEnded(one, ExitCode.done)
         #expect(one.standardOutput == #"{"name":"Thing 7","price":2}"# + "\n")
 
-        let both = try await Mocra.run(["crawl", origin.url("/"), "--module", path])
+        let both = try await Mocra.run(["crawl", "--select", "a=css:a", "--module", path])
         expectEnded(both, ExitCode.wrongUse)
-        expectOneClearLine(both, mentions: ["--module", "omit a URL"])
+        expectOneClearLine(both, mentions: ["--module", "omit --select"])
     }
 
     @Test("mocra shell runs selector, fetch and robots commands from standard input")

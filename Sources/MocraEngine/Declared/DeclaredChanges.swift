@@ -67,8 +67,8 @@ extension DeclaredModule {
 
     /// A copy of the module that tracks changes with these settings, such as those of command-line flags.
     package func tracking(_ changes: ChangeTracking) -> DeclaredModule {
-        var parts = parts
-        parts.options.changes = changes
-        return DeclaredModule(parts, isEnabled: isEnabled, cron: cron, digest: digest, nodes: nodes)
+        var module = self
+        module.parts.options.changes = changes
+        return module
     }
 }

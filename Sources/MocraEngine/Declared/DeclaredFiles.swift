@@ -19,7 +19,7 @@ struct DeclaredFiles: Sendable {
     private var step: String?
 
     /// - Parameter headers: The module's.
-    init(directory: String, headers: [DeclaredRequest.Member], trustedOrigins: Set<String>) {
+    init(directory: String, headers: [DeclaredRequest.Member], trustedOrigins: TrustedOrigins) {
         var saving = FileSaving(directory: directory)
         saving.savesAll = true
         self.saving = saving

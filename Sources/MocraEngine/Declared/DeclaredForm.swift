@@ -9,7 +9,7 @@ struct DeclaredForm: Sendable {
 
     /// - Parameter trustedOrigins: Those that may receive a secret.
     func request(
-        on page: borrowing Response, _ input: DeclaredInput, trustedOrigins: Set<String>
+        on page: borrowing Response, _ input: DeclaredInput, trustedOrigins: TrustedOrigins
     ) throws -> Request {
         var filled: [(key: String, value: String?)] = []
         for (name, template) in values {

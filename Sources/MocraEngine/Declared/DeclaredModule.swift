@@ -23,8 +23,10 @@ public struct DeclaredModule: Sendable {
     public let cron: String?
     /// A hash of the module's definition. Comments and its position in the file do not affect it.
     package let digest: String
-    let parts: ModuleParts
+    var parts: ModuleParts
     let nodes: [DeclaredNode]
+    /// Nil for a module of external code.
+    private(set) var definition: DeclaredDefinition?
 
     init(_ parts: ModuleParts, isEnabled: Bool, cron: String?, digest: String, nodes: [DeclaredNode]) {
         name = parts.name
@@ -34,6 +36,22 @@ public struct DeclaredModule: Sendable {
         self.digest = digest
         self.parts = parts
         self.nodes = nodes
+    }
+
+    init(_ definition: DeclaredDefinition, _ overrides: ModuleOverrides, isEnabled: Bool, cron: String?) {
+        let (parts, nodes) = definition.assemble(overrides)
+        self.init(
+            parts, isEnabled: isEnabled, cron: cron, digest: definition.options.definition, nodes: nodes)
+        self.definition = definition
+    }
+
+    /// Where the seeds of a file's modules come from.
+    package enum SeedSource: Sendable {
+        case start
+        /// The caller applies `ModuleOverrides` with seeds, so `start` may be missing.
+        case caller
+        /// As `caller`, and the modules are lists.
+        case callerList
     }
 
     /// Reads a file's modules. The file is YAML if its suffix is `.yaml` or `.yml`, and TOML otherwise.
@@ -47,25 +65,21 @@ public struct DeclaredModule: Sendable {
     ///   - filesDirectory: Overrides the modules' `files_dir`.
     ///   - codeLoader: Only for the operator's own file. Without it, a module that names code is an error.
     package static func read(
-        _ file: ConfigurationFile, filesDirectory: String? = nil, codeLoader: CodeLoader? = nil
+        _ file: ConfigurationFile, filesDirectory: String? = nil, codeLoader: CodeLoader? = nil,
+        seeds: SeedSource = .start
     ) throws(FileFaults) -> [DeclaredModule] {
         let faults = FaultList(file: file.name)
         var reader = DeclaredModuleReader(file, faults)
         (reader.filesDirectory, reader.codeLoader) = (filesDirectory, codeLoader)
+        reader.seedSource = seeds
         let modules = reader.modules()
         try faults.finish()
         return modules
     }
 
-    /// Like `digest`, but also changes with the contents of its seed lists. Complexity: O(seed URLs).
+    /// Like `digest`, but also changes with the contents of its seed lists.
     package var digestWithSeeds: String {
-        var hasher = ContentHasher()
-        let starts = nodes.first?.starts
-        for line in [digest] + (starts?.inputs?.map(\.encoded) ?? starts?.urls.map(\.href) ?? []) {
-            let bytes = Array("\(line)\n".utf8)
-            hasher.update(bytes.span)
-        }
-        return "\(hasher.finish())"
+        definition?.starts.digest ?? "\(ContentHash(of: Array("\(digest)\n".utf8).span))"
     }
 
     /// The paths of the seed lists that it has read.
@@ -85,8 +99,7 @@ public struct DeclaredModule: Sendable {
         guard parts.options.stream != nil, let first = nodes.first, first.request.url == nil else {
             return false
         }
-        return first.starts.map { $0.urls.isEmpty && $0.sitemaps.isEmpty && $0.inputs?.isEmpty != false }
-            ?? true
+        return first.starts.map { $0.isEmpty && $0.inputs?.isEmpty != false } ?? true
     }
 
     /// As `ownFields`, with those that a list or tracking changes adds. Nil if they are not known.
@@ -118,7 +131,7 @@ public struct DeclaredModule: Sendable {
             if !leads.isEmpty { parts.append("→ " + leads.joined(separator: ", ")) }
             return "  \(node.key)" + (parts.isEmpty ? "" : ": " + parts.joined(separator: "; "))
         }
-        let starts = nodes.first?.starts.map { $0.urls.count + $0.sitemaps.count } ?? 0
+        let starts = nodes.first?.starts?.count ?? 0
         let times = cron.map { ", at \($0)" } ?? ""
         let stream =
             parts.options.stream.map {

@@ -9,6 +9,7 @@ struct DeclaredModuleReader {
     /// Overrides each module's `files_dir`.
     var filesDirectory: String?
     var codeLoader: CodeLoader?
+    var seedSource: DeclaredModule.SeedSource = .start
 
     init(_ file: ConfigurationFile, _ faults: FaultList) {
         self.file = file
@@ -46,8 +47,11 @@ struct DeclaredModuleReader {
         let isEnabled = table.flag("enabled") ?? true
         let headers = DeclaredRequest.members("headers", &table, secrets)
         DeclaredRequest.checkHeaders(headers, table)
-        let starts = starts(&table, isList: table.flag("list") ?? false)
-        var login = login(&table)
+        let content = value.content
+        let digest = "\(ContentHash(of: Array(content.utf8).span))"
+        let isList = table.flag("list") == true || seedSource == .callerList
+        var starts = starts(&table, definition: digest, isList: isList)
+        let login = login(&table)
         let listed = table.list("nodes")
         let edges = table.list("edges")
         var options = ModuleOptions()
@@ -60,7 +64,7 @@ struct DeclaredModuleReader {
         reader.locale = table.locale()
         reader.namespaces = Self.namespaces(&table)
         (options.sinks, options.changes) = (table.sinkNames(), table.changeTracking())
-        options.definition = "\(ContentHash(of: Array(value.content.utf8).span))"
+        options.definition = digest
         options.stream = table.taskStream()
         let itemKey = table.itemKey()
         table.finish()
@@ -70,55 +74,26 @@ struct DeclaredModuleReader {
         reader.add(edges, to: &nodes)
         table.apply(itemKey: itemKey, tracksChanges: options.changes != nil, to: &nodes)
         table.checkStream(nodes, options)
-        let needsStart = options.stream == nil && !nodes.isEmpty && nodes[0].request.url == nil
+        let needsStart = seedSource == .start && options.stream == nil && !nodes.isEmpty && nodes[0].request.url == nil
         if starts.inputs != nil {
             table.checkList(nodes, hasLogin: login != nil, headers: headers, &options)
         } else if needsStart, starts.isEmpty, table.value("start") == nil {
             table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
         }
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
-        nodes[0].starts = starts
-        nodes[0].starts?.warnings += listed.flatMap { doubtfulBooleans(in: $0, under: ["request", "json"]) }
-        let seeds = starts.urls + starts.sitemaps
-        let stepURLs = Self.stepURLs(nodes) + (login.map { [$0.url] } ?? [])
-        let origins = seeds + stepURLs
-        let files = DeclaredFiles(
-            directory: directory, headers: headers, trustedOrigins: Set(origins.map(\.origin)))
-        Self.share(headers, files, origins: origins, with: &nodes)
-        login?.request = DeclaredRequest(headers: headers, trustedOrigins: Set(origins.map(\.origin)))
-        // A browser sends its cookies with a form.
-        if nodes.contains(where: { !$0.submissions.isEmpty || $0.rendering?.fillsForms == true }) {
-            options.session = options.session ?? true
-        }
-        options.scope = CrawlScope(seeds: origins, allowing: hosts)
-        options.media = .text
-        let parts = ModuleParts(
-            name: name, version: version, options: options, headers: [], login: login,
-            workflow: DeclaredFiles.addingStep(to: DeclaredGraph.workflow(nodes), for: nodes),
-            taskRules: TaskRules(nodes, seeds: seeds, stepURLs: stepURLs, listsHosts: !hosts.isEmpty))
+        starts.warnings += listed.flatMap { doubtfulBooleans(in: $0, under: ["request", "json"]) }
+        let packed = content.filter { $0 != " " }
+        let definition = DeclaredDefinition(
+            name: name, version: version, options: options, hosts: hosts, headers: headers,
+            directory: directory, login: login, starts: starts, nodes: nodes,
+            hasLocalValues: packed.contains("{{secret.") || packed.contains("{{env."))
+        let module = DeclaredModule(definition, ModuleOverrides(), isEnabled: isEnabled, cron: cron)
         do {
-            let compiled = try CompiledModule(parts)
-            Self.checkWays(nodes, compiled.graph, table)
+            Self.checkWays(module.nodes, try CompiledModule(module.parts).graph, table)
         } catch {
             table.fault("", "\(error)")
         }
-        return DeclaredModule(
-            parts, isEnabled: isEnabled, cron: cron, digest: options.definition, nodes: nodes)
-    }
-
-    /// Gives each step what the module declares for all of them.
-    private static func share(
-        _ headers: [DeclaredRequest.Member], _ files: DeclaredFiles, origins: [WebURL],
-        with nodes: inout [DeclaredNode]
-    ) {
-        for index in nodes.indices {
-            if nodes[index].emits, nodes[index].fields.contains(where: \.isFile) {
-                nodes[index].files = files.routed(as: nodes[index])
-            }
-            nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
-            let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
-            nodes[index].request.headers += headers.filter { !own.contains($0.name.lowercased()) }
-        }
+        return module
     }
 
     /// Where the module's `file` fields are saved.
@@ -258,8 +233,9 @@ struct DeclaredModuleReader {
 
     // MARK: Seeds
 
-    private func starts(_ table: inout TableReader, isList: Bool) -> DeclaredStarts {
-        var starts = DeclaredStarts(inputs: isList ? [] : nil)
+    private func starts(_ table: inout TableReader, definition: String, isList: Bool) -> DeclaredStarts {
+        let builder = DeclaredStartsBuilder(definition: definition, isList: isList)
+        var problems: [String] = []
         let values = table.list("start")
         if isList, values.count > 1, values.contains(where: { $0.string == nil }) {
             table.fault("start", "a list has one file, or URLs: their lines must not be ambiguous")
@@ -267,48 +243,41 @@ struct DeclaredModuleReader {
         for (index, value) in values.enumerated() {
             if case .table = value.kind, var source = TableReader(value, table.path(of: "start"), faults) {
                 let sitemap = source.url("sitemap")
-                if let sitemap { starts.sitemaps.append(sitemap) }
+                if let sitemap { builder.starts.sitemaps.append(sitemap) }
                 let list = source.text("from")
-                if let list { addSeeds(inFile: list, to: &starts, source) }
+                if let list { problems += addSeeds(inFile: list, to: builder, source) }
                 source.finish()
                 if sitemap == nil, list == nil {
                     source.fault("", "accepted: { sitemap = URL }, { from = FILE }")
                 }
             } else if let url = table.url("start", value) {
-                starts.urls.append(url)
-                starts.inputs?.append(ListInput(url.href, line: index + 1))
+                builder.add(url, position: index + 1)
             }
         }
-        if isList, !starts.sitemaps.isEmpty { table.fault("start", "a list reads no sitemap") }
-        return starts
+        if isList, !builder.starts.sitemaps.isEmpty { table.fault("start", "a list reads no sitemap") }
+        // Invalid rows are skipped, but a module that has only those would crawl nothing.
+        if builder.starts.isEmpty, let first = problems.first { table.fault("start", first) }
+        builder.starts.warnings += problems.map { "\($0); skipped" }
+        do {
+            return try builder.finish()
+        } catch {
+            table.fault("start", "\(error)")
+            return builder.starts
+        }
     }
 
-    private func addSeeds(inFile name: String, to starts: inout DeclaredStarts, _ table: TableReader) {
+    /// Returns the list's invalid rows.
+    private func addSeeds(inFile name: String, to builder: DeclaredStartsBuilder, _ table: TableReader)
+        -> [String]
+    {
         let path = URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
         do {
             let file = try RemoteFiles.openList(at: name, orPath: path, bytesMax: SeedList.bytesMax)
-            let list = try SeedList(file, keepsInputs: starts.inputs != nil)
-            starts.files.append(path)
-            starts.bareDomains += list.seeds.filter(\.isBareDomain)
-            starts.inputs? += list.inputs
-            for problem in list.problems { table.fault("from", "\(name), \(problem)") }
-            starts.urls += list.urls
-            starts.warnings += list.warnings.map { "\(name): \($0)" }
+            builder.starts.files.append(path)
+            return try builder.add(file, named: name)
         } catch {
             table.fault("from", "\(error)")
-        }
-    }
-
-    /// The URLs in the steps' `request.url` whose host is known before the crawl runs.
-    private static func stepURLs(_ nodes: [DeclaredNode]) -> [WebURL] {
-        nodes.compactMap { node in
-            // A prefix that is not a valid URL may become one with an item. Otherwise its request fails
-            // later.
-            guard let (text, isWhole) = node.request.url?.prefix, let url = try? WebURL(text) else {
-                return nil
-            }
-            // A prefix that ends at a placeholder counts only if its host is complete.
-            return isWhole || text.dropFirst(8).contains { "/?#".contains($0) } ? url : nil
+            return []
         }
     }
 }

@@ -83,19 +83,16 @@ struct DeclaredNode: Sendable {
                 return request
             }
         }
+        let search = DeclaredSitemap(first: self)
         guard let starts, !starts.isEmpty else {
             guard request.url != nil else {
                 throw DeclaredError(message: "the module has no start: send it seeds or tasks")
             }
-            return [try request(DeclaredInput())]
+            return try search.addingSearch(to: [try request(DeclaredInput())])
         }
-        let pages = try starts.urls.map { try request(to: $0, DeclaredInput()) }
+        let pages = try search.addingSearch(to: try starts.urls.map { try request(to: $0, DeclaredInput()) })
         return try BareDomains(starts.bareDomains).marking(pages)
-            + starts.sitemaps.map { url in
-                var sitemap = SiteSitemap.request(url, level: 0, pages: key)
-                sitemap.headers = try request(to: url, DeclaredInput()).headers
-                return sitemap
-            }
+            + starts.sitemaps.map { try search.withHeaders(SiteSitemap.request($0, level: 0, pages: key)) }
     }
 
     /// The input that a page's request carries; empty if the step does not keep inputs.
@@ -397,22 +394,6 @@ private struct DeclaredBudget {
     }
 }
 
-/// A module's seeds.
-struct DeclaredStarts: Sendable {
-    var urls: [WebURL] = []
-    /// The seeds in `urls` that may fall back to HTTP.
-    var bareDomains: [Seed] = []
-    var sitemaps: [WebURL] = []
-    /// Set for a module with `list = true`. `urls` then has the valid ones.
-    var inputs: [ListInput]?
-    /// The paths of its seed lists.
-    var files: [String] = []
-    /// What was guessed or skipped while reading the module and its seed lists.
-    var warnings: [String] = []
-
-    var isEmpty: Bool { urls.isEmpty && sitemaps.isEmpty }
-}
-
 typealias DeclaredNodes = [NodeKey: DeclaredNode]
 
 // MARK: Type erasure
@@ -476,34 +457,5 @@ extension DeclaredNode {
 
     private static func wrongInput(_ input: any Sendable) -> DeclaredError {
         DeclaredError(message: "found an input of type \(Swift.type(of: input)), accepted: an item")
-    }
-}
-
-/// Reads sitemaps for the first step of a declared module.
-struct DeclaredSitemap {
-    static func erased(_ first: DeclaredNode) -> ErasedNode {
-        ErasedNode(
-            key: SiteSitemap.key, type: ObjectIdentifier(DeclaredSitemap.self), inputType: "nothing",
-            takesNoInput: false, bodyBytesMax: SiteSitemap.bodyBytesMax, takes: { _ in false },
-            encode: { _ in [] }, decode: { _ in NoInput() }, generate: { _, _ in [] },
-            parse: { page, _ in
-                let (found, listsAnything) = SiteSitemap.read(page)
-                guard listsAnything else { throw DeclaredError(message: "the sitemap lists no URLs") }
-                var output = NodeOutput()
-                for warning in found.warnings { output.warn(warning) }
-                output.announcements = found.announcements
-                for listed in found.requests {
-                    var request = try first.request.request(to: listed.url, DeclaredInput())
-                    guard listed.node == first.key else {
-                        var listed = listed
-                        listed.headers = request.headers
-                        output.follow(listed)
-                        continue
-                    }
-                    (request.node, request.isStep, request.priority) = (first.key, false, listed.priority)
-                    output.follow(request)
-                }
-                return output
-            })
     }
 }

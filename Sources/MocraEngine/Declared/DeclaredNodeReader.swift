@@ -356,9 +356,11 @@ enum DeclaredGraph {
             (erased[index].rendering, erased[index].sinks) = (nodes[index].stepRendering, nodes[index].sinks)
             erased[index].itemKey = nodes[index].itemKey
         }
-        if !(nodes[0].starts?.sitemaps.isEmpty ?? true) {
+        let sitemaps = DeclaredSitemap(first: nodes[0])
+        erased[0] = sitemaps.wrap(erased[0])
+        for step in sitemaps.steps {
             arrows.append(WorkflowArrow(from: 0, to: erased.count))
-            erased.append(DeclaredSitemap.erased(nodes[0]))
+            erased.append(step)
         }
         return Workflow(nodes: erased, arrows: arrows.isEmpty && erased.count == 1 ? nil : arrows)
     }

@@ -42,7 +42,7 @@ struct DeclaredRendering: Sendable {
     var fillsForms: Bool { actions.contains { $0.action.kind == .fill } }
 
     /// - Parameter trustedOrigins: Those whose pages may be given secrets and environment variables.
-    func options(_ input: DeclaredInput, page: String, trustedOrigins: Set<String>) throws(DeclaredError)
+    func options(_ input: DeclaredInput, page: String, trustedOrigins: TrustedOrigins) throws(DeclaredError)
         -> RenderOptions
     {
         var options = RenderOptions(mode, capture: capture, takesScreenshot: screenshotDirectory != nil)
@@ -52,7 +52,9 @@ struct DeclaredRendering: Sendable {
             for (name, value) in declared.arguments {
                 action.arguments[name] = try value.text(input, page: page)
             }
-            if declared.templates.contains(where: \.hasLocalValue) { action.origins = Array(trustedOrigins) }
+            if declared.templates.contains(where: \.hasLocalValue) {
+                action.origins = trustedOrigins.listed(for: page)
+            }
             options.actions.append(action)
         }
         return options

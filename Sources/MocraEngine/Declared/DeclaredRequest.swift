@@ -19,8 +19,7 @@ struct DeclaredRequest: Sendable {
     var body: Body?
     /// Encodes `query` and `form`. Nil uses the encoding of the item's page, if that is on the same host.
     var encoding: URLQueryEncoding?
-    /// The origins that may receive secrets and credentials.
-    var trustedOrigins: Set<String> = []
+    var trustedOrigins: TrustedOrigins = TrustedOrigins()
 
     /// The same request without its method and body.
     var asGet: DeclaredRequest {

@@ -10,6 +10,9 @@ extension TaskRules {
     init(_ nodes: [DeclaredNode], seeds: [WebURL], stepURLs: [WebURL], listsHosts: Bool) {
         self.init()
         self.seeds = { seeds + stepURLs }
+        streamedSeeds = nodes[0].starts?.streamed
+        domainRanks = nodes[0].starts?.ranks
+        if nodes[0].starts?.findsSitemaps == true { requestsVariant = "sitemaps" }
         // A task's seeds define the scope, unless the scope is all that confines a secret. A task must not
         // widen such a scope.
         if !listsHosts, !nodes.contains(where: \.request.sendsSecretToAnyOrigin) { keptInScope = stepURLs }
@@ -18,7 +21,8 @@ extension TaskRules {
             guard !node.keepsInput, !node.request.needsInput else {
                 throw DeclaredError(message: "it uses {{input.…}}; send an input instead")
             }
-            return try urls.map { try node.request(to: $0, DeclaredInput()) }
+            let pages = try urls.map { try node.request(to: $0, DeclaredInput()) }
+            return try DeclaredSitemap(first: node).addingSearch(to: pages)
         }
         input = { json, key in
             let node = try Self.step(key, in: nodes)

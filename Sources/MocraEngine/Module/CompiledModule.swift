@@ -326,6 +326,10 @@ package struct CompiledModule: Sendable {
     /// Whether its first step is a `ListStep`.
     var isList: Bool { nodes[0].rules?.reach == .listInput }
 
+    /// Whether it follows links to any number of domains. A module that sets no scope usually stays on a few
+    /// sites, so that does not count.
+    var isOpenCrawl: Bool { !isList && scope.isOpen && (listsPages || scope != .any) }
+
     /// The first step's requests for seeds.
     func requests(for seeds: [Seed]) throws -> [Request] {
         BareDomains(seeds).marking(try taskRules.requests(seeds.map(\.url), nodes[0].key))

@@ -12,6 +12,9 @@ package struct StreamedSeeds: Sendable {
 
     var isPiped: Bool { pipe != nil }
 
+    /// The seeds in `files`.
+    var count: Int { files.reduce(0) { $0 + $1.record.count } }
+
     /// The inputs that have arrived through the pipe; empty if none came within a short wait. Nil at its end.
     func readPipe(countMax: Int) -> SeedBatch? { pipe?.next(countMax: countMax).map(SeedBatch.inputs) }
 

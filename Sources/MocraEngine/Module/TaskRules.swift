@@ -16,6 +16,8 @@ struct TaskRules: Sendable {
     }
     /// More seeds of the module's own, which `requests` turns into requests for the first step.
     var streamedSeeds: StreamedSeeds?
+    /// The ranks from the module's own seed lists. They order an open crawl.
+    var domainRanks: DomainRanks?
     /// Names what `requests` makes of a seed. A resumed run streams its seeds again if this has changed.
     var requestsVariant = "pages"
     /// Set if the module drops pages whose content another page has.

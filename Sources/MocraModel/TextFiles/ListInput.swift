@@ -10,7 +10,7 @@ package struct ListInput: Sendable, Equatable {
     /// The longest row that is fetched. Its stored form, which has the URL twice, fits a seed file's line.
     package static let bytesMax: Int = 32 << 10
     /// The URL of an invalid input. It is never fetched, and needs no lookup.
-    private static let invalidURL: Request = "http://0.0.0.0/"
+    package static let invalidURL: Request = "http://0.0.0.0/"
     private static let metaKey: String = "mocra_input"
 
     package let url: WebURL

@@ -18,8 +18,6 @@ package struct SeedList: Sendable {
 
     /// In file order, with duplicates.
     package private(set) var seeds: [Seed] = []
-    /// Every row, including the invalid ones. Empty unless the list was read with `keepsInputs`.
-    package private(set) var inputs: [ListInput] = []
     /// Invalid rows, as `line 3: …`.
     package let problems: [String]
     /// Guesses about the encoding or layout.
@@ -27,16 +25,9 @@ package struct SeedList: Sendable {
 
     package var urls: [WebURL] { seeds.map(\.url) }
 
-    package init(path: String) throws(TextFileError) { try self.init(try FileBytes(path: path)) }
-
-    /// - Parameter keepsInputs: Whether to fill `inputs`, which has the invalid rows instead of `problems`.
-    package init(_ file: FileBytes, keepsInputs: Bool = false) throws(TextFileError) {
-        var reader = try SeedReader(try TextReader(list: file, bytesMax: Self.bytesMax))
-        while !keepsInputs, let seed = try reader.next() { seeds.append(seed) }
-        while keepsInputs, let input = try reader.nextInput() {
-            inputs.append(input)
-            if input.isValid { seeds.append(input.seed) }
-        }
+    package init(path: String) throws(TextFileError) {
+        var reader = try SeedReader(try TextReader(list: try FileBytes(path: path), bytesMax: Self.bytesMax))
+        while let seed = try reader.next() { seeds.append(seed) }
         (problems, warnings) = (reader.problems, reader.warnings)
     }
 

@@ -151,7 +151,9 @@ final class CandidateBuilder: Sendable {
         let route = request.url.route
         // Credentials in a URL are not sent, and would make two URLs of one.
         request.url = request.url.withoutCredentials.canonicalized(rules.canonicalization)
-        if source.parent != nil, let original = rules.mirrors?.original(of: request.url) {
+        if source.parent != nil, let original = rules.mirrors?.original(of: request.url),
+            request.isSafe, !request.headers.contains(where: { Redirects.isBoundToOrigin($0.name) })
+        {
             request.url = original
         }
         if route != nil, rules.keepsRoutes, rules.renders(request, in: modules[source.module].nodes[node]) {
@@ -177,8 +179,8 @@ final class CandidateBuilder: Sendable {
         _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int, _ isInScope: Bool
     ) -> FrontierCandidate<PendingRequest> {
         let module = pending.moduleIndex
-        let (pending, depth) =
-            identity != nil && isStreamedSeed(pending) ? (seed(for: pending), 0) : (pending, depth)
+        let seed = identity != nil && isStreamedSeed(pending) ? seed(for: pending) : nil
+        let (pending, depth) = (seed ?? pending, seed == nil ? depth : 0)
         var priority = pending.request.priority
         if let defaultPriority, priority == 0, !pending.isRedirect { priority = defaultPriority(pending) }
         var candidate = FrontierCandidate(
@@ -207,10 +209,20 @@ final class CandidateBuilder: Sendable {
     }
 
     /// The seed that replaces such a request, so that depth and filters do not depend on which came first.
-    private func seed(for pending: PendingRequest) -> PendingRequest {
-        PendingRequest(
-            request: Request(pending.request.url), moduleIndex: pending.moduleIndex, nodeIndex: 0, parent: nil
-        )
+    /// Nil if the request is no duplicate of the seed's, such as one for another step.
+    private func seed(for pending: PendingRequest) -> PendingRequest? {
+        let module = modules[pending.moduleIndex]
+        guard !module.isList else { return nil }
+        var request = Request(pending.request.url)
+        if !module.listsPages {
+            // The feed reports a seed that the step cannot take.
+            guard pending.nodeIndex == 0, module.taskStep == nil,
+                let own = (try? module.taskRules.requests([request.url], module.nodes[0].key))?.first,
+                own.identity(namespace: 0) == pending.request.identity(namespace: 0)
+            else { return nil }
+            request = own
+        }
+        return PendingRequest(request: request, moduleIndex: pending.moduleIndex, nodeIndex: 0, parent: nil)
     }
 
     private func unknownStep(_ key: NodeKey, of module: CompiledModule, _ url: WebURL) -> StepError {

@@ -84,7 +84,7 @@ final class RunContext: Sendable {
         let coordinator = RunCoordinator(
             laneCount: laneCount, moduleCount: modules.count, pagesMax: budget?.own,
             bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
-            seedIndexes: modules.map(\.scope.seedIndex))
+            seedIndexes: modules.map(\.taskRules.streamedSeeds?.index))
         for (index, module) in modules.enumerated() {
             coordinator.addStartOrigins(module.trustedOrigins, module: index)
         }
@@ -225,7 +225,7 @@ final class URLRules: Sendable {
     /// A resumed run keeps the rules that it began with.
     fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?, keepsRoutes: Bool) {
         let mergesMirrors = plan.configuration.frontier.mergesMirrors && !plan.isStanding
-        mirrors = mergesMirrors && plan.modules.allSatisfy(\.followsAllLinks) ? Mirrors() : nil
+        mirrors = mergesMirrors && plan.modules.allSatisfy(\.mergesMirrors) ? Mirrors() : nil
         self.keepsRoutes = keepsRoutes
         canonicalization = plan.configuration.frontier.canonicalization
         renderMode = plan.configuration.download.render

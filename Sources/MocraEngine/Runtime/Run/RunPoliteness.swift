@@ -78,7 +78,10 @@ final class RunPoliteness: Sendable {
         _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
         _ ranks: DomainRanks?
     ) -> DomainWeights? {
-        let isOpen = modules.contains { $0.listsPages && !$0.isList && $0.scope.isOpen }
+        let open = modules.filter(\.isOpenCrawl)
+        let isOpen = !open.isEmpty
+        // A module has its ranks in every run, so they are not stored.
+        let ranks = ranks ?? open.compactMap(\.taskRules.domainRanks).first
         guard isOpen || ranks != nil, options.standing == nil, configuration.frontier.maxDepth != 0 else {
             return nil
         }

@@ -37,8 +37,11 @@ struct RunReporter: Sendable {
         if context.durable != nil, progress.ledger.dead == 0 {
             progress.counters.warnings.remove(code: CrawlWarning.hostBlockedCode)
         }
-        progress.seedsUnread = await context.coordinator.seedProgress.unreadCount(
-            of: context.modules, durable: context.durable)
+        // Of a run's shards, only the home shard reads the seeds.
+        if (context.lifeCycle as? ShardLifeCycle)?.part.shards.isHome != false {
+            progress.seedsUnread = await context.coordinator.seedProgress.unreadCount(
+                of: context.modules, durable: context.durable)
+        }
         progress.missingFields = context.telemetry.fieldWatch.report()
         progress.suspended = context.storage.suspensions.waiting
         let rejected = context.storage.suspensions.rejected

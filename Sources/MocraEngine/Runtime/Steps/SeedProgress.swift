@@ -38,7 +38,8 @@ final class SeedProgress: Sendable {
     /// The number of the modules' streamed seeds that are not queued yet.
     func unreadCount(of modules: [CompiledModule], durable: DurableRun?) async -> Int {
         var count = 0
-        for module in modules {
+        // A task replaces the module's seeds.
+        for module in modules where module.taskStep == nil {
             for file in module.taskRules.streamedSeeds?.files ?? [] {
                 // The feed reports a checkpoint that cannot be read. Here its whole list counts as unread.
                 let checkpoint = try? await checkpoint(of: file, module: module, durable: durable)

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Learns from the pages of a site crawl which URLs are worth less than others, and reports what a user can
+/// Learns from the pages of a site crawl or an open crawl which URLs are worth less than others, and reports what a user can
 /// do about it.
 final class PageValueStage: Feature, ResponseStage {
     private let context: RunContext
@@ -16,16 +16,17 @@ final class PageValueStage: Feature, ResponseStage {
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         // A large page must not be scanned on the loop.
-        guard context.modules[attempt.module].followsAllLinks, context.limits.frontier.maxDepth != 0,
+        guard context.modules[attempt.module].mergesMirrors, context.limits.frontier.maxDepth != 0,
             attempt.participant == nil, response.bodyBytes < ParserPool.bodyBytesMin, response.isHTML
         else { return .next }
-        if attempt.page.isStart, response.robots.nofollow, response.scan.links.count > 0 {
-            attempt.gaps.add(.seedForbidsLinks(attempt.url))
-        }
         if let (mirror, original, verdict) = context.urlRules.mirrors?.compare(response) {
             let row = StoredSite.row(verdict, of: attempt.url.host)
             attempt.changes.append { _, batch, _ in batch.put(.meta, row.key, row.value) }
             attempt.services.count { $0.warn(.mirror(mirror, of: original)) }
+        }
+        guard context.modules[attempt.module].followsAllLinks else { return .next }
+        if attempt.page.isStart, response.robots.nofollow, response.scan.links.count > 0 {
+            attempt.gaps.add(.seedForbidsLinks(attempt.url))
         }
         let (url, summary) = (attempt.url, response.scan.summary)
         let signature = (summary.title ?? "")[...].stableHash &+ UInt64(response.bodyBytes)
@@ -51,6 +52,13 @@ extension CompiledModule {
     /// Whether it is a site crawl that compares its pages neither with links nor with an earlier run.
     var followsAllLinks: Bool {
         !nodes.isEmpty && isSiteCrawl && changes == nil && nodes[0].rules?.reach ?? .scope == .scope
+    }
+
+    /// Whether its links to a mirror may lead to the original instead. Code could depend on the exact host.
+    var mergesMirrors: Bool {
+        followsAllLinks
+            || !nodes.isEmpty && nodes[0].type == ObjectIdentifier(DeclaredNode.self) && middleware == nil
+                && changes == nil && isOpenCrawl
     }
 }
 

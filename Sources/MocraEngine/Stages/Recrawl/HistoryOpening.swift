@@ -181,9 +181,13 @@ struct HistoryOpening {
         let frontier = configuration.frontier
         let limits =
             "\(definition(of: module)) \(frontier.maxDepth ?? -1) \(frontier.include) \(frontier.exclude)"
-        return (module.taskRules.seeds?() ?? []).reduce(HistoryKeys.hash(limits).low) {
-            $0 &+ $1.fingerprint.low
+        var digest = HistoryKeys.hash(limits).low
+        for url in module.taskRules.seeds?() ?? [] { digest &+= url.fingerprint.low }
+        for file in module.taskRules.streamedSeeds?.files ?? [] where !module.listsPages {
+            // The feed reports a file that cannot be read.
+            try? file.forEach { digest &+= $0.fingerprint.low }
         }
+        return digest
     }
 
     /// Whether the cluster's last pass over this history ran on another node, or that cannot be known.
