@@ -29,6 +29,7 @@ extension CrawlCommand {
             try siteFields(plan.select ?? []), try plan.cookies?.cookies(cookieURLs) ?? []
         )
         let features = try plan.openFeatures(state: state, canonicalization: canonicalization)
+        let changes = try plan.changes.map { (try $0.tracking(), plan.siteDefinition) }
         if plan.isList == true {
             var list = ListModule(
                 try pipe.map { StreamedSeeds($0) }
@@ -36,6 +37,7 @@ extension CrawlCommand {
                 headers: try headers(plan), fields: fields, features: features, cookies: cookies,
                 followsCookies: plan.cookies != nil)
             list.columns = try CrawlOutputs(plan).listColumns
+            list.changes = changes
             return try engine.register(list)
         }
         var site = SiteModule(
@@ -45,7 +47,7 @@ extension CrawlCommand {
         site.bareDomains = BareDomains(
             try (plan.bareStarts ?? []).map { Seed(try WebURL($0), isBareDomain: true) })
         site.relations = plan.followRel ?? []
-        site.changes = try plan.changes.map { (try $0.tracking(), plan.siteDefinition) }
+        site.changes = changes
         if !seedFiles.isEmpty {
             site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
         }
@@ -114,12 +116,14 @@ extension CrawlCommand {
     /// Why a module cannot run with the plan's seeds, or without any. Nil if it can.
     private static func refusal(of module: DeclaredModule, _ plan: CrawlPlan, moduleCount: Int) -> String? {
         if module.isList, plan.sitemap { return "is a list, and reads no sitemap: omit --sitemap" }
+        if module.isList, module.changes?.revisit != nil { return "is a list: omit --revisit" }
         guard !plan.starts.isEmpty else {
             if plan.isList == true { return "needs inputs for --list: pass them with --from FILE" }
             return module.needsTasks ? "takes a stream of tasks: use mocra run, or give it a start" : nil
         }
         if moduleCount > 1 { return "is one of several, but URLs and --from need one: disable the others" }
-        return module.isList && plan.isList != true ? "is a list: pass its inputs with --list --from FILE" : nil
+        return module.isList && plan.isList != true
+            ? "is a list: pass its inputs with --list --from FILE" : nil
     }
 
     static func allowedHosts(_ plan: CrawlPlan) throws -> [HostPattern] {

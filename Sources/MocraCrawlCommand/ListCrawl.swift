@@ -7,14 +7,18 @@ extension CrawlPlan {
         guard isList == true else { return }
         let conflicts: [(flag: String, isGiven: Bool)] = [
             ("--depth", depth.map { Int($0) != 0 } ?? false), ("--sitemap", sitemap),
-            ("--follow-rel", followRel != nil), ("--include", include != nil), ("--exclude", exclude != nil),
-            ("--assets", files?.fetchesAssets == true), ("--check-links", checksLinks),
-            ("--changes and --revisit", changes != nil),
+            ("--follow-rel", followRel != nil), ("--include", include != nil),
+            ("--exclude", exclude != nil && !checksLinks), ("--assets", files?.fetchesAssets == true),
             ("--drop-duplicates", content?.dropsDuplicates == true),
         ]
         if let flag = conflicts.first(where: \.isGiven)?.flag {
             throw ExitError(
-                ExitError.wrongUse, "--list reads no links and writes one row for each input: omit \(flag)")
+                ExitError.wrongUse, "--list follows no links and writes one row for each input: omit \(flag)")
+        }
+        guard changes?.revisit == nil else {
+            throw ExitError(
+                ExitError.wrongUse,
+                "--list fetches each input once a pass: replace --revisit with --changes and --every")
         }
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: ListModule.itemFields.contains) {
             throw ExitError(ExitError.wrongUse, "--select: --list writes \(taken); choose another name")

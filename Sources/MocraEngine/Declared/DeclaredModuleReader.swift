@@ -74,7 +74,8 @@ struct DeclaredModuleReader {
         reader.add(edges, to: &nodes)
         table.apply(itemKey: itemKey, tracksChanges: options.changes != nil, to: &nodes)
         table.checkStream(nodes, options)
-        let needsStart = seedSource == .start && options.stream == nil && !nodes.isEmpty && nodes[0].request.url == nil
+        let needsStart =
+            seedSource == .start && options.stream == nil && !nodes.isEmpty && nodes[0].request.url == nil
         if starts.inputs != nil {
             table.checkList(nodes, hasLogin: login != nil, headers: headers, &options)
         } else if needsStart, starts.isEmpty, table.value("start") == nil {

@@ -10,6 +10,8 @@ public struct ChangeTracking: Sendable, Equatable {
     /// Whether unchanged items are emitted too. This turns conditional requests off.
     public var writesUnchanged: Bool
     package var rules: ComparisonRules = ComparisonRules()
+    /// More members of a built-in module's items that are not compared.
+    var ignoredFields: [String] = []
 
     /// Tracks changes from run to run, or continuously with `revisit`.
     public init(revisit: ClosedRange<Duration>? = nil, writesUnchanged: Bool = false) {

@@ -142,7 +142,7 @@ def test_flags_that_contradict_a_list_are_refused(lab):
     for flags in (
         ["--depth", "1"],
         ["--sitemap"],
-        ["--changes"],
+        ["--revisit", "1h..2h"],
         ["--select", "input=css:a"],
         ["http://a.test/"],
     ):

@@ -1,6 +1,6 @@
 package import MocraFastPath
 
-/// The module behind `mocra crawl --list`: it fetches the inputs of a list, and reads no links.
+/// The module behind `mocra crawl --list`: it fetches the inputs of a list, and crawls no further.
 package struct ListModule: Module {
     package static let name: String = "list"
     /// The standard fields of its rows, in order. Selected fields follow them.
@@ -15,6 +15,8 @@ package struct ListModule: Module {
     package let headers: [HeaderField]
     package let cookies: [Cookie]
     package var columns: ListColumns = ListColumns()
+    /// As `SiteModule.changes`.
+    package var changes: (tracking: ChangeTracking, definition: String)?
     private let inputs: StreamedSeeds
     private let page: ListPage
     private let followsCookies: Bool
@@ -33,7 +35,11 @@ package struct ListModule: Module {
         var scope = inputs.pipe == nil ? CrawlScope(seeds: []) : .any
         scope.seedIndex = inputs.index
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
-        options.media = page.fields.isEmpty && page.features?.readsText != true ? .unread : .text
+        options.media =
+            page.fields.isEmpty && page.features?.readsText != true && changes == nil ? .unread : .text
+        options.definition = changes?.definition ?? ""
+        options.changes = changes?.tracking
+        options.changes?.ignoredFields = columns.fields
         (options.listsPages, options.selectedFields) = (true, page.fields.map(\.name))
         return options
     }
@@ -41,7 +47,8 @@ package struct ListModule: Module {
     package var workflow: Workflow {
         var node = ErasedNode(page)
         node.rules = StepRules(saving: page.features?.saving, readsPDFs: page.features?.content != nil)
-        return Workflow(nodes: [ListStep.wrap(node, columns: columns)])
+        let rows = ListStep.wrap(node, columns: columns)
+        return Workflow(nodes: ListLinks(page.features)?.steps(after: rows) ?? [rows])
     }
 
     package func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
@@ -84,7 +91,7 @@ private struct ListPage: Node {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
         var found = Extracted()
-        response.scanWithoutLinks()
+        if features?.links == nil { response.scanWithoutLinks() }
         let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
         found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
         if isIndexable || found.features?.file != nil {

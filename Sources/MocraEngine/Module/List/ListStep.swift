@@ -2,12 +2,14 @@ import MocraFastPath
 
 /// Makes a step emit exactly one row for each input of a list, whatever becomes of the input.
 enum ListStep {
+    /// The fields that describe the input, rather than its page.
+    static let inputFieldNames: [String] = ["input", "input_line", "input_attempt", "input_columns"]
     /// The fields that every row may have, in order. The step's own follow them.
-    static let fieldNames: [String] = [
-        "input", "input_line", "input_attempt", "input_columns", "url", "redirect_chain", "status",
-        "content_type", "bytes", "wire_bytes", "truncated", "location", "error", "message", "fetch_ms",
-        "fetched_at",
-    ]
+    static let fieldNames: [String] =
+        inputFieldNames + [
+            "url", "redirect_chain", "status", "content_type", "bytes", "wire_bytes", "truncated", "location",
+            "error", "message", "fetch_ms", "fetched_at",
+        ]
 
     /// - Parameter inner: Emits at most one item for a page, whose fields join the row.
     static func wrap(_ inner: ErasedNode, columns: ListColumns = ListColumns()) -> ErasedNode {

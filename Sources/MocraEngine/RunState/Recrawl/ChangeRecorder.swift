@@ -38,7 +38,7 @@ struct ChangeRecorder {
     ) throws(StoreError) -> HistoryResult {
         let (key, step) = (pass.keys.row(.page, visit.id), pass.module.nodes[visit.page.nodeIndex].key.name)
         let stored: PageRow? = try rows.row(key)
-        if stored == nil, visit.outcome == .refused { return HistoryResult() }
+        if stored == nil, visit.outcome == .refused, visit.items.isEmpty { return HistoryResult() }
         let (url, now) = (visit.page.request.url, pass.now)
         let itemStep = pass.module.nodes[visit.itemStep].key.name
         var recorder = ChangeRecorder(
@@ -47,6 +47,7 @@ struct ChangeRecorder {
             items: ItemRecorder(pass: pass, rows: rows, page: visit.id, url: url, step: itemStep, now: now))
         if let request = visit.request { (recorder.page.request, recorder.page.step) = (request, step) }
         recorder.items.request = recorder.page.request
+        recorder.items.isRetry = ListInput(visit.page.request)?.attempt ?? 1 > 1
         try recorder.apply()
         rows.put(key, recorder.page)
         return recorder.items.result
@@ -57,6 +58,9 @@ struct ChangeRecorder {
         var isRead = true
         page.triedAt = now
         switch visit.outcome {
+        case .failed where isFirstResult, .refused where isFirstResult, .gone where isFirstResult:
+            isRead = false
+            for item in visit.items { try items.record(item) }
         case .failed: (isRead, page.isFailing) = (false, true)
         // Login forms, challenges and maintenance pages are reached by such redirects.
         case .refused where page.hasContent, .temporaryRedirect where page.hasContent:
@@ -89,6 +93,9 @@ struct ChangeRecorder {
         rows.schedule(&page, visit.id, at: due, pass.keys)
         try announce(machine)
     }
+
+    /// Whether the visit has the row of an input that has never had a page. A failure is then its result.
+    private var isFirstResult: Bool { !visit.items.isEmpty && page.readAt == 0 }
 
     /// Whether a list that the crawl still leads to has lost all its items, as it does behind a login form or
     /// an error page. A counter that runs past the end, and a page that is only rechecked, may be empty.

@@ -55,8 +55,9 @@ struct HistoryPass: Sendable {
         keyNames = module.nodes.map { node in
             (node.itemKey ?? module.itemKey).flatMap { $0.isEmpty ? nil : $0.map(ChangeItem.quoted) }
         }
-        ignoredNames =
-            module.listsPages ? Set(Self.siteNoise + Self.siteContent).subtracting(module.selectedFields) : []
+        var noise = Self.siteNoise + Self.siteContent + (module.changes?.ignoredFields ?? [])
+        if module.isList { noise += ListStep.inputFieldNames }
+        ignoredNames = module.listsPages ? Set(noise).subtracting(module.selectedFields) : []
         rules = module.changes?.rules ?? ComparisonRules()
     }
 
@@ -94,11 +95,18 @@ struct HistoryPass: Sendable {
     }
 
     func id(of request: Request, step: Int) -> HistoryKeys.ID {
-        Self.id(of: request, step: module.listsPages ? nil : module.nodes[step].key.name)
+        // An input of a list has one id, wherever it redirects to and whichever line it is on.
+        if let input = ListInput(request) {
+            return HistoryKeys.ID(
+                host: KeyLayout.sharded.hostKey(of: input.url), hash: HistoryKeys.hash(input.textJSON))
+        }
+        return Self.id(of: request, step: module.listsPages ? nil : module.nodes[step].key.name)
     }
 
     func inputDigest(of page: PendingRequest) -> UInt64 {
         var digest = header.definition ^ module.stepIdentities[page.nodeIndex].low
+        // An input's validators are only for the URL that sent them.
+        if module.isList { return digest &+ page.request.url.fingerprint.low }
         for (name, value) in page.request.meta where name != RepeatedRequest.metaKey {
             digest &+= HistoryKeys.hash("\(name)\0\(value)").low
         }

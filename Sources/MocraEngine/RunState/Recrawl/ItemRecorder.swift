@@ -11,6 +11,8 @@ struct ItemRecorder {
     let now: Int64
     /// The page's `PageRow.request`.
     var request: [UInt8] = []
+    /// Whether the items supersede those that the page has already had in this pass.
+    var isRetry: Bool = false
     var result = HistoryResult()
     var hasChanged: Bool = false
     /// Whether another page has had a different item with the same key.
@@ -34,7 +36,7 @@ struct ItemRecorder {
         var item = stored ?? ItemRow(createdAt: now)
         let exists = stored != nil && item.kind != .removed
         let isSame = exists && pass.isSame(item, found)
-        if exists, item.seenAt == now {
+        if exists, item.seenAt == now, isSame || !isRetry {
             guard !isSame else { return }
             hasConflict = true
             if !listsPages { result.warnings.append(.itemKeyConflict(url.href, module: pass.module.name)) }
@@ -49,7 +51,7 @@ struct ItemRecorder {
             (item.kind, item.isKeyed) = (exists ? .changed : .new, found.isKeyed)
             item.beginRevision(pass)
             (item.sentAt, hasChanged) = (now, true)
-            item.json = listsPages ? Self.json(url: url.href) : found.line
+            item.json = listsPages ? identifying(found) : found.line
             try emit(item.kind, found, item, previous: previous)
         } else if pass.isUndelivered(item.sentAt) {
             item.sentAt = now
@@ -80,9 +82,19 @@ struct ItemRecorder {
         result.emit(kind, line)
     }
 
-    static func json(url: String) -> [UInt8] {
+    /// What the removal of a page's item says about it.
+    private func identifying(_ found: PageVisit.Item) -> [UInt8] {
+        // A list's rows are valid JSON.
+        guard pass.module.isList,
+            let input = (try? JSONDocument(found.line.span, faults: ExtractionFaults()))?.root["input"]?.text
+        else { return Self.json(url: url.href) }
+        return Self.json(url: url.href, input: input)
+    }
+
+    static func json(url: String, input: String? = nil) -> [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
+        if let input { writer.field("input", input) }
         writer.field("url", url)
         writer.endObject()
         return writer.bytes

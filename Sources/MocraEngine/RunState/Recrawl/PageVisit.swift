@@ -54,6 +54,11 @@ struct PageVisit: Sendable {
         itemStep = page.nodeIndex
         id = pass.id(of: page.request, step: page.nodeIndex)
         guard RepeatedRequest.dueTime(of: page) == nil else { return }
+        // Only its list decides whether an input is fetched.
+        guard !pass.module.isList else {
+            request = []
+            return
+        }
         // A continuous run has no next pass that would make the request again.
         let isRepeated =
             RepeatedRequest.isLasting(page.request)

@@ -9,14 +9,17 @@ final class LinkCheckStage: Feature, ResponseStage {
 
     init?(_ context: RunContext) {
         self.context = context
-        checksLinks = context.modules.map { $0.nodes[0].rules?.reach == .beyondScope }
+        checksLinks = context.modules.map { module in
+            module.nodes[module.isList ? module.nodes.count - 1 : 0].rules?.reach == .beyondScope
+        }
         guard checksLinks.contains(true) else { return nil }
     }
 
     func addStages(to pipeline: Pipeline) { pipeline.decision.append(self) }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        guard checksLinks[attempt.module] else { return .next }
+        // The inputs of a list are treated as in any list.
+        guard checksLinks[attempt.module], attempt.rules?.reach != .listInput else { return .next }
         // A URL outside the patterns or the depth limit may still be on the crawled site.
         let isOwnSite = context.isInScope(attempt.url, module: attempt.module, isSeed: true)
         if response.status >= 500, BotChallenge.isShown(by: response) {

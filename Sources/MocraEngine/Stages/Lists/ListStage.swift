@@ -45,7 +45,8 @@ final class ListStage: Feature, HeaderStage, GiveUpStage, VerdictStage {
     /// Makes an input's redirect bypass the duplicate filter, since each input needs its own row. The
     /// redirect also becomes its host's next fetch.
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        guard case .commit = verdict, modules[attempt.module].isList, var next = attempt.next, next.isRedirect
+        guard case .commit = verdict, attempt.rules?.reach == .listInput, var next = attempt.next,
+            next.isRedirect
         else { return verdict }
         var work = next.request.work ?? RequestWork()
         work.traits.insert(.urgent)

@@ -105,6 +105,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         if pass.revisits != nil { attempt.mayRetryLater = false }
         let visit: PageVisit
         switch verdict {
+        // The redirect's target continues the input.
+        case .commit where pass.module.isList && attempt.next != nil: return verdict
         case .commit where page.fallsBackFor == 0: visit = compare(attempt, pass)
         case .deadLetter: visit = PageVisit(.failed, of: page, depth: depth, pass)
         case .filter where attempt.gaps.doubts != 0: visit = PageVisit(.failed, of: page, depth: depth, pass)
@@ -178,7 +180,12 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             } else {
                 visit.outcome = .failed
             }
-        case .gone, .failed, .refused: break
+        case .gone, .failed, .refused:
+            guard pass.module.isList else { break }
+            var warnings: [CrawlWarning] = []
+            visit.items = pass.items(
+                of: attempt.output, on: visit.id, step: page.nodeIndex, &warnings, url: page.request.url)
+            for warning in warnings { attempt.gaps.add(warning) }
         }
         attempt.output.replaceItems(with: ItemBatch())
         return visit

@@ -37,7 +37,9 @@ struct UnseenPages {
 
     /// Call it once the lanes have closed.
     func rememberQueue() async throws {
-        guard pass.module.listsPages, let durable = sweeper.context.durable else { return }
+        guard pass.module.listsPages, !pass.module.isList, let durable = sweeper.context.durable else {
+            return
+        }
         var changes = StoreBatch()
         var count = 0
         try QueueReport(frontier: durable.frontier).scan(nil, 0...UInt64.max) { _, value throws(RowError) in
