@@ -1,4 +1,18 @@
 extension Engine {
+    /// Call it after `stop`, to end the fetches in flight. The sinks still get all items.
+    package func abortFetches() { currentRun?.abortFetches() }
+
+    /// Queues the pages again whose output is in the files of a lost disk, and returns their number. Nil
+    /// without an active run.
+    package func refetchOutput(from disk: String) async throws(StoreError) -> Int? {
+        try await withRun { run throws(StoreError) -> Int? in
+            guard let output = run.features.last(where: { $0 is LocalOutput }) as? LocalOutput else {
+                return 0
+            }
+            return try await output.refetch(from: disk)
+        }
+    }
+
     /// The settings that only a `NodeService` can honour. An engine that ignored them would crawl
     /// uncoordinated.
     static func clusterSettings(in configuration: EngineConfiguration) -> [ConfigurationError] {

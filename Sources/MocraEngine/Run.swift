@@ -24,6 +24,8 @@ final class Run: Sendable {
     /// Whether the run was stopped from outside, and not by a limit or its module.
     private let wasInterrupted: Atomic<Bool> = Atomic(false)
     private let isCancelPermanent: Atomic<Bool> = Atomic(false)
+    private let isCancelled: Atomic<Bool> = Atomic(false)
+    private let hasAbortedFetches: Atomic<Bool> = Atomic(false)
     private let ticker: RunTicker
     /// The task that feeds the sinks, and the run's entry in `ticker`.
     private let started: Mutex<(deliveries: Task<EngineError?, Never>?, ticks: Int)?> = Mutex(nil)
@@ -93,7 +95,14 @@ final class Run: Sendable {
         for lane in lanes { lane.requestStop() }
     }
 
+    /// Aborts the fetches in flight. The sinks still get all items, unless `cancel` follows.
+    func abortFetches() {
+        hasAbortedFetches.store(true, ordering: .releasing)
+        context.coordinator.end(.cancelled)
+    }
+
     func cancel() {
+        isCancelled.store(true, ordering: .releasing)
         context.coordinator.end(.cancelled)
         // A server that takes no items would hold up the end.
         lastDeliveries.withLock { $0 }?.cancel()
@@ -140,15 +149,26 @@ final class Run: Sendable {
     private func startDeliveries() -> Task<EngineError?, Never>? {
         guard let durable = context.durable else { return nil }
         durable.outbox.setHeld(context.outputHold != nil)
-        return Task { [coordinator = context.coordinator, hold = context.outputHold] in
+        return Task { [coordinator = context.coordinator, hold = context.outputHold, features] in
             guard await hold?.waitForRelease() != false else { return nil }
             durable.outbox.setHeld(false)
             let failure = Mutex<EngineError?>(nil)
-            await durable.outbox.drain { error in
+            let onFailure: @Sendable (EngineError) -> Void = { error in
                 failure.withLock { $0 = $0 ?? error }
                 coordinator.end(.failed(error))
             }
+            async let others: Void = Self.deliver(features, onFailure)
+            await durable.outbox.drain(onFailure: onFailure)
+            await others
             return failure.withLock { $0 }
+        }
+    }
+
+    private static func deliver(_ features: [any Feature], _ onFailure: (EngineError) -> Void) async {
+        do throws(EngineError) {
+            for feature in features { try await feature.deliver() }
+        } catch {
+            onFailure(error)
         }
     }
 
@@ -293,12 +313,14 @@ final class Run: Sendable {
         var wait = options.maxTimeMs.map { max(0, $0 - startedAt.milliseconds(to: .now())) }
             .map { Duration.milliseconds($0 + Self.overtimeMs) }
         if case .failed = end { wait = .milliseconds(Self.overtimeMs) }
+        // Before `isCancelled` is read, so that no cancellation is missed.
+        lastDeliveries.withLock { $0 = deliveries }
+        let isAborted = hasAbortedFetches.load(ordering: .acquiring)
         if isPermanent {
             wait = Self.lastDelivery
-        } else if end.isCancelled {
+        } else if isCancelled.load(ordering: .acquiring) || end.isCancelled && !isAborted {
             if let grace = context.lifeCycle.deliveryGrace { wait = grace } else { deliveries.cancel() }
         }
-        lastDeliveries.withLock { $0 = deliveries }
         guard let wait else { return (await deliveries.value, false) }
         let limit = Task {
             // The sleep fails if the sinks finish in time.

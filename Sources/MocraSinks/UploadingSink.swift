@@ -14,6 +14,18 @@ package protocol UploadingSink: Sink {
 package protocol ArchiveUploadingSink: UploadingSink, ArchiveSink {
     /// Makes the manifest name the nodes whose last parts may be missing.
     func setMissingNodes(_ names: [String])
+
+    /// The id of the part that has the last written page. It is unique in the run, and has no slash or comma.
+    var lastPart: String { get }
+
+    /// Whether a part of any node is in the bucket, or waits on this disk.
+    func has(part: String) async throws(SinkError) -> Bool
+
+    /// Finishes a part if it is the open one, whatever its size and age.
+    func flush(part: String)
+
+    /// Returns at once for a part that this sink has neither written nor found on its disk.
+    func waitForUpload(of part: String) async throws(SinkError)
 }
 
 /// An uploading sink for items. Its parts are numbered from 1, and are uploaded in that order.

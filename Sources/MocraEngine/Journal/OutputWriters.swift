@@ -2,10 +2,20 @@ import FoundationEssentials
 
 /// A node that keeps output of a shard on its own disk: item files, or WARC parts before their upload.
 package struct OutputWriter: Codable, Sendable, Hashable {
+    /// How the run can get the output back without the node.
+    package enum Recovery: String, Codable, Sendable {
+        /// The pages of its WARC parts are being fetched again.
+        case automatic
+        /// An operator can have the pages of its files fetched again.
+        case onRequest
+    }
+
     package let node: String
     /// The identity of its data directory.
     package let disk: String
     package let hasItemFiles: Bool
+    /// Set only in a shard's report about one run.
+    package var recovery: Recovery?
 
     package init(node: String, disk: String, hasItemFiles: Bool) {
         (self.node, self.disk, self.hasItemFiles) = (node, disk, hasItemFiles)

@@ -16,7 +16,7 @@ extension RunPlan {
             Forms(context),
             PageHookStage(context),
             LinkCheckStage(context),
-            RunArchive(context, usage),
+            RunArchive(context, usage, options.partOutput),
             try RunRendering(context, usage),
             Traps(context),
             PageValueStage(context),
@@ -24,6 +24,7 @@ extension RunPlan {
             UsageOutput(usage),
             FileStage(context, usage),
             OutputHoldStage(context),
+            LocalOutput(context, options.partOutput),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options, configuration),

@@ -81,18 +81,19 @@ actor OpenShard {
 
     var inTransit: Int { parts.values.reduce(0) { $0 + ($1.session?.value.part.outbox?.inTransit ?? 0) } }
 
-    /// Lets fetches in flight finish for `grace`, aborts the rest, and closes the store.
+    var hasEngines: Bool { parts.values.contains { $0.session != nil } }
+
+    /// Lets fetches in flight finish for `grace`, aborts the rest, and closes the store. Without any grace,
+    /// it does not wait for the sinks either.
     func close(grace: Duration) async {
         isClosing = true
         let sessions = parts.values.compactMap(\.session)
         for session in sessions { session.value.stop(.pause) }
-        let limit = Task {
-            // Cancelled if all engines end in time.
-            guard (try? await Task.sleep(for: grace)) != nil else { return }
-            for session in sessions { session.value.stop(.cancel) }
+        let limits = sessions.map { session in Task { await session.value.windDown(grace: grace) } }
+        for (session, limit) in zip(sessions, limits) {
+            await session.task.value
+            limit.cancel()
         }
-        for session in sessions { await session.task.value }
-        limit.cancel()
         await store.close()
     }
 
@@ -130,7 +131,11 @@ actor OpenShard {
         if let session = part.session?.value {
             if isPaused { session.stop(.pause) }
             // An engine that has not resumed its work yet would leave its items undelivered.
-            if part.closes || session.part.onlyDelivers, session.engine != nil { session.stop(.close) }
+            if part.closes || session.part.onlyDelivers, session.engine != nil,
+                session.output?.isRefetching != true
+            {
+                session.stop(.close)
+            }
         } else if !isPaused, !isClosing, lease.isValid, part.end == nil, !(part.closes && part.isClosed),
             part.retryAt <= .now()
         {
@@ -166,7 +171,7 @@ actor OpenShard {
             keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes,
             sendsVotes: run.commandVersion ?? 0 >= CommandVersion.votes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
-        let session = PartSession(plan, share, context, lostUntilMs: lost?.atMs)
+        let session = PartSession(plan, share, context.partOutput(of: run), context, lostUntilMs: lost?.atMs)
         let task = Task {
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
         }
@@ -328,7 +333,7 @@ actor OpenShard {
         let isPaused = context.isPaused.load(ordering: .relaxed)
         let pause = isPaused ? "node \(context.manager.setup.nodeID) is paused" : nil
         let refusal = part.session?.value.part.outbox?.refusal
-        let interrupted = writers.interruptions(of: id).map(\.writer)
+        let interrupted = lostWriters(of: id)
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
             totals: poll.wantsTotals == false ? nil : part.session?.value.totals ?? part.totals,
@@ -338,6 +343,16 @@ actor OpenShard {
             problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,
             sweepResult: poll.sweep.flatMap { part.engine?.sweep($0) },
             interruptedWriters: interrupted.isEmpty ? nil : interrupted)
+    }
+
+    /// The earlier owners whose disks have output of the run that no other node has written again.
+    nonisolated func lostWriters(of id: String) -> [OutputWriter] {
+        let all = writers.interruptions(of: id).map(\.writer)
+        guard !all.isEmpty, let view = store.view(of: id),
+            context.client.replica.read({ $0.runs[id]?.recordsOutputPages }) == true
+        else { return all }
+        // If the store cannot be read, the output counts as missing.
+        return all.flatMap { (try? $0.losses(in: view, hasLocalFiles: context.hasLocalFiles)) ?? [$0] }
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.

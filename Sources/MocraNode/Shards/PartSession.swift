@@ -21,7 +21,14 @@ final class PartSession: Sendable {
         var totals: PartTotals?
     }
 
+    /// How long the sinks get before a planned move, in which a part of the default size must be uploaded.
+    private static let uploadTime: Duration = .seconds(15)
+    /// The same without uploads. A server that needs longer is probably down.
+    private static let deliveryTime: Duration = .seconds(3)
+
     let part: RunPart
+    /// Nil if the run's journals cannot record its pages' output.
+    let output: PartOutput?
     private let plan: SharedRunPlan
     private let context: ShardContext
     /// As `HistoryOptions.lostUntilMs`.
@@ -29,9 +36,14 @@ final class PartSession: Sendable {
     /// Names this engine in the node's metrics.
     private let key: String
     private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
+    private let hasUploads: Atomic<Bool> = Atomic(false)
 
-    init(_ plan: SharedRunPlan, _ part: RunPart, _ context: ShardContext, lostUntilMs: Int64?) {
+    init(
+        _ plan: SharedRunPlan, _ part: RunPart, _ output: PartOutput?, _ context: ShardContext,
+        lostUntilMs: Int64?
+    ) {
         self.plan = plan
+        self.output = output
         self.part = part
         self.context = context
         self.lostUntilMs = lostUntilMs
@@ -63,6 +75,19 @@ final class PartSession: Sendable {
         }
     }
 
+    /// Ends the engine of a shard that is about to move or close. Its fetches in flight get `grace`, and its
+    /// sinks some more time, because the next owner repeats whatever they have not confirmed. Cancel the task
+    /// once the engine has ended.
+    func windDown(grace: Duration) async {
+        guard (try? await Task.sleep(for: grace)) != nil else { return }
+        if grace > .zero {
+            state.withLock { $0.engine }?.abortFetches()
+            let wait = hasUploads.load(ordering: .relaxed) ? Self.uploadTime : Self.deliveryTime
+            guard (try? await Task.sleep(for: wait)) != nil else { return }
+        }
+        stop(.cancel)
+    }
+
     @concurrent func run(in store: ShardStore, lease: LeaseDeadline, hosts: SharedHosts, isNew: Bool) async
         -> Result
     {
@@ -73,10 +98,13 @@ final class PartSession: Sendable {
         do {
             let sinks = try await outputs.value.makeShares()
             hasSinkFailed = false
+            let uploads = sinks.contains { $0 is any UploadingSink || ($0 as? SinkShare)?.receipts != nil }
+            hasUploads.store(uploads, ordering: .relaxed)
             context.copyOverrides()
             let engine = try plan.attach(sinks: sinks, manager.factory)
             var options = manager.factory.options(for: record)
             options.part = part
+            options.partOutput = output
             options.lease = lease
             options.sharedHosts = hosts
             options.task = nil

@@ -64,11 +64,20 @@ actor ShardOutputs {
     /// Lists the parts that all nodes have uploaded for a completed run. Returns why that failed, or nil.
     func writeManifests(of record: RunRecord) async -> String? {
         guard manager.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
-        let warnings = (record.figures.warnings ?? []).filter { $0.code == CrawlWarning.outputMissingCode }
+        let nodes = await nodesMissingFromArchives(of: record).sorted()
+        return await openAndClose(record) { $0.runHasCompleted(missingNodes: nodes) }
+    }
+
+    private func nodesMissingFromArchives(of record: RunRecord) async -> Set<String> {
+        let all = record.figures.warnings ?? []
+        guard client.replica.read({ $0.runs[record.id]?.recordsOutputPages }) != true else {
+            let codes = [CrawlWarning.archiveIncompleteCode, CrawlWarning.archivePendingCode]
+            return Set(all.filter { codes.contains($0.code) }.map(\.subject))
+        }
+        let warnings = all.filter { $0.code == CrawlWarning.outputMissingCode }
         // A node may have returned since the run ended.
         let disks = await ShardPeers(client: client).missingDisks(among: Set(warnings.map(\.example)))
-        let nodes = Set(warnings.filter { disks.contains($0.example) }.map(\.subject)).sorted()
-        return await openAndClose(record) { $0.runHasCompleted(missingNodes: nodes) }
+        return Set(warnings.filter { disks.contains($0.example) }.map(\.subject))
     }
 
     /// Finishes the files and uploads the parts that an earlier process left, since this node may get no
@@ -176,6 +185,22 @@ actor ShardOutputs {
             // The first error is the one to report.
             for (_, sink) in sinks { try? await sink.close() }
             throw error
+        }
+    }
+}
+
+extension ControlRun {
+    /// Whether every node that may own one of its shards maintains its `OutputPages`.
+    var recordsOutputPages: Bool { commandVersion ?? 0 >= CommandVersion.votes }
+}
+
+extension ShardContext {
+    var hasLocalFiles: Bool { manager.setup.usedSinks.contains(where: \.sink.isLocal) }
+
+    func partOutput(of run: ControlRun) -> PartOutput? {
+        guard run.recordsOutputPages else { return nil }
+        return PartOutput(node: manager.setup.nodeID, disk: disk, hasLocalFiles: hasLocalFiles) {
+            [log, id = run.id] in log.warning("run \(id): \(HumanText.printable($0, charactersMax: 4_000))")
         }
     }
 }

@@ -211,8 +211,13 @@ actor ShardRunner {
         isStopped = true
         reading?.cancel()
         // A broker that does not respond must not hold up the node.
-        let limit = Task { [journal = shard?.journal] in
-            if (try? await Task.sleep(for: .seconds(3))) != nil { journal?.cancel() }
+        let limit = Task { [shard] in
+            // The engines may be waiting for their sinks instead. Both sleeps fail once the shard has closed.
+            while !isStalled, await shard?.hasEngines == true {
+                guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+            }
+            if !isStalled, (try? await Task.sleep(for: .milliseconds(Self.stallMs))) == nil { return }
+            shard?.journal.cancel()
         }
         await transition?.value
         await close(grace: Self.handoverGrace)

@@ -43,15 +43,26 @@ struct ShardedRunWarnings {
 
 extension CrawlWarning {
     static let outputMissingCode: String = "output_missing"
+    static let archivePendingCode: String = "archive_pending"
+    static let refetchRemedy: String =
+        "start the node with that directory, or fetch its pages again with POST /runs/ID/retry-failed"
 
     /// Its subject is the node, and its example the identity of that node's data directory.
     static func outputMissing(of writer: OutputWriter) -> CrawlWarning {
+        guard writer.recovery != .automatic else {
+            return CrawlWarning(
+                code: archivePendingCode, subject: writer.node, example: writer.disk,
+                cause: "the node was lost before it had uploaded some WARC records, and their pages have not"
+                    + " been fetched again yet",
+                remedy: "let the run continue, or start the node with its data directory")
+        }
         let output = writer.hasItemFiles ? "its output files" : "the WARC records on its disk"
         return CrawlWarning(
             code: outputMissingCode, subject: writer.node, example: writer.disk,
             cause:
                 "the node was lost during the run and is not back with its data directory, so \(output) may"
                 + " be missing",
-            remedy: "start the node with that directory, or dispatch the run again")
+            remedy: writer.recovery == .onRequest
+                ? refetchRemedy : "start the node with that directory, or dispatch the run again")
     }
 }

@@ -177,6 +177,15 @@ final class PartUploader: Sendable {
 
     func waitForUpload(of part: Int) async throws(SinkError) { try await wait { $0.lastUploaded >= part } }
 
+    /// Whether the bucket has a part, given as `PartNames.id`.
+    func isUploaded(_ id: String) async throws(SinkError) -> Bool {
+        do throws(AWSError) {
+            return try await S3Objects(client: client).head(names.key(ofID: id)) != nil
+        } catch {
+            throw refusal(error.message)
+        }
+    }
+
     // MARK: Closing
 
     /// Uploads the queued parts and, if the run has completed, its manifest.

@@ -4,8 +4,12 @@ internal import Synchronization
 
 /// Delivers responses to a bucket, as WARC parts that each have their own index and can be read alone.
 ///
-/// A page is done once the local part has it. A resumed run uploads the parts that an earlier process left.
+/// A page is done once the local part has it. A resumed run uploads the parts that an earlier process left,
+/// and a sharded run fetches the pages of a lost node's parts again.
 final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
+    /// How long a flush waits for the node's other shards, which usually stop at the same time.
+    private static let flushMs: Int = 150
+
     private let uploader: PartUploader
     private let spool: ArchiveSpool
     private let events: AsyncStream<ArchiveSpool.Event>.Continuation
@@ -47,6 +51,28 @@ final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
         try await uploader.close()
     }
 
+    var lastPart: String { spool.ids.withLock { $0.last } }
+
+    func has(part: String) async throws(SinkError) -> Bool {
+        try await spool.queueLeftovers()
+        return number(of: part) != nil ? true : try await uploader.isUploaded(part)
+    }
+
+    func flush(part: String) {
+        guard let number = number(of: part) else { return }
+        Task { [events] in
+            // Nothing cancels this task.
+            try? await Task.sleep(for: .milliseconds(Self.flushMs))
+            events.yield(.aged(part: number))
+        }
+    }
+
+    func waitForUpload(of part: String) async throws(SinkError) {
+        if let number = number(of: part) { try await uploader.waitForUpload(of: number) }
+    }
+
+    private func number(of part: String) -> Int? { spool.ids.withLock { $0.numbers[part] } }
+
     func setMissingNodes(_ names: [String]) { uploader.setMissingNodes(names) }
     func share() { uploader.share() }
     func runHasCompleted() { uploader.runHasCompleted() }
@@ -65,6 +91,8 @@ private actor ArchiveSpool {
     private static let stallMs = 60_000
 
     nonisolated let pages: ArchiveQueue
+    /// The parts that this process has opened or found on its disk, and the one that it opened last.
+    nonisolated let ids: Mutex<(numbers: [String: Int], last: String)> = Mutex(([:], "none"))
 
     private nonisolated let thread = NamedThread(name: "mocra-archive")
     private let uploader: PartUploader
@@ -113,11 +141,16 @@ private actor ArchiveSpool {
         refuseWaitingPages(.closed(path: uploader.name))
     }
 
+    /// Starts to upload the parts that an earlier process left.
+    func queueLeftovers() throws(SinkError) {
+        try begin()
+        try uploader.start()
+    }
+
     /// Writes the waiting pages with one sync. With `waiting`, it includes those that are not encoded yet.
     private func writePages(waiting: Bool = false) async throws(SinkError) {
         guard waiting ? !pages.isEmpty : pages.hasBatch else { return }
-        try begin()
-        try uploader.start()
+        try queueLeftovers()
         if part?.byteCount ?? 0 >= uploader.destination.rotateBytes {
             try await uploader.waitForRoom(stallMs: Self.stallMs)
             try seal()
@@ -142,6 +175,11 @@ private actor ArchiveSpool {
         part = try WARCFiles(
             path: uploader.spool.path(of: uploader.name(of: number)), appending: false, options)
         if isDurable { try uploader.spool.sync() }
+        let id = uploader.names.id(of: uploader.name(of: number))
+        ids.withLock { [number] ids in
+            ids.numbers[id] = number
+            ids.last = id
+        }
         startTimer(ms: uploader.destination.rotateMs)
     }
 
@@ -179,9 +217,7 @@ private actor ArchiveSpool {
         guard context.isResuming, let uploaded = try uploader.resume() else {
             try uploader.begin()
             hasBegun = true
-            guard uploader.isShared else { return }
-            return context.onWarning(
-                "\(uploader.name): the WARC parts that this node has not uploaded yet are lost with its disk")
+            return
         }
         let names = uploader.names
         let left = try spool.files().compactMap { name in names.part(named: name).map { ($0, name) } }
@@ -193,6 +229,7 @@ private actor ArchiveSpool {
                 try files.close()
             }
             guard isEmpty else {
+                ids.withLock { $0.numbers[names.id(of: name)] = part }
                 enqueue(part, name)
                 continue
             }

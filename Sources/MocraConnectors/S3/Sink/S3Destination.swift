@@ -97,6 +97,11 @@ struct PartNames: Codable, Sendable {
         return "\(stem)-\(writer.map { $0 + "-" } ?? "")\(digits)\(suffix)"
     }
 
+    /// What distinguishes a part's name from the run's others: its writer and its number.
+    func id(of name: String) -> String { String(name.dropFirst(stem.count + 1).dropLast(suffix.count)) }
+
+    func key(ofID id: String) -> String { "\(directory)\(stem)-\(id)\(suffix)" }
+
     /// The inverse of `name`, for any writer. Nil for another name.
     func part(named name: String) -> Int? {
         guard name.hasPrefix(stem + "-"), name.hasSuffix(suffix) else { return nil }

@@ -13,6 +13,9 @@ protocol Feature: AnyObject, Sendable {
     func continueRun() -> Bool
     /// Ends the background work, after the lanes have closed.
     func stop() async
+    /// Runs beside the delivery of a persistent run's items, and is awaited and cancelled with it. It must
+    /// return once `stop` was called and the feature's own output is delivered.
+    func deliver() async throws(EngineError)
     /// Called once the sinks have all items of the run.
     func itemsDelivered(wasInterrupted: Bool) async
     func report(to progress: inout RunProgress)
@@ -22,6 +25,7 @@ extension Feature {
     func start(_ lanes: [CrawlLane], _ context: RunContext) {}
     func continueRun() -> Bool { false }
     func stop() async {}
+    func deliver() async throws(EngineError) {}
     func itemsDelivered(wasInterrupted: Bool) async {}
     func report(to progress: inout RunProgress) {}
 }

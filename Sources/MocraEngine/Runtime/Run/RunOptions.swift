@@ -45,6 +45,8 @@ public struct RunOptions: Sendable, Equatable {
     package var home: WebURL?
     /// Set if the engine crawls one shard of the run. It needs `runtime`.
     package var part: RunPart?
+    /// Set if the shard's journal records which pages have their output only on this node.
+    package var partOutput: PartOutput?
     /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.
     package var task: TaskInput?
     package var history = HistoryOptions()

@@ -1,6 +1,7 @@
 import MocraFastPath
 
-/// A request that a browser or a registered downloader makes for a page. It is not in the frontier.
+/// A request that is not in the frontier: one that a browser or a registered downloader makes for a page, or
+/// a page that is fetched again for an archive.
 struct Subrequest: Sendable {
     enum Kind: Sendable {
         case resource
@@ -8,6 +9,13 @@ struct Subrequest: Sendable {
         case navigation
         /// Its page is still in flight, and holds its turn among the runs of the process.
         case downloader
+    }
+
+    /// Takes the response to a page that is fetched again, in place of the pipeline's side phase.
+    struct Recorder: Sendable {
+        /// Replaces `Subrequest.page`, so that the page's own downloader fetches it.
+        let page: Request
+        let record: @Sendable (consuming Download, FetchRequest) -> [Attempt.Write]
     }
 
     static let refusalCode: String = "SUBREQUEST_REFUSED"
@@ -21,6 +29,7 @@ struct Subrequest: Sendable {
     var obeysRobots: Bool = true
     /// The host of a page that has yet to be fetched, and lends its slot meanwhile.
     var heldHost: Substring?
+    var recorder: Recorder?
 
     init(_ request: FetchRequest, for page: Request?, of module: Int, _ kind: Kind) {
         var routing = Request(request.url)

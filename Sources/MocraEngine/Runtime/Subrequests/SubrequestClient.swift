@@ -113,11 +113,18 @@ final class SubrequestClient {
                 ) {}
                 return .success(download.owned())
             }
+            page = subrequest.recorder?.page ?? page
             let pending = PendingRequest(request: page, moduleIndex: module, nodeIndex: 0, parent: nil)
             let download = try await lane.fetcher.fetchPage(
                 request, for: pending, saver: nil, requested: nil, on: lane)
             let answer = download.owned()
-            for write in lane.pipeline.received(download, for: subrequest.request) {
+            let writes: [Attempt.Write]
+            if let recorder = subrequest.recorder {
+                writes = recorder.record(download, subrequest.request)
+            } else {
+                writes = lane.pipeline.received(download, for: subrequest.request)
+            }
+            for write in writes {
                 guard let failure = await write() else { continue }
                 context.coordinator.end(.failed(.sink(failure)))
                 lane.stopRun()

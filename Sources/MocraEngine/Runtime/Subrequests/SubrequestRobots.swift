@@ -44,6 +44,7 @@ final class SubrequestRobots {
         let machine = OriginRobotsMachine(policy: ErrorPolicy(requestMaxRetries: 0))
         var ticket = RobotsTicket(origin: subrequest.request.url.origin, isRefresh: true)
         var next = subrequest
+        next.recorder = nil
         if next.kind == .navigation { next.kind = .resource }
         while true {
             guard !lane.isClosing else { throw .cancellation }

@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// Sends a run's responses to its archives before their module sees them.
 ///
@@ -14,10 +15,16 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let hold: OutputHold?
     private let isDurable: Bool
     private let languages: LanguageDetector?
+    private let politeness: RunPoliteness
+    /// Nil unless a shard has archives that upload.
+    private let uploads: ArchiveUploads?
+    private let refetch: Mutex<Task<Void, Never>?> = Mutex(nil)
 
-    init?(_ context: RunContext, _ usage: UsageGate?) {
+    init?(_ context: RunContext, _ usage: UsageGate?, _ output: PartOutput?) {
         guard context.plan.recordsResponses else { return nil }
         self.usage = usage
+        politeness = context.politeness
+        uploads = ArchiveUploads(context, output)
         (hold, isDurable) = (context.outputHold, context.durable != nil)
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
@@ -37,21 +44,79 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         pipeline.sideResponse.append(self)
     }
 
+    func start(_ lanes: [CrawlLane], _ context: RunContext) {
+        guard let uploads else { return }
+        let parts: [OutputPages]
+        do throws(StoreError) {
+            parts = try OutputPages.unconfirmed(in: uploads.durable.frontier.store)
+        } catch {
+            return context.coordinator.end(.failed(.store(error)))
+        }
+        guard !parts.isEmpty else { return }
+        let job = ArchiveRefetch(
+            archive: self, uploads: uploads, usage: usage, lane: lanes[0], context: context)
+        let hold = RunHold(context.coordinator)
+        uploads.output.refetches.store(true, ordering: .releasing)
+        let task = Task {
+            do throws(EngineError) {
+                try await job.run(parts)
+            } catch {
+                context.coordinator.end(.failed(error))
+            }
+            uploads.output.refetches.store(false, ordering: .releasing)
+            hold.release()
+        }
+        refetch.withLock { $0 = task }
+    }
+
+    func stop() async {
+        let task = refetch.withLock { $0.take() }
+        task?.cancel()
+        await task?.value
+        await uploads?.finish()
+    }
+
+    func deliver() async throws(EngineError) { try await uploads?.confirm() }
+
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         guard usage?.isReserved(attempt) != true else { return .next }
         var facts = facts(of: attempt)
-        (facts.turn, facts.isTruncated) = (Self.replayTurn(attempt), response.isTruncated)
+        let isNotModified = response.status == 304 && modules[attempt.module].changes != nil
+        facts.turn = isNotModified ? .parse : Self.replayTurn(attempt)
         if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
-        if let languages, response.isSuccess { facts.language = response.language(by: languages) }
-        var page = response.download.archived(asReceived: keepsCodings)
-        page.isNotModified = response.status == 304 && modules[attempt.module].changes != nil
-        if page.isNotModified { facts.turn = .parse }
-        page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
-        page.facts = facts.fields
+        var page = archived(response, facts)
+        page.isNotModified = isNotModified
         // A postponed record would be lost if the page were committed and the process then ended.
         if isDurable { hold?.release() }
         attempt.writes += add(page, attempt.services.request(for: attempt.page))
+        uploads?.track(attempt, turn: facts.turn)
         return .next
+    }
+
+    /// Archives the new response of a page whose record was lost. Returns no writes if it is reserved.
+    func add(
+        _ download: consuming Download, for request: FetchRequest, refetchOf page: FrontierStore.Candidate,
+        turn: ArchivedFacts.Turn?
+    ) -> [Attempt.Write] {
+        if let usage, !usage.permitsArchiving(download, from: request.url, nil) { return [] }
+        var facts = facts(of: page.payload, depth: page.depth)
+        facts.turn = turn
+        facts.fetchMs = download.timing.totalUs / 1_000
+        facts.wireBytes = download.wireBytes
+        let response = Response(
+            download, pending: page.payload, depth: page.depth, fetchMs: facts.fetchMs, fetchedAt: .now(),
+            robotsPolicy: politeness.pageRobots[page.payload.moduleIndex])
+        return add(archived(response, facts), request)
+    }
+
+    private func archived(_ response: borrowing Response, _ facts: ArchivedFacts) -> ArchivedPage {
+        var facts = facts
+        facts.isTruncated = response.isTruncated
+        if let languages, response.isSuccess { facts.language = response.language(by: languages) }
+        var page = response.download.archived(asReceived: keepsCodings)
+        page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
+        page.facts = facts.fields
+        return page
     }
 
     func received(_ download: borrowing Download, for request: FetchRequest, _ attempt: Attempt?) -> [Attempt
@@ -61,21 +126,29 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
         var page = download.archived(asReceived: keepsCodings)
         page.date = .now()
         // These facts have no `turn`, so a replay does not pass this response to a step.
-        if let attempt { page.facts = facts(of: attempt).fields }
+        if let attempt {
+            page.facts = facts(of: attempt).fields
+            uploads?.track(attempt, turn: nil)
+        }
         return add(page, request)
     }
 
     private func facts(of attempt: Attempt) -> ArchivedFacts {
-        let (page, module) = (attempt.page, modules[attempt.module])
+        var facts = facts(of: attempt.page, depth: attempt.entry.depth)
+        facts.fetchMs = attempt.record.fetchMs
+        facts.wireBytes = attempt.record.wireBytes
+        return facts
+    }
+
+    private func facts(of page: PendingRequest, depth: Int) -> ArchivedFacts {
+        let module = modules[page.moduleIndex]
         var facts = ArchivedFacts()
         facts.module = module.name
         facts.notes = page.request.meta
         facts.node = module.nodes[page.nodeIndex].key.name
-        facts.depth = attempt.entry.depth
+        facts.depth = depth
         facts.parent = page.parent?.href
         facts.redirectChain = page.redirectChain.map(\.href)
-        facts.fetchMs = attempt.record.fetchMs
-        facts.wireBytes = attempt.record.wireBytes
         return facts
     }
 
