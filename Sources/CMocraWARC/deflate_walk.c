@@ -15,6 +15,9 @@ enum {
     FIXED_LITERAL_SYMBOLS = 288,
     FIXED_DISTANCE_SYMBOLS = 32,
     WINDOW_BYTES = 32768,
+    MATCH_BYTES_MAX = 258,
+    // Two such distances and the length between them fit into one refill.
+    QUICK_DISTANCE_BITS_MAX = 20,
 };
 
 typedef enum alphabet { ALPHABET_HEADER, ALPHABET_LITERALS, ALPHABET_DISTANCES } alphabet;
@@ -25,9 +28,13 @@ enum { VALUE_END = 0xFFFE, VALUE_INVALID = 0xFFFF };
 typedef struct symbol {
     uint8_t total_bits;  // with the extra bits; 0 for an invalid code, or one too long for the table
     uint8_t code_bits;
-    uint16_t value;          // before the extra bits are added
-    uint32_t distance_mask;  // all ones if a distance follows
+    uint16_t value;  // before the extra bits are added
+    // How much content must precede the symbol, so that it needs no check. UINT16_MAX if it always does.
+    uint16_t reach;
+    uint16_t next_code;  // the offset in `block_codes` of the code that follows
 } symbol;
+
+static const symbol no_symbol = {.value = VALUE_INVALID, .reach = UINT16_MAX};
 
 typedef struct huffman_code {
     symbol table[1 << TABLE_BITS];
@@ -98,10 +105,17 @@ static symbol symbol_of(alphabet kind, unsigned index, unsigned bits) {
         extra = step < 8 ? 0 : step / 4 - 1;
         value = 3 + (step < 8 ? step : (4 + step % 4) << extra);
     } else if (index == LITERAL_SYMBOLS - 1) {
-        value = 258;
+        value = MATCH_BYTES_MAX;
     }
-    if (value == VALUE_INVALID) return (symbol){.value = VALUE_INVALID};
-    return (symbol){(uint8_t)(bits + extra), (uint8_t)bits, (uint16_t)value, index > END_OF_BLOCK ? ~0u : 0};
+    if (value == VALUE_INVALID) return no_symbol;
+    symbol result = {
+        .total_bits = (uint8_t)(bits + extra), .code_bits = (uint8_t)bits, .value = (uint16_t)value};
+    if (kind == ALPHABET_DISTANCES)
+        result.reach =
+            bits + extra > QUICK_DISTANCE_BITS_MAX ? UINT16_MAX : (uint16_t)(value + (1u << extra) - 1);
+    if (index == END_OF_BLOCK) result.reach = UINT16_MAX;
+    if (index > END_OF_BLOCK) result.next_code = offsetof(block_codes, distances);
+    return result;
 }
 
 // Section 3.2.2. A code must use all bit patterns, unless it is empty or has a single one-bit symbol.
@@ -123,7 +137,7 @@ static bool build(huffman_code *code, alphabet kind, const uint8_t *lengths, uns
 
     // The table doubles with each code length, which repeats the entries of the shorter codes.
     const symbol *next = code->sorted;
-    code->table[0] = (symbol){0};
+    code->table[0] = no_symbol;
     for (unsigned bits = 1, pattern = 0; bits <= TABLE_BITS; bits++, pattern *= 2) {
         size_t half = (size_t)1 << (bits - 1);
         memcpy(code->table + half, code->table, half * sizeof(symbol));
@@ -143,7 +157,7 @@ __attribute__((noinline)) static symbol search(const huffman_code *code, uint64_
         rank -= code->counts[bits];
         first += code->counts[bits];
     }
-    return (symbol){.value = VALUE_INVALID};
+    return no_symbol;
 }
 
 INLINE symbol peek(const bit_reader *in, const huffman_code *code) {
@@ -209,29 +223,52 @@ static bool pass_stored(bit_reader *in, uint64_t *content_bytes) {
     return true;
 }
 
+// A position among a block's symbols.
+typedef struct cursor {
+    bit_reader in;
+    size_t code;      // the offset in `block_codes` of the next symbol's code
+    uint64_t total;   // the content's length so far
+    unsigned length;  // of the last literal or match, which `total` includes
+} cursor;
+
+// Consumes one symbol, unless it needs a check. Literals and matches alternate unpredictably, so the table
+// takes the place of a branch between them.
+INLINE bool pass_quickly(cursor *at, const block_codes *codes, int64_t window) {
+    const huffman_code *code = (const huffman_code *)((const uint8_t *)codes + at->code);
+    const symbol *found = &code->table[at->in.bits % (1 << TABLE_BITS)];
+    if (__builtin_expect(found->reach > window, false)) return false;
+    at->length = found->value + (take(&at->in, found->total_bits) >> found->code_bits);
+    at->total += at->length & -(unsigned)(at->code == 0);
+    at->code = found->next_code;
+    return true;
+}
+
 INLINE bool pass_symbols_inline(bit_reader *reader, const block_codes *codes, uint64_t *content_bytes) {
-    // Copies stay in registers.
-    bit_reader in = *reader;
-    uint64_t total = *content_bytes;
-    while (refill(&in)) {
-        symbol length_symbol = peek(&in, &codes->literals);
-        unsigned length = decode(&in, length_symbol);
-        if (length >= VALUE_END) {
-            *reader = in;
-            *content_bytes = total;
-            return length == VALUE_END;
-        }
-        // Once the window is full, every distance is valid, and only its size matters. Literals and matches
-        // alternate unpredictably, so a mask takes the place of a branch.
-        unsigned distance_bits = codes->distances.table[in.bits % (1 << TABLE_BITS)].total_bits;
-        if (__builtin_expect(total >= WINDOW_BYTES && distance_bits != 0, true)) {
-            take(&in, distance_bits & length_symbol.distance_mask);
-        } else if (length > 1) {
-            unsigned distance = decode(&in, peek(&in, &codes->distances));
+    // A copy stays in registers.
+    cursor at = {.in = *reader, .total = *content_bytes};
+    while (refill(&at.in)) {
+        int64_t window = (int64_t)at.total - MATCH_BYTES_MAX;
+        if (window > WINDOW_BYTES) window = WINDOW_BYTES;
+        if (pass_quickly(&at, codes, window) && pass_quickly(&at, codes, window) &&
+            pass_quickly(&at, codes, window))
+            continue;
+        if (!refill(&at.in)) return false;
+        if (at.code != 0) {
+            unsigned distance = decode(&at.in, peek(&at.in, &codes->distances));
             // After a splice, a distance beyond the start would copy from the record's heads.
-            if (distance > total || distance > WINDOW_BYTES) return false;
+            if (distance > at.total - at.length || distance > WINDOW_BYTES) return false;
+            at.code = 0;
+            continue;
         }
-        total += length;
+        symbol found = peek(&at.in, &codes->literals);
+        at.length = decode(&at.in, found);
+        if (at.length >= VALUE_END) {
+            *reader = at.in;
+            *content_bytes = at.total;
+            return at.length == VALUE_END;
+        }
+        at.total += at.length;
+        at.code = found.next_code;
     }
     return false;
 }

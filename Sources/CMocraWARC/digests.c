@@ -1,152 +1,161 @@
-// A record's two SHA-1 digests (FIPS 180-4); see mocra_warc.h.
+// The two SHA-1 digests of each record (FIPS 180-4); see mocra_warc.h.
 //
-// OpenSSL computes them one after the other. A processor with AVX-512 but without SHA instructions computes
-// both at once, one in each half of a vector. The two messages have nearly the same length, so no page waits
-// for a batch. With only AVX2, a rotation takes three instructions, which uses up the gain.
+// OpenSSL computes them one after the other, which is best with SHA instructions. Without those, each digest
+// gets a lane of a vector, and the next digest takes the place of one that is finished.
 #include <openssl/evp.h>
 #include <string.h>
 
 #include "mocra_warc.h"
 
-typedef struct message {
-    const uint8_t *head;
-    size_t head_length;
-    const uint8_t *body;
-    size_t body_length;
-    uint8_t *digest;
-} message;
+// The input of a digest: a block for an even index, and its body for an odd one.
+static mocra_warc_block message_at(const mocra_warc_block *blocks, size_t index) {
+    mocra_warc_block message = blocks[index / 2];
+    if (index % 2 == 1) message.head_length = 0;
+    return message;
+}
 
 #if defined(__x86_64__)
 
 #include <cpuid.h>
-#include <immintrin.h>
 #include <stdatomic.h>
 
-#define AVX512 __attribute__((target("avx512f,avx512vl")))
+#include "sha1_lanes.h"
 
-enum { BLOCK_BYTES = 64, LENGTH_BYTES = 8, ROUNDS = 80, GROUPS = ROUNDS / 4, STATE_WORDS = 5 };
-// Truth tables of three inputs.
-enum { CHOICE = 0xCA, PARITY = 0x96, MAJORITY = 0xE8 };
+enum { LENGTH_BYTES = 8 };
 
-static bool prefers_vectors(void) {
+typedef struct lane {
+    mocra_warc_block message;
+    size_t offset;  // in the padded message
+    uint8_t *digest;
+} lane;
+
+typedef struct hasher {
+    sha1_lanes vectors;
+    lane lanes[SHA1_LANES];
+    // The lanes in use, which are the first ones.
+    int count;
+} hasher;
+
+static bool has_sha_instructions(void) {
     // The answer is cached, since CPUID traps in a virtual machine.
     static atomic_int answer = -1;
     if (answer < 0) {
         unsigned eax, ebx, ecx, edx;
-        answer = __builtin_cpu_supports("avx512vl") && __get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx) &&
-                 (ebx & bit_SHA) == 0;
+        answer = __get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx) && (ebx & bit_SHA) != 0;
     }
     return answer;
 }
 
-static size_t padded_length(const message *text) {
-    return (text->head_length + text->body_length + LENGTH_BYTES + BLOCK_BYTES) / BLOCK_BYTES * BLOCK_BYTES;
+static bool prefers_lanes(const mocra_warc_block *blocks, size_t count) {
+    if (count == 0 || !__builtin_cpu_supports("avx2") || has_sha_instructions()) return false;
+    // With only AVX2, a rotation takes three instructions, which uses up the gain of two lanes.
+    return count > 1 || (__builtin_cpu_supports("avx512vl") && blocks->body_length > blocks->head_length);
 }
 
-// The block at an offset of the padded message (section 5.1.1). It is in `spare` unless one part has all of
-// it.
-static inline const uint8_t *block_at(const message *text, size_t offset, uint8_t *spare) {
-    size_t head = text->head_length;
-    size_t length = head + text->body_length;
-    if (offset >= head && offset + BLOCK_BYTES <= length) return text->body + (offset - head);
-    if (offset + BLOCK_BYTES <= head) return text->head + offset;
-    memset(spare, 0, BLOCK_BYTES);
-    for (size_t at = offset; at <= length && at < offset + BLOCK_BYTES; at++)
-        spare[at - offset] = at < head ? text->head[at] : at < length ? text->body[at - head] : 0x80;
-    if (offset + BLOCK_BYTES == padded_length(text)) {
+static size_t padded_length(const mocra_warc_block *message) {
+    size_t length = message->head_length + message->body_length + LENGTH_BYTES;
+    return (length / SHA1_BLOCK_BYTES + 1) * SHA1_BLOCK_BYTES;
+}
+
+// Finds the lane's next blocks in its padded message (section 5.1.1), and returns their length. A block that
+// is not all in the head or all in the body is assembled in `spare`.
+static size_t next_blocks(const lane *from, uint8_t *spare, const uint8_t **out) {
+    const mocra_warc_block *message = &from->message;
+    size_t offset = from->offset;
+    size_t head = message->head_length;
+    size_t length = head + message->body_length;
+    size_t end = offset < head ? head : length;
+    if (offset + SHA1_BLOCK_BYTES <= end) {
+        *out = offset < head ? message->head + offset : message->body + (offset - head);
+        return (end - offset) / SHA1_BLOCK_BYTES * SHA1_BLOCK_BYTES;
+    }
+    memset(spare, 0, SHA1_BLOCK_BYTES);
+    for (size_t at = offset; at <= length && at < offset + SHA1_BLOCK_BYTES; at++)
+        spare[at - offset] = at < head ? message->head[at] : at < length ? message->body[at - head] : 0x80;
+    if (offset + SHA1_BLOCK_BYTES == padded_length(message)) {
         uint64_t bits = __builtin_bswap64((uint64_t)length * 8);
-        memcpy(spare + BLOCK_BYTES - LENGTH_BYTES, &bits, LENGTH_BYTES);
+        memcpy(spare + SHA1_BLOCK_BYTES - LENGTH_BYTES, &bits, LENGTH_BYTES);
     }
-    return spare;
+    *out = spare;
+    return SHA1_BLOCK_BYTES;
 }
 
-// The schedule's words 4 × at to 4 × at + 3 of both messages (section 6.1.2, step 1).
-AVX512 static inline __m256i schedule(const __m256i *words, int at, const uint8_t *first,
-                                      const uint8_t *second) {
-    if (at < 4) {
-        __m128i big_endian = _mm_set_epi32(0x0C0D0E0F, 0x08090A0B, 0x04050607, 0x00010203);
-        __m256i both = _mm256_loadu2_m128i((const void *)(second + 16 * at), (const void *)(first + 16 * at));
-        return _mm256_shuffle_epi8(both, _mm256_broadcastsi128_si256(big_endian));
-    }
-    if (at < 8) {
-        __m256i mixed = _mm256_srli_si256(words[at - 1], 4) ^ words[at - 2] ^
-                        _mm256_alignr_epi8(words[at - 3], words[at - 4], 8) ^ words[at - 4];
-        // The fourth word depends on the first.
-        return _mm256_rol_epi32(mixed, 1) ^ _mm256_rol_epi32(_mm256_slli_si256(mixed, 12), 2);
-    }
-    // Substituting the recurrence into itself doubles its distances, so the four words are independent.
-    __m256i mixed = _mm256_alignr_epi8(words[at - 1], words[at - 2], 8) ^ words[at - 4];
-    return _mm256_rol_epi32(mixed ^ words[at - 7] ^ words[at - 8], 2);
+static void begin_lane(hasher *all, mocra_warc_block message, uint8_t *digest) {
+    static const uint32_t initial[] = {0x67452301, 0xEFCDAB89, 0x98BADCFE, 0x10325476, 0xC3D2E1F0};
+    for (int word = 0; word < SHA1_STATE_WORDS; word++) all->vectors.state[word][all->count] = initial[word];
+    all->lanes[all->count++] = (lane){.message = message, .digest = digest};
 }
 
-// Section 6.1.2. Only the lowest word in each half of the state has a meaning.
-AVX512 static inline void compress(__m256i *state, const uint8_t *first, const uint8_t *second) {
-    static const uint32_t constants[] = {0x5A827999, 0x6ED9EBA1, 0x8F1BBCDC, 0xCA62C1D6};
-    __m256i words[GROUPS];
-    __m256i a = state[0], b = state[1], c = state[2], d = state[3], e = state[4];
-#pragma clang loop unroll(full)
-    for (int group = 0; group < GROUPS; group++) {
-        words[group] = schedule(words, group, first, second);
-        __m256i inputs = _mm256_add_epi32(words[group], _mm256_set1_epi32((int)constants[group / 5]));
-#pragma clang loop unroll(full)
-        for (int round = 0; round < 4; round++) {
-            __m256i mixed = group / 5 == 0   ? _mm256_ternarylogic_epi32(b, c, d, CHOICE)
-                            : group / 5 == 2 ? _mm256_ternarylogic_epi32(b, c, d, MAJORITY)
-                                             : _mm256_ternarylogic_epi32(b, c, d, PARITY);
-            __m256i sum = _mm256_add_epi32(_mm256_add_epi32(e, inputs), mixed);
-            e = d;
-            d = c;
-            c = _mm256_rol_epi32(b, 30);
-            b = a;
-            a = _mm256_add_epi32(sum, _mm256_rol_epi32(a, 5));
-            inputs = _mm256_srli_si256(inputs, 4);
-        }
+// Writes the lane's digest, and moves the last lane into its place.
+static void end_lane(hasher *all, int index) {
+    all->count--;
+    for (int word = 0; word < SHA1_STATE_WORDS; word++) {
+        uint32_t swapped = __builtin_bswap32(all->vectors.state[word][index]);
+        memcpy(all->lanes[index].digest + 4 * word, &swapped, sizeof(swapped));
+        all->vectors.state[word][index] = all->vectors.state[word][all->count];
     }
-    __m256i result[STATE_WORDS] = {a, b, c, d, e};
-    for (int i = 0; i < STATE_WORDS; i++) state[i] = _mm256_add_epi32(state[i], result[i]);
+    all->lanes[index] = all->lanes[all->count];
 }
 
-AVX512 static inline void put_digest(const __m256i *state, int half, uint8_t *digest) {
-    for (int i = 0; i < STATE_WORDS; i++) {
-        int word = half == 0 ? _mm256_extract_epi32(state[i], 0) : _mm256_extract_epi32(state[i], 4);
-        uint32_t swapped = __builtin_bswap32((uint32_t)word);
-        memcpy(digest + 4 * i, &swapped, sizeof(swapped));
+// Hashes as many blocks as are contiguous in all lanes.
+static void advance(hasher *all) {
+    uint8_t spares[SHA1_LANES][SHA1_BLOCK_BYTES];
+    size_t length = SIZE_MAX;
+    for (int i = 0; i < all->count; i++) {
+        size_t available = next_blocks(&all->lanes[i], spares[i], &all->vectors.data[i]);
+        if (available < length) length = available;
+    }
+    for (int i = all->count; i < SHA1_LANES; i++) all->vectors.data[i] = all->vectors.data[0];
+    if (!__builtin_cpu_supports("avx512vl"))
+        mocra_sha1_eight_avx2(&all->vectors, length);
+    else if (all->count > 2)
+        mocra_sha1_eight_avx512(&all->vectors, length);
+    else
+        mocra_sha1_two_avx512(&all->vectors, length);
+    for (int i = all->count - 1; i >= 0; i--) {
+        all->lanes[i].offset += length;
+        if (all->lanes[i].offset == padded_length(&all->lanes[i].message)) end_lane(all, i);
     }
 }
 
-AVX512 static void hash_pair(const message *longer, const message *shorter) {
-    static const uint32_t initial[STATE_WORDS] = {0x67452301, 0xEFCDAB89, 0x98BADCFE, 0x10325476, 0xC3D2E1F0};
-    __m256i state[STATE_WORDS];
-    for (int i = 0; i < STATE_WORDS; i++) state[i] = _mm256_set1_epi32((int)initial[i]);
-    uint8_t spare[2][BLOCK_BYTES];
-    for (size_t offset = 0; offset < padded_length(longer); offset += BLOCK_BYTES) {
-        compress(state, block_at(longer, offset, spare[0]), block_at(shorter, offset, spare[1]));
-        if (offset + BLOCK_BYTES == padded_length(shorter)) put_digest(state, 1, shorter->digest);
+static void hash_in_lanes(const mocra_warc_block *blocks, size_t count, uint8_t *digests) {
+    hasher all = {0};
+    for (size_t next = 0; next < 2 * count || all.count > 0; advance(&all)) {
+        for (; next < 2 * count && all.count < SHA1_LANES; next++)
+            begin_lane(&all, message_at(blocks, next), digests + next * MOCRA_WARC_DIGEST_BYTES);
     }
-    put_digest(state, 0, longer->digest);
 }
 
 #endif
 
-static bool hash(const message *text) {
+static bool hash(mocra_warc_block message, uint8_t *digest) {
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     bool is_done = context != NULL && EVP_DigestInit_ex(context, EVP_sha1(), NULL) == 1 &&
-                   EVP_DigestUpdate(context, text->head, text->head_length) == 1 &&
-                   EVP_DigestUpdate(context, text->body, text->body_length) == 1 &&
-                   EVP_DigestFinal_ex(context, text->digest, NULL) == 1;
+                   EVP_DigestUpdate(context, message.head, message.head_length) == 1 &&
+                   EVP_DigestUpdate(context, message.body, message.body_length) == 1 &&
+                   EVP_DigestFinal_ex(context, digest, NULL) == 1;
     EVP_MD_CTX_free(context);
     return is_done;
 }
 
-bool mocra_warc_digests(const uint8_t *head, size_t head_length, const uint8_t *body, size_t body_length,
-                        uint8_t *block_digest, uint8_t *payload_digest) {
-    message block = {head, head_length, body, body_length, block_digest};
-    message payload = {head, 0, body, body_length, payload_digest};
+bool mocra_warc_digest_blocks(const mocra_warc_block *blocks, size_t count, uint8_t *digests) {
 #if defined(__x86_64__)
-    if (body_length > head_length && prefers_vectors()) {
-        hash_pair(&block, &payload);
+    if (prefers_lanes(blocks, count)) {
+        hash_in_lanes(blocks, count, digests);
         return true;
     }
 #endif
-    return hash(&block) && hash(&payload);
+    for (size_t i = 0; i < 2 * count; i++)
+        if (!hash(message_at(blocks, i), digests + i * MOCRA_WARC_DIGEST_BYTES)) return false;
+    return true;
+}
+
+bool mocra_warc_digests(const uint8_t *head, size_t head_length, const uint8_t *body, size_t body_length,
+                        uint8_t *block_digest, uint8_t *payload_digest) {
+    uint8_t digests[2 * MOCRA_WARC_DIGEST_BYTES];
+    mocra_warc_block block = {head, head_length, body, body_length};
+    if (!mocra_warc_digest_blocks(&block, 1, digests)) return false;
+    memcpy(block_digest, digests, MOCRA_WARC_DIGEST_BYTES);
+    memcpy(payload_digest, digests + MOCRA_WARC_DIGEST_BYTES, MOCRA_WARC_DIGEST_BYTES);
+    return true;
 }

@@ -16,6 +16,7 @@
 #define REQUIRE(condition) require((condition), #condition, __LINE__)
 
 enum { INPUT_BYTES_MAX = 8192, CONTENT_BYTES_MAX = 1040 * INPUT_BYTES_MAX, RAW = -15, GZIP = 31 };
+enum { BLOCKS_MAX = 12 };
 
 typedef struct inflated {
     bool is_complete;
@@ -76,12 +77,23 @@ static void check_stream(const uint8_t *data, size_t size) {
     free(member);
 }
 
+// The input's last bytes choose the number of blocks, and where each has its parts.
 static void check_digests(const uint8_t *data, size_t size) {
-    size_t head = data[size - 1] % (size + 1);
-    uint8_t block[SHA_DIGEST_LENGTH], payload[SHA_DIGEST_LENGTH], expected[SHA_DIGEST_LENGTH];
-    REQUIRE(mocra_warc_digests(data, head, data + head, size - head, block, payload));
-    REQUIRE(memcmp(block, SHA1(data, size, expected), sizeof(expected)) == 0);
-    REQUIRE(memcmp(payload, SHA1(data + head, size - head, expected), sizeof(expected)) == 0);
+    mocra_warc_block blocks[BLOCKS_MAX];
+    uint8_t digests[BLOCKS_MAX][2][SHA_DIGEST_LENGTH], expected[SHA_DIGEST_LENGTH];
+    size_t count = data[size - 1] % BLOCKS_MAX + 1;
+    for (size_t i = 0; i < count; i++) {
+        size_t start = i == 0 ? 0 : data[size - 1 - 2 * i % size] * size / 255;
+        size_t head = data[size - 1 - (2 * i + 1) % size] % (size - start + 1);
+        blocks[i] = (mocra_warc_block){data + start, head, data + start + head, size - start - head};
+    }
+    REQUIRE(mocra_warc_digest_blocks(blocks, count, (uint8_t *)digests));
+    for (size_t i = 0; i < count; i++) {
+        SHA1(blocks[i].head, blocks[i].head_length + blocks[i].body_length, expected);
+        REQUIRE(memcmp(digests[i][0], expected, sizeof(expected)) == 0);
+        SHA1(blocks[i].body, blocks[i].body_length, expected);
+        REQUIRE(memcmp(digests[i][1], expected, sizeof(expected)) == 0);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

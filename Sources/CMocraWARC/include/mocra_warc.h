@@ -8,8 +8,19 @@
 
 enum { MOCRA_WARC_DIGEST_BYTES = 20, MOCRA_WARC_SPLICE_EXTRA_BYTES = 16 };
 
-// Computes the SHA-1 of a block, which is `head` and then `body`, and that of `body` alone. False if OpenSSL
-// fails.
+// A record's block, which is `head` and then `body`.
+typedef struct mocra_warc_block {
+    const uint8_t *head;
+    size_t head_length;
+    const uint8_t *body;
+    size_t body_length;
+} mocra_warc_block;
+
+// Writes two SHA-1 digests for each block: its own, and then that of its body alone. Some processors hash
+// several blocks at once, and do best if the longest come first. False if OpenSSL fails.
+bool mocra_warc_digest_blocks(const mocra_warc_block *blocks, size_t count, uint8_t *digests);
+
+// The same for one block.
 bool mocra_warc_digests(const uint8_t *head, size_t head_length, const uint8_t *body, size_t body_length,
                         uint8_t *block_digest, uint8_t *payload_digest);
 
