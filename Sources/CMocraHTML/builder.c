@@ -330,11 +330,7 @@ static void skip_newline(builder *builder, mocra_html_token *token) {
     builder->skips_newline = false;
 }
 
-static void treat(builder *builder, mocra_html_token *token) {
-    const uint8_t *name = builder->tokenizer.data + token->content.start;
-    mocra_html_element element = MOCRA_HTML_OTHER;
-    if (token->kind == MOCRA_HTML_START_TAG || token->kind == MOCRA_HTML_END_TAG)
-        element = mocra_html_element_named(name, token->content.end - token->content.start);
+static void treat(builder *builder, mocra_html_token *token, mocra_html_element element) {
     skip_newline(builder, token);
     if (token->kind == MOCRA_HTML_TEXT && token->content.start == token->content.end) return;
     if (follows_html(builder, token, element)) {
@@ -345,14 +341,14 @@ static void treat(builder *builder, mocra_html_token *token) {
 }
 
 // Closes the element of a self-closing tag. XHTML allows that for any element.
-static void end_itself(builder *builder, mocra_html_token *token) {
+static void end_itself(builder *builder, mocra_html_token *token, mocra_html_element element) {
     if (builder_current(builder)->start.name.start != token->content.start) return;
     token->kind = MOCRA_HTML_END_TAG;
     builder->tokenizer.state = MOCRA_HTML_IN_DATA;
-    treat(builder, token);
+    treat(builder, token, element);
 }
 
-void builder_build(mocra_html_tree *tree, size_t length, bool is_xml) {
+void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recorder *recorder) {
     builder builder;
     // Skip the large arrays. Their counts are zero, so they need no initialization.
     memset(&builder, 0, offsetof(struct builder, stack));
@@ -364,12 +360,21 @@ void builder_build(mocra_html_tree *tree, size_t length, bool is_xml) {
     do {
         builder.tokenizer.in_foreign_content =
             is_xml || (builder.depth > 0 && builder_current(&builder)->start.space != MOCRA_HTML_SPACE_HTML);
+        token_start start = {builder.tokenizer.at, builder.tokenizer.state};
         mocra_html_tokenizer_next(&builder.tokenizer, &token);
+        mocra_html_element element = MOCRA_HTML_OTHER;
+        if (token.kind == MOCRA_HTML_START_TAG || token.kind == MOCRA_HTML_END_TAG)
+            element = mocra_html_element_named(tree->data + token.content.start,
+                                               token.content.end - token.content.start);
+        if (recorder != NULL && !link_recorder_follow(recorder, &builder.tokenizer, start, &token, element))
+            recorder = NULL;
         if (token.kind == MOCRA_HTML_COMMENT) {
             builder.follows_comment = true;
             continue;
         }
-        treat(&builder, &token);
-        if (is_xml && token.kind == MOCRA_HTML_START_TAG && token.closes_itself) end_itself(&builder, &token);
+        treat(&builder, &token, element);
+        if (is_xml && token.kind == MOCRA_HTML_START_TAG && token.closes_itself)
+            end_itself(&builder, &token, element);
     } while (token.kind != MOCRA_HTML_END && !tree->is_cut);
+    if (recorder != NULL) recorder->out->is_complete = !tree->is_cut;
 }

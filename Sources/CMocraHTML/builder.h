@@ -4,6 +4,7 @@
 #ifndef MOCRA_BUILDER_H
 #define MOCRA_BUILDER_H
 
+#include "link_recorder.h"
 #include "nodes.h"
 
 enum {
@@ -69,10 +70,10 @@ struct builder {
 };
 
 // Builds the tree from the first `length` bytes of `tree->data`. An element nested deeper than DEPTH_MAX
-// becomes a sibling of the current element.
+// becomes a sibling of the current element. `recorder` may be NULL.
 //
 // Complexity: linear, for any bytes.
-void builder_build(mocra_html_tree *tree, size_t length, bool is_xml);
+void builder_build(mocra_html_tree *tree, size_t length, bool is_xml, link_recorder *recorder);
 
 // The stack (section 13.2.4.2)
 

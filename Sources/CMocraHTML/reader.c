@@ -6,6 +6,7 @@
 
 #include "attributes.h"
 #include "bytes.h"
+#include "reader_state.h"
 #include "skip.h"
 #include "words.h"
 
@@ -217,24 +218,25 @@ void mocra_html_reader_init(mocra_html_reader *reader, const uint8_t *data, size
     reader->contexts_count = 0;
 }
 
-void mocra_html_reader_next(mocra_html_reader *reader, mocra_html_token *out, mocra_html_element *element,
-                            bool *is_foreign) {
+bool html_reader_follow(mocra_html_reader *reader, const mocra_html_token *token,
+                        mocra_html_element element) {
+    if (token->kind == MOCRA_HTML_START_TAG) return started(reader, token, element);
     const mocra_html_context *context = current(reader);
     bool was_foreign = context != NULL && context->is_foreign;
-    // CDATA is allowed until the first start tag inside an integration point, such as SVG's <title>, because
-    // the current element is still foreign.
-    reader->tokenizer.in_foreign_content =
-        was_foreign || reader->is_xml || (context != NULL && !context->is_entered);
+    if (token->kind == MOCRA_HTML_END_TAG) ended(reader, token, element);
+    return was_foreign;
+}
+
+void mocra_html_reader_next(mocra_html_reader *reader, mocra_html_token *out, mocra_html_element *element,
+                            bool *is_foreign) {
+    reader->tokenizer.in_foreign_content = html_reader_allows_cdata(reader);
     mocra_html_tokenizer_next(&reader->tokenizer, out);
     *element = MOCRA_HTML_OTHER;
-    *is_foreign = was_foreign;
-    if (out->kind != MOCRA_HTML_START_TAG && out->kind != MOCRA_HTML_END_TAG) return;
-    const uint8_t *name = reader->tokenizer.data + out->content.start;
-    *element = mocra_html_element_named(name, out->content.end - out->content.start);
-    if (out->kind == MOCRA_HTML_START_TAG)
-        *is_foreign = started(reader, out, *element);
-    else
-        ended(reader, out, *element);
+    if (out->kind == MOCRA_HTML_START_TAG || out->kind == MOCRA_HTML_END_TAG) {
+        const uint8_t *name = reader->tokenizer.data + out->content.start;
+        *element = mocra_html_element_named(name, out->content.end - out->content.start);
+    }
+    *is_foreign = html_reader_follow(reader, out, *element);
 }
 
 bool mocra_html_reader_skip_to_anchor(mocra_html_reader *reader, mocra_html_link_attributes *out) {

@@ -144,7 +144,16 @@ static int init_empty(mocra_html_tree *tree, const uint8_t *data, size_t length)
 
 int mocra_html_tree_init(mocra_html_tree *tree, const uint8_t *data, size_t length, bool is_xml) {
     int result = init_empty(tree, data, length);
-    if (result == 0) builder_build(tree, length, is_xml);
+    if (result == 0) builder_build(tree, length, is_xml, NULL);
+    return result;
+}
+
+int mocra_html_tree_init_with_links(mocra_html_tree *tree, const uint8_t *data, size_t length, bool is_xml,
+                                    mocra_html_link_tokens *out) {
+    link_recorder recorder;
+    link_recorder_init(&recorder, data, length, is_xml, out);
+    int result = init_empty(tree, data, length);
+    if (result == 0) builder_build(tree, length, is_xml, &recorder);
     return result;
 }
 

@@ -1,12 +1,15 @@
 // folder: CMocraHTML
-// sources: all but reader.c
+// sources: all
 // libFuzzer entry for trees and selectors: the first line is a selector, the rest a page. Checks what must
-// hold for any bytes: each node is a child of its parent once, and what is found lies in the tree.
+// hold for any bytes: each node is a child of its parent once, and what is found lies in the tree. Recorded
+// link tokens are those of a reader.
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "mocra_html_link_tokens.h"
+#include "mocra_html_reader.h"
 #include "mocra_html_selector.h"
 #include "mocra_html_text.h"
 
@@ -48,6 +51,46 @@ static void check_collapsed(const uint8_t *data, size_t size) {
     free(out);
 }
 
+static bool is_same(mocra_html_range left, mocra_html_range right) {
+    return left.start == right.start && left.end == right.end;
+}
+
+static bool is_link_element(mocra_html_element element) {
+    return element == MOCRA_HTML_A || element == MOCRA_HTML_AREA || element == MOCRA_HTML_BASE ||
+           element == MOCRA_HTML_FRAME || element == MOCRA_HTML_IFRAME || element == MOCRA_HTML_LINK ||
+           element == MOCRA_HTML_META || element == MOCRA_HTML_TITLE;
+}
+
+static void check_link_tokens(const uint8_t *data, size_t size, bool is_xml) {
+    mocra_html_tree tree;
+    mocra_html_link_tokens recorded;
+    REQUIRE(mocra_html_tree_init_with_links(&tree, data, size, is_xml, &recorded) == 0);
+    mocra_html_reader reader;
+    mocra_html_reader_init(&reader, data, size);
+    reader.is_xml = is_xml;
+    uint32_t count = 0;
+    for (bool is_in_title = false; recorded.is_complete;) {
+        mocra_html_link_token read;
+        mocra_html_reader_next(&reader, &read.token, &read.element, &read.is_foreign);
+        mocra_html_kind kind = read.token.kind;
+        if (kind == MOCRA_HTML_END) break;
+        bool is_start =
+            kind == MOCRA_HTML_START_TAG && is_link_element(read.element) && reader.templates == 0;
+        bool ends_title = kind == MOCRA_HTML_END_TAG && read.element == MOCRA_HTML_TITLE;
+        if (!is_start && !ends_title && !(kind == MOCRA_HTML_TEXT && is_in_title)) continue;
+        if (read.element == MOCRA_HTML_TITLE && !read.is_foreign) is_in_title = is_start;
+        REQUIRE(count < recorded.count);
+        mocra_html_link_token found = recorded.tokens[count++];
+        REQUIRE(found.element == read.element && found.is_foreign == read.is_foreign);
+        REQUIRE(found.token.kind == kind && is_same(found.token.content, read.token.content));
+        REQUIRE(kind == MOCRA_HTML_TEXT ? found.token.form == read.token.form
+                                        : is_same(found.token.attributes, read.token.attributes));
+    }
+    REQUIRE(!recorded.is_complete || count == recorded.count);
+    mocra_html_link_tokens_free(&recorded);
+    mocra_html_tree_free(&tree);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     const uint8_t *line_end = size > 0 ? memchr(input, '\n', size) : NULL;
     size_t length = line_end != NULL ? (size_t)(line_end - input) : 0;
@@ -66,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
         REQUIRE(mocra_html_tree_init(&tree, data, size - start, start % 2 == 1) == 0);
     uint32_t count = check_tree(&tree, size - start);
     check_collapsed(data, size - start);
+    check_link_tokens(data, size - start, start % 2 == 1);
     mocra_html_selector *selector;
     mocra_html_selector_fault fault;
     if (mocra_html_selector_compile(text, length, &selector, &fault) == 0) {
