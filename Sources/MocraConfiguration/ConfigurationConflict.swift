@@ -35,13 +35,13 @@ struct ConfigurationConflict: Sendable, Equatable {
 }
 
 /// An address of the form `HOST:PORT` or `[IPv6]:PORT`.
-struct HostAndPort {
+package struct HostAndPort {
     static let form = "HOST:PORT or [IPv6]:PORT"
 
-    let host: String
-    let port: Int
+    package let host: String
+    package let port: Int
 
-    init?(_ text: String, defaultPort: Int? = nil) {
+    package init?(_ text: String, defaultPort: Int? = nil) {
         var text = text
         if let defaultPort, !text.contains(":") || text.hasSuffix("]") { text += ":\(defaultPort)" }
         guard let colon = text.lastIndex(of: ":") else { return nil }

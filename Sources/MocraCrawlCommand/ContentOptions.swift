@@ -22,6 +22,8 @@ package struct ContentOptions: ParsableArguments {
     var markdownDir: String?
     @Flag(help: "Detect each page's language from its text, for items and WARC files. Needs libcld2.")
     var detectLanguage: Bool = false
+    @Flag(help: "Add each HTML page's links as outlinks, with their absolute URL, anchor text and rel.")
+    var links: Bool = false
 
     package init() {}
 
@@ -30,6 +32,7 @@ package struct ContentOptions: ParsableArguments {
     package func apply(to crawl: inout CrawlPlan) {
         crawl.content = plan
         crawl.detectsLanguage = detectLanguage ? true : nil
+        crawl.writesLinks = links ? true : nil
     }
 
     /// Nil if no option about content was given.

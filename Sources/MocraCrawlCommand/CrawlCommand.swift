@@ -51,6 +51,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
     @OptionGroup(title: "Recrawling") var changeOptions: ChangeOptions
     @OptionGroup(title: "Reporting") var reporting: ReportOptions
+    @OptionGroup(title: "Reporting") var metricsOptions: MetricsOptions
 
     package static let commonOptions = [
         "--output", "--from", "--list", "--module", "--content", "--select", "--depth", "--max-pages",
@@ -72,6 +73,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     }
 
     package func run() async throws {
+        try metricsOptions.serve(isQuiet: reporting.quiet)
         if schedule.every != nil || schedule.timeZone != nil { return try await ScheduledCrawl(self).run() }
         let (engine, options, plan, state) = try prepare()
         if storage.retryFailed, let state { try await retryFailed(in: state.path) }
@@ -114,6 +116,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(ExitError.wrongUse, noSeeds)
         }
         try check(plan)
+        let added = try state?.adoptAddedSeeds(into: &plan, isResumed: goesOn, isFresh: storage.fresh)
         let engine: Engine
         // The last process may have died after it recorded a list, but before its store knew of it.
         let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
@@ -159,6 +162,8 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(error.exitCode, error.description)
         }
         try state?.begin(plan, suffixes: suffixes)
+        for addition in added ?? [] { addition.remove() }
+        if metricsOptions.metrics != nil { CrawlMetrics.shared.watch(engine, state: state?.path) }
         if !goesOn { try state?.removeSpiderFiles() }
         if let state, let directory = plan.files?.directory {
             SavedFileLog.keep(for: directory, in: CrawlOverrides(state: state.path).directory)
@@ -335,6 +340,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         defer { withExtendedLifetime(signals) {} }
         let steering = state?.watchOverrides(for: engine, options, isQuiet: isQuiet)
         defer { steering?.cancel() }
+        let seeding = state.map { SeedWatch(state: $0.path, plan, engine, isQuiet: isQuiet) }
         let progress =
             ProgressReport(
                 engine, options,
@@ -357,6 +363,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             throw ExitError(error.exitCode, error.description + Self.wayOn(error, state))
         }
         await progress.end()
+        if let warning = await seeding?.end() { summary.progress.add(warning) }
         if let pipe = engine.pipedInputs { summary.note(pipe.progress, state: state?.path) }
         let links = try await plan.linkReport(summary, state: state?.path)
         report(summary, links: links)

@@ -83,6 +83,7 @@ package struct CrawlPlan: Codable, Equatable {
     var maxBandwidth: String?
     var warcBodies: String?
     var detectsLanguage: Bool?
+    var writesLinks: Bool?
     var blockLists: [String]?
     var skipsNofollow: Bool?
     /// Those of `starts` that were bare domains; nil without any.
@@ -165,6 +166,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.maxBandwidth = maxBandwidth ?? earlier.maxBandwidth
         plan.warcBodies = warcBodies ?? earlier.warcBodies
         plan.detectsLanguage = detectsLanguage ?? earlier.detectsLanguage
+        plan.writesLinks = writesLinks ?? earlier.writesLinks
         // Earlier block lists stay in force, so that omitting one by mistake never unblocks its domains.
         let known = earlier.blockLists ?? []
         let added = (blockLists ?? []).map { URL(fileURLWithPath: $0).path }.filter { !known.contains($0) }

@@ -19,7 +19,10 @@ extension CrawlPlan {
     ) throws -> SiteFeatures? {
         let comparesBodies = changes != nil && ((select ?? []).isEmpty || content != nil)
         let languages = try languageDetector()
-        guard content != nil || files != nil || comparesBodies || languages != nil else { return nil }
+        guard content != nil || files != nil || comparesBodies || languages != nil || writesLinks == true
+        else {
+            return nil
+        }
         try makeOutputDirectories()
         let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
         return SiteFeatures(
@@ -27,7 +30,8 @@ extension CrawlPlan {
             assets: files?.assetKinds ?? [],
             links: checksLinks
                 ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil,
-            comparison: comparesBodies ? try changes?.tracking().rules : nil, languages: languages)
+            comparison: comparesBodies ? try changes?.tracking().rules : nil, languages: languages,
+            writesLinks: writesLinks == true)
     }
 
     private func languageDetector() throws(ExitError) -> LanguageDetector? {
@@ -68,6 +72,9 @@ extension CrawlPlan {
                 "the \(moduleFlag) file defines the items: omit --detect-language, and for an archive use"
                     + " --set download_config.warc_languages=true")
         }
+        if writesLinks == true, module != nil {
+            throw ExitError(ExitError.wrongUse, "the \(moduleFlag) file defines the items: omit --links")
+        }
         guard spider == nil || content == nil && files == nil else {
             throw ExitError(
                 ExitError.wrongUse, "the --spider file defines the items: omit the content and file options")
@@ -91,9 +98,12 @@ extension CrawlPlan {
         let names =
             (try files?.saving() == nil ? [] : SavedFile.fieldNames)
             + (detectsLanguage == true ? [SiteFeatures.languageField] : [])
+            + (writesLinks == true ? [SiteFeatures.linksField] : [])
             + (try content?.content(index: nil).fieldNames ?? [])
         if let taken = (select ?? []).map(SiteField.name(in:)).first(where: names.contains) {
-            let flag = taken == SiteFeatures.languageField ? "--detect-language" : "--content or --save"
+            let flag =
+                [SiteFeatures.languageField: "--detect-language", SiteFeatures.linksField: "--links"][taken]
+                ?? "--content or --save"
             throw ExitError(ExitError.wrongUse, "--select: \(flag) writes \(taken); choose another name")
         }
         return names + (changes == nil ? [] : ChangeItem.fieldNames)

@@ -53,7 +53,20 @@ extension Engine {
         try await withRun { run throws(StoreError) in try await run.handle.add(request) }
     }
 
+    /// Queues more seeds for a site crawl. False unless the run has taken them all.
+    ///
+    /// - Parameter indexes: Of all the seeds that were added to this run, including these. The scope keeps
+    ///   their hosts until the run ends, so a resume must get them as streamed seeds.
+    package func add(_ seeds: SeedFile, indexes: [SeedIndex]) async throws -> Bool {
+        try await withRun { run in
+            try await SeedAddition(lane: run.lanes[0], context: run.context).add(seeds, indexes: indexes)
+        } ?? false
+    }
+
     // MARK: Loops and hosts
+
+    /// The names of the run's modules.
+    package var moduleNames: [String] { currentRun?.context.modules.map(\.name) ?? [] }
 
     /// The outage that the process's runs wait for. Complexity: O(1).
     package var outage: Outage? { currentRun?.context.outages.current }

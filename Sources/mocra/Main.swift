@@ -50,8 +50,8 @@ struct Mocra: AsyncParsableCommand {
         CommandGroup(
             name: "Crawl state",
             subcommands: [
-                WhyCommand.self, LogCommand.self, DomainsCommand.self, DeadLetterCommand.self,
-                SuspensionCommand.self,
+                WhyCommand.self, LogCommand.self, DomainsCommand.self, SeedCommand.self,
+                DeadLetterCommand.self, SuspensionCommand.self,
             ]),
         CommandGroup(
             name: "Node",

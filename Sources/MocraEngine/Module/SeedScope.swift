@@ -1,7 +1,8 @@
 import MocraFastPath
 import Synchronization
 
-/// What a run adds to the default scopes of its modules: the targets of seed redirects, and `www.` twins.
+/// What a run adds to the default scopes of its modules: the targets of seed redirects, `www.` twins,
+/// and the hosts of seeds that arrive while it runs.
 ///
 /// Credentials do not follow the scope. They stay with the origins of the seed URLs.
 ///
@@ -15,6 +16,7 @@ final class SeedScope: Sendable {
     private let modules: [(name: String, scope: CrawlScope)]
     /// Redirect targets, by module.
     private let targets: Mutex<[Set<Substring>]>
+    let added: AddedSeeds = AddedSeeds()
 
     init(_ modules: [CompiledModule]) {
         self.modules = modules.map { ($0.name, $0.scope) }
@@ -39,11 +41,12 @@ final class SeedScope: Sendable {
         let host = url.host
         let twin: Substring = host.hasPrefix("www.") ? host.dropFirst(4) : "www.\(host)"[...]
         let (isTarget, isTwin) = targets.withLock { ($0[module].contains(host), $0[module].contains(twin)) }
-        if isTarget { return true }
+        if isTarget || added.contains(module: module, where: { $0.contains(host: host) }) { return true }
+        let isSeedTwin =
+            modules[module].scope.isSeedHost(twin)
+            || added.contains(module: module) { $0.contains(host: twin) }
         // A public suffix and the name `www` below it have different owners.
-        guard isTwin || modules[module].scope.isSeedHost(twin), let domain = url.registrableDomain else {
-            return false
-        }
+        guard isTwin || isSeedTwin, let domain = url.registrableDomain else { return false }
         return twin.utf8.count >= domain.utf8.count
     }
 

@@ -49,7 +49,7 @@ struct AccountRoutes: RouteGroup {
         try MetricsRoutes(node: node).requireMetrics()
         let scope = call.caller.accounts
         let runs = await node.runIndex.unfinishedRuns(in: scope)
-        return .text(pulse.last.totals.accounts.text(for: scope, runs), type: MetricsRoutes.mediaType)
+        return .text(pulse.last.accounts.text(for: scope, runs), type: MetricsRoutes.mediaType)
     }
 
     private func one(_ call: APICall) async throws -> APIResponse {

@@ -78,13 +78,21 @@ final class NodePulse: Sendable {
         var troubled: Set<String> = []
         /// By the id of their set in the pool.
         var loops: [Int: [LoopStatistics]] = [:]
-        var totals = NodeTotals()
+        var totals: RunTotals = RunTotals()
+        var accounts: AccountMetrics = AccountMetrics()
         /// The last progress of runs that have ended or paused, as the baseline if they resume.
         var before: [String: RunProgress] = [:]
         /// Whether the fallback from io_uring has been logged.
         var hasToldDriver = false
         var looks = 0
         var histories = MetricsHistory.Range.allCases.map { MetricsHistory($0) }
+
+        /// As `RunTotals.add`. The run still holds its previous sample.
+        mutating func add(_ now: RunProgress, of run: Run, counted: RunProgress?) {
+            totals.add(
+                now, since: run.progress, counted: counted, modules: run.modules, sinkNames: run.sinkNames)
+            if let counted { accounts.add(now, since: counted, to: run.account) }
+        }
     }
 
     /// The most entries in `before`.
@@ -104,7 +112,8 @@ final class NodePulse: Sendable {
     struct Look: Sendable {
         var runs: [String: Run]
         var loops: [[LoopStatistics]]
-        var totals: NodeTotals
+        var totals: RunTotals
+        var accounts: AccountMetrics
     }
 
     /// The latest snapshot. In it, a sharded run is the sum of its shards on this node.
@@ -116,7 +125,8 @@ final class NodePulse: Sendable {
                 sum.add(other)
                 return sum
             }
-            return Look(runs: runs, loops: Array(state.loops.values), totals: state.totals)
+            return Look(
+                runs: runs, loops: Array(state.loops.values), totals: state.totals, accounts: state.accounts)
         }
     }
 
@@ -164,7 +174,7 @@ final class NodePulse: Sendable {
         state.withLock { state in
             guard let watched = state.runs.removeValue(forKey: key) else { return }
             state.troubled.remove(key)
-            if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
+            if let progress { state.add(progress, of: watched.run, counted: watched.counted) }
             // A shard's engine needs no baseline in `before`, because its key is never reused.
             let id = Self.run(ofKey: key)
             guard key == id else {
@@ -180,11 +190,11 @@ final class NodePulse: Sendable {
     /// Adds a finished in-memory run, which was not watched.
     func count(_ progress: RunProgress, module: String, account: String) {
         let run = Run(modules: module, account: account, sinkNames: [])
-        state.withLock { $0.totals.add(progress, of: run, counted: run.progress) }
+        state.withLock { $0.add(progress, of: run, counted: run.progress) }
     }
 
     /// Removes an erased account from the metrics.
-    func forget(account: String) { state.withLock { $0.totals.accounts.forget(account) } }
+    func forget(account: String) { state.withLock { $0.accounts.forget(account) } }
 
     func sink(_ name: String, of run: String, isFailing: Bool) {
         state.withLock { state in
@@ -276,7 +286,7 @@ final class NodePulse: Sendable {
 
         state.withLock { state in
             guard var watched = state.runs[id], watched.engine === engine else { return }
-            state.totals.add(progress, of: watched.run, counted: watched.counted)
+            state.add(progress, of: watched.run, counted: watched.counted)
             if let counted = watched.counted {
                 let ms = max(1, watched.lookedAt.milliseconds(to: .now()))
                 let pages = progress.counters.pages - counted.counters.pages

@@ -71,7 +71,7 @@ package enum DataKeys {
     /// A new kind of file or directory at the top of a data directory must be added here.
     private static let ownNames: Set<Substring> = [
         "runs", "schedules", "schedules.json", "crawl.json", "run.json", "node.json", "hosts.json",
-        "gates.json", "settings.json", "audit.jsonl", "seed-copy", "pinned-suffixes.dat",
+        "gates.json", "settings.json", "audit.jsonl", "seed-copy", "pinned-suffixes.dat", "added-seeds",
     ]
 
     /// The absolute paths of a file or directory: without links, and as written if that differs.

@@ -15,8 +15,11 @@ struct DomainsCommand: ParsableCommand {
             Example: mocra domains budget wiki.example 50000
             Example: mocra domains delay slow.example 5000 --api http://127.0.0.1:8080
             Example: mocra domains queue wiki.example > urls.txt
+            Example: mocra domains export > ranked.csv
             """,
-        subcommands: [List.self, Block.self, Unblock.self, Budget.self, Delay.self, Queue.self],
+        subcommands: [
+            List.self, Block.self, Unblock.self, Budget.self, Delay.self, Queue.self, DomainExport.self,
+        ],
         defaultSubcommand: List.self)
 
     private static let runHelp: ArgumentHelp = ArgumentHelp(
@@ -67,9 +70,7 @@ struct DomainsCommand: ParsableCommand {
         @OptionGroup var crawl: SteeredCrawl
 
         func run() async throws {
-            guard let order = DomainOrder(rawValue: sort) else {
-                throw ExitError(ExitError.wrongUse, "--sort: accepted: pages, weight, queued or deferred")
-            }
+            let order = try DomainOrder(option: sort)
             guard 1...1_000 ~= limit else {
                 throw ExitError(ExitError.wrongUse, "--limit: accepted: 1 to 1000")
             }
@@ -211,5 +212,15 @@ struct DomainsCommand: ParsableCommand {
             )
             try await crawl.forEachURL(run: runID, query) { json ? try printJSON($0) : print($0.url) }
         }
+    }
+}
+
+extension DomainOrder {
+    /// Reads the value of `--sort`.
+    init(option: String) throws {
+        guard let order = DomainOrder(rawValue: option) else {
+            throw ExitError(ExitError.wrongUse, "--sort: accepted: pages, weight, queued or deferred")
+        }
+        self = order
     }
 }

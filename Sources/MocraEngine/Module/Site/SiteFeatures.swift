@@ -4,6 +4,7 @@ import MocraFastPath
 package final class SiteFeatures: Sendable {
     let content: SiteContent?
     private let languages: LanguageDetector?
+    private let writesLinks: Bool
     let saving: FileSaving?
     /// The kinds of embedded files to fetch, from any host.
     private let assets: Set<PageAsset.Kind>
@@ -14,8 +15,9 @@ package final class SiteFeatures: Sendable {
     /// - Parameter assets: Ignored with `links`, because a link check fetches all kinds.
     package init(
         content: SiteContent?, saving: FileSaving?, assets: Set<PageAsset.Kind>, links: LinkRecorder?,
-        comparison: ComparisonRules? = nil, languages: LanguageDetector? = nil
+        comparison: ComparisonRules? = nil, languages: LanguageDetector? = nil, writesLinks: Bool = false
     ) {
+        self.writesLinks = writesLinks
         self.languages = languages
         self.comparison = comparison
         self.content = content
@@ -25,6 +27,7 @@ package final class SiteFeatures: Sendable {
     }
 
     package static let languageField: String = "detected_language"
+    package static let linksField: String = "outlinks"
 
     /// Whether plain-text bodies must be downloaded.
     var readsText: Bool { content != nil || languages != nil }
@@ -35,10 +38,12 @@ package final class SiteFeatures: Sendable {
         var content: SiteContent.Fields?
         /// Nil without language detection.
         var language: String??
+        var outlinks: Outlinks?
 
         func write(to writer: inout JSONWriter) {
             file?.writeFields(to: &writer)
             if let language { writer.field(SiteFeatures.languageField, language) }
+            if let outlinks { writer.field(SiteFeatures.linksField, outlinks) }
             content?.write(to: &writer)
         }
     }
@@ -53,6 +58,7 @@ package final class SiteFeatures: Sendable {
         if isIndexable {
             fields.content = try await content?.fields(
                 of: response, tracksChanges: comparison != nil, &output)
+            if writesLinks, response.isHTML { fields.outlinks = Outlinks(of: response, &output) }
         }
         fields.language = languages.map { response.language(by: $0) }
         if let comparison, fields.file == nil {

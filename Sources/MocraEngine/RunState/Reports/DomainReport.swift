@@ -33,7 +33,7 @@ package enum DomainOrder: String, Sendable, CaseIterable {
                 count))
     }
 
-    private func value(_ summary: DomainSummary) -> Double {
+    func value(_ summary: DomainSummary) -> Double {
         switch self {
         case .pages: Double(summary.pages)
         case .weight: summary.weight ?? 0
@@ -71,6 +71,13 @@ package struct DomainReport: Sendable {
             return try DomainTally.scan(nil, in: store) { visit(DomainSummary($0, $1)) }
         }
         for (name, tally) in try countAll() where !visit(DomainSummary(name, tally)) { return }
+    }
+
+    /// Visits all domains from the highest value down, until `visit` returns false.
+    package func forEach(by order: DomainOrder, _ visit: (_ rank: Int, DomainSummary) -> Bool)
+        throws(StoreError)
+    {
+        try DomainRanking(order: order, scan: { each throws(StoreError) in try forEach(each) }).forEach(visit)
     }
 
     /// Without an index, it has no counts of URLs.

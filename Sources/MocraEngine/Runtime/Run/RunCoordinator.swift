@@ -76,6 +76,7 @@ final class RunCoordinator: Sendable {
     private let streams = Atomic<Int>(0)
     /// The streamed seeds, by module. Their origins are not in `Gate.startOrigins`.
     private let seedIndexes: [SeedIndex?]
+    let addedSeeds: AddedSeeds = AddedSeeds()
     let seedProgress = SeedProgress()
 
     init(
@@ -288,12 +289,14 @@ final class RunCoordinator: Sendable {
 
     func isSeedHost(_ host: Substring) -> Bool {
         if seedIndexes.contains(where: { $0?.contains(host: host) == true }) { return true }
+        if addedSeeds.contains(where: { $0.contains(host: host) }) { return true }
         let key = KeyLayout.hash(host)
         return gate.withLock { $0.seedHosts.contains(key) }
     }
 
     func isStartOrigin(_ origin: String, module: Int) -> Bool {
         seedIndexes[module]?.contains(origin: origin) == true
+            || addedSeeds.contains(module: module) { $0.contains(origin: origin) }
             || gate.withLock { $0.startOrigins[module].contains(origin) }
     }
 

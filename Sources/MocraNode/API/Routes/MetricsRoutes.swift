@@ -13,7 +13,7 @@ struct MetricsRoutes: RouteGroup {
         var samples: [MetricsHistory.Sample]
     }
 
-    static let mediaType = "text/plain; version=0.0.4; charset=utf-8"
+    static let mediaType = MetricsWriter.mediaType
     static let disabled = (404, "telemetry.metrics_enabled is false.")
 
     private static let rangeNames = MetricsHistory.Range.allCases.map(\.rawValue)

@@ -1,32 +1,36 @@
-import MocraEngine
-
 /// Writes metric families.
 ///
 /// Source: the Prometheus text exposition format, version 0.0.4.
-struct MetricsWriter {
-    enum Kind: String {
+package struct MetricsWriter {
+    package enum Kind: String {
         case counter, gauge, histogram
     }
 
-    private(set) var text = ""
-    private var family = ""
+    package static let mediaType: String = "text/plain; version=0.0.4; charset=utf-8"
+
+    package private(set) var text: String = ""
+    private var family: String = ""
+
+    package init() {}
 
     /// Begins a family; its samples follow.
-    mutating func family(_ name: String, _ kind: Kind, _ help: String) {
+    package mutating func family(_ name: String, _ kind: Kind, _ help: String) {
         family = name
         text += "# HELP \(name) \(help)\n# TYPE \(name) \(kind.rawValue)\n"
     }
 
-    mutating func sample(_ value: Double, _ labels: KeyValuePairs<String, String> = [:]) {
+    package mutating func sample(_ value: Double, _ labels: KeyValuePairs<String, String> = [:]) {
         write("", value, labels.map { ($0.key, $0.value) })
     }
 
-    mutating func sample(_ value: Int, _ labels: KeyValuePairs<String, String> = [:]) {
+    package mutating func sample(_ value: Int, _ labels: KeyValuePairs<String, String> = [:]) {
         sample(Double(value), labels)
     }
 
     /// Writes a sample for each count whose key has labels, sorted by their values.
-    mutating func samples<Key>(_ counts: [Key: Int], _ labels: (Key) -> KeyValuePairs<String, String>?) {
+    package mutating func samples<Key>(
+        _ counts: [Key: Int], _ labels: (Key) -> KeyValuePairs<String, String>?
+    ) {
         let rows = counts.compactMap { key, count in labels(key).map { (labels: $0, count: count) } }
         for row in rows.sorted(by: { $0.labels.lexicographicallyPrecedes($1.labels) { $0.value < $1.value } })
         {
@@ -35,13 +39,13 @@ struct MetricsWriter {
     }
 
     /// A family with one sample.
-    mutating func single(_ name: String, _ kind: Kind, _ help: String, _ value: Double) {
+    package mutating func single(_ name: String, _ kind: Kind, _ help: String, _ value: Double) {
         family(name, kind, help)
         sample(value)
     }
 
     /// Writes a histogram. `cumulated` has the count up to each bound, followed by the total.
-    mutating func histogram(
+    package mutating func histogram(
         bounds: [Double], cumulated: [Int], sum: Double, _ labels: KeyValuePairs<String, String> = [:]
     ) {
         let labels = labels.map { ($0.key, $0.value) }
@@ -53,7 +57,7 @@ struct MetricsWriter {
         write("_count", Double(cumulated.last ?? 0), labels)
     }
 
-    mutating func histogram(_ times: DurationHistogram, _ labels: KeyValuePairs<String, String>) {
+    package mutating func histogram(_ times: DurationHistogram, _ labels: KeyValuePairs<String, String>) {
         histogram(
             bounds: PhaseTimes.boundsUs.map { Double($0) / 1_000_000 }, cumulated: times.cumulated,
             sum: Double(times.sumUs) / 1_000_000, labels)

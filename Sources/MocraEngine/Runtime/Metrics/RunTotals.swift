@@ -1,43 +1,43 @@
-import MocraEngine
-import MocraFastPath
+package import MocraFastPath
 
-/// A node's counters since its process started. They are sums of the differences between samples of its runs.
-struct NodeTotals: Sendable {
+/// The counters of a process since it started. They are sums of the differences between samples of its runs.
+package struct RunTotals: Sendable {
     /// The histograms of all loops that have the same index in their loop sets.
     struct Loop: Sendable {
         var turnUs = TurnHistogram()
         var turnEvents = TurnHistogram()
     }
 
-    var accounts = AccountMetrics()
-    private(set) var pages = 0
-    private(set) var retries = 0
-    private(set) var errors: [ErrorKind: Int] = [:]
-    private(set) var skips: [SkipReason: Int] = [:]
-    private(set) var bytes = 0
-    private(set) var wireBytes = 0
+    package private(set) var pages = 0
+    package private(set) var retries = 0
+    package private(set) var errors: [ErrorKind: Int] = [:]
+    package private(set) var skips: [SkipReason: Int] = [:]
+    package private(set) var bytes = 0
+    package private(set) var wireBytes = 0
     /// Without `queued` and `leased`, which are not monotonic.
-    private(set) var ledger = LedgerCounts()
-    private(set) var tallies: [Tally: Int] = [:]
+    package private(set) var ledger = LedgerCounts()
+    package private(set) var tallies: [Tally: Int] = [:]
     /// By the modules of the run, and by sink.
-    private(set) var items: [String: [String: Int]] = [:]
+    package private(set) var items: [String: [String: Int]] = [:]
     /// Pages that waited for a sink, by sink.
-    private(set) var sinkWaits: [String: Int] = [:]
-    private(set) var sinkCheckpoints: [String: Int] = [:]
-    private(set) var phases = PhaseTimes()
-    private(set) var parses: [NodePlace: DurationHistogram] = [:]
-    private(set) var storeWrites = DurationHistogram()
-    private(set) var storeBytes = 0
-    private(set) var storeRecords = 0
+    package private(set) var sinkWaits: [String: Int] = [:]
+    package private(set) var sinkCheckpoints: [String: Int] = [:]
+    package private(set) var phases = PhaseTimes()
+    package private(set) var parses: [NodePlace: DurationHistogram] = [:]
+    package private(set) var storeWrites = DurationHistogram()
+    package private(set) var storeBytes = 0
+    package private(set) var storeRecords = 0
     private(set) var loops: [Loop] = []
-    private(set) var bodyCopies = 0
-    private(set) var dnsCacheHits = 0
-    private(set) var dnsCacheMisses = 0
+    package private(set) var bodyCopies = 0
+    package private(set) var dnsCacheHits = 0
+    package private(set) var dnsCacheMisses = 0
     /// The DNS lookups that failed since the last response, and when the latest failure was seen.
-    private(set) var failedLookups: (count: Int, at: LoopInstant)?
+    package private(set) var failedLookups: (count: Int, at: LoopInstant)?
+
+    package init() {}
 
     /// Adds what a set of loops did between two samples.
-    mutating func add(_ all: [LoopStatistics], since earlier: [LoopStatistics]) {
+    package mutating func add(_ all: [LoopStatistics], since earlier: [LoopStatistics]) {
         for (index, now) in all.enumerated() {
             let before = index < earlier.count ? earlier[index] : LoopStatistics()
             if index == loops.count { loops.append(Loop()) }
@@ -49,15 +49,16 @@ struct NodeTotals: Sendable {
         }
     }
 
-    /// Adds a run's progress since its previous sample, which `run` still holds.
+    /// Adds a run's progress since its previous sample.
     ///
-    /// - Parameter counted: The baseline for the counters that persist across restarts; nil if it is unknown.
-    mutating func add(_ now: RunProgress, of run: NodePulse.Run, counted: RunProgress?) {
-        if let counted {
-            addKept(now, since: counted)
-            accounts.add(now, since: counted, to: run.account)
-        }
-        let before = run.progress
+    /// - Parameters:
+    ///   - counted: The baseline for the counters that persist across restarts; nil if it is unknown.
+    ///   - modules: The label for the run's items.
+    package mutating func add(
+        _ now: RunProgress, since before: RunProgress, counted: RunProgress?, modules: String,
+        sinkNames: [String]
+    ) {
+        if let counted { addKept(now, since: counted) }
         let failed = now.tallies[.lookupFailure, default: 0] - before.tallies[.lookupFailure, default: 0]
         if failed > 0 { failedLookups = ((failedLookups?.count ?? 0) + failed, .now()) }
         if let counted, now.counters.pages > counted.counters.pages { failedLookups = nil }
@@ -67,9 +68,9 @@ struct NodeTotals: Sendable {
         storeWrites = storeWrites + (now.storeWrites - before.storeWrites)
         storeBytes += now.storeBytes - before.storeBytes
         storeRecords += now.storeRecords - before.storeRecords
-        for (index, (name, sink)) in zip(run.sinkNames, now.sinks).enumerated() {
+        for (index, (name, sink)) in zip(sinkNames, now.sinks).enumerated() {
             let earlier = index < before.sinks.count ? before.sinks[index] : SinkProgress()
-            items[run.modules, default: [:]][name, default: 0] += sink.items - earlier.items
+            items[modules, default: [:]][name, default: 0] += sink.items - earlier.items
             sinkWaits[name, default: 0] += sink.waits - earlier.waits
             sinkCheckpoints[name, default: 0] += sink.checkpoints - earlier.checkpoints
         }

@@ -1,0 +1,103 @@
+package import ArgumentParser
+internal import Glibc
+internal import MocraEngine
+
+package struct SeedCommand: AsyncParsableCommand {
+    package static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "seed", abstract: "Add seeds to a running or stopped crawl.",
+        discussion: """
+            The seeds are stored in the crawl's state directory, and their hosts join its scope. A running \
+            crawl queues them within a second, and a stopped one when it resumes.
+
+            Example: mocra seed https://new.example.org/ other.example
+            Example: mocra seed --from more.txt --state web
+            """)
+
+    /// How long the command waits for a running crawl to queue the seeds.
+    private static let patience: Duration = .seconds(10)
+
+    @Argument(help: ArgumentHelp("Seed URLs or domains.", valueName: "url"))
+    var urls: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Seed list, as for mocra crawl, or - for standard input. Repeatable.", valueName: "file"))
+    var from: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
+    var state: String?
+
+    package init() {}
+
+    package func run() async throws {
+        let path = try StatePath.find(state)
+        do {
+            let plan = try Self.plan(in: path)
+            let (addition, count) = try store(in: path)
+            let seeds = HumanText.count(count, "seed")
+            let deadline = ContinuousClock.now + Self.patience
+            var isRunning = Self.isInUse(path)
+            while isRunning, addition.isWaiting, plan.takesSeedsWhileRunning, .now < deadline {
+                try await Task.sleep(for: .milliseconds(50))
+                isRunning = Self.isInUse(path)
+            }
+            guard addition.isWaiting else {
+                return Terminal.printError("mocra: the crawl has taken \(seeds)")
+            }
+            let when =
+                !isRunning
+                ? "to crawl them, run"
+                : plan.takesSeedsWhileRunning
+                    ? "the crawl has not queued them all yet, so if it ends first, run"
+                    : "a crawl with --cookie takes them only at its start, so stop it and run"
+            Terminal.printError("mocra: stored \(seeds); \(when): mocra crawl --resume \(path)")
+        } catch let error as StoreError {
+            throw ExitError(error.exitCode, error.description)
+        }
+    }
+
+    /// Refuses a crawl that would never take the seeds.
+    private static func plan(in path: String) throws -> CrawlPlan {
+        let top = CrawlOverrides(state: path).directory
+        guard unsafe access(top + "/schedules.json", F_OK) != 0 else {
+            throw ExitError(
+                ExitError.wrongUse,
+                "\(top) holds a schedule: edit its --from list, which each run reads again")
+        }
+        guard let plan = try CrawlState.plan(in: path) else {
+            throw ExitError(
+                ExitError.wrongUse,
+                "\(path) holds no crawl of mocra crawl: add URLs to a node through its API")
+        }
+        if let refusal = plan.seedRefusal {
+            throw ExitError(ExitError.wrongUse, "the crawl in \(path) \(refusal)")
+        }
+        try DataDirectory.unlock(path)
+        return plan
+    }
+
+    private func store(in path: String) throws -> (addition: SeedInbox.Addition, count: Int) {
+        var list = try StartList(urls: urls, from: from, isList: false, isPersistent: true)
+        guard !list.seeds.isEmpty else {
+            throw ExitError(ExitError.wrongUse, "no seed to add: pass a URL, or a list with --from FILE")
+        }
+        let stored = try SeedInbox(state: path).add { writer in
+            for seed in list.seeds { try writer.append(seed) }
+            try list.readRest { try writer.append($0) }
+        }
+        if list.takeRanks() != nil {
+            Terminal.printError(
+                "mocra: warning: the list's ranks are ignored; to replace the crawl's ranks, pass it to"
+                    + " mocra crawl --resume \(path) --from FILE")
+        }
+        return stored
+    }
+
+    /// Whether a crawl holds the directory's lock.
+    private static func isInUse(_ path: String) -> Bool {
+        let lock = unsafe open(path + "/lock", O_RDONLY | O_CLOEXEC)
+        guard lock >= 0 else { return false }
+        defer { close(lock) }
+        return flock(lock, LOCK_SH | LOCK_NB) != 0
+    }
+}
