@@ -73,7 +73,7 @@ package struct HostAndPort {
 
 extension EngineConfiguration {
     var conflicts: [ConfigurationConflict] {
-        var all = raft.conflicts.map { $0.within("raft") } + storageConflicts
+        var all = raft.conflicts.map { $0.within("raft") } + storageConflicts + jobConflicts
         for case (let key, let path?) in [
             ("node.data_dir", node.dataDirectory), ("raft.data_dir", raft.dataDirectory),
         ]

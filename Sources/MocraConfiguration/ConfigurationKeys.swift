@@ -8,7 +8,7 @@ extension EngineConfiguration {
     public static let keys: [ConfigurationKey] =
         nodeKeys + downloadKeys + politenessKeys + publisherKeys + frontierKeys + crawlerKeys
         + ClusterKeys.channel + storeKeys
-        + storageKeys + serviceKeys + ClusterKeys.coordination
+        + storageKeys + serviceKeys + jobKeys + ClusterKeys.coordination
 
     private static let timeoutRange = 1...3_600_000
 

@@ -42,6 +42,15 @@ extension EngineConfiguration {
     public func text(of key: String) -> String? {
         Self.keys.first { $0.name == key }?.text(in: self)
     }
+
+    /// The value of a numeric key, in its stored unit. Nil if it is unset, and for any other key.
+    package func number(of key: String) -> Int? {
+        switch Self.keys.first(where: { $0.name == key })?.kind {
+        case .number(let path, _, _)?: self[keyPath: path]
+        case .optionalNumber(let path, _, _)?: self[keyPath: path]
+        default: nil
+        }
+    }
 }
 
 extension ConfigurationKey.TextRule {

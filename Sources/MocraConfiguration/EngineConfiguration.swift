@@ -27,6 +27,7 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var cache = CacheConfiguration()
     public var encryption = EncryptionConfiguration()
     public var backup = BackupConfiguration()
+    package var jobs: JobsConfiguration = JobsConfiguration()
 
     /// The built-in defaults.
     public init() {}

@@ -53,14 +53,6 @@ struct ChangePlan: Codable, Equatable {
     var ignoredSelectors: [String]?
     var ignoredPatterns: [String]?
 
-    func merged(over earlier: ChangePlan?) -> ChangePlan {
-        ChangePlan(
-            revisit: revisit ?? earlier?.revisit,
-            writesUnchanged: writesUnchanged || earlier?.writesUnchanged == true, time: earlier?.time ?? time,
-            ignoredSelectors: ignoredSelectors ?? earlier?.ignoredSelectors,
-            ignoredPatterns: ignoredPatterns ?? earlier?.ignoredPatterns)
-    }
-
     /// Returns the tracking settings of these flags, applied over `own`, the settings in a module's file.
     func tracking(over own: ChangeTracking? = nil) throws -> ChangeTracking {
         var tracking = own ?? ChangeTracking()

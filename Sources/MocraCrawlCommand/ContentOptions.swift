@@ -56,14 +56,6 @@ package struct ContentPlan: Codable, Equatable {
     /// Whether a page's result can depend on the pages before it.
     package var dependsOnOrder: Bool { dropsDuplicates || markdownDirectory != nil }
 
-    func merged(over earlier: ContentPlan?) -> ContentPlan {
-        guard let earlier else { return self }
-        return ContentPlan(
-            format: format ?? earlier.format, isWholePage: isWholePage || earlier.isWholePage,
-            dropsDuplicates: dropsDuplicates || earlier.dropsDuplicates,
-            markdownDirectory: markdownDirectory ?? earlier.markdownDirectory)
-    }
-
     /// Returns the content settings for a site crawl.
     ///
     /// - Parameter index: Detects duplicate content. Nil if the result is only inspected.

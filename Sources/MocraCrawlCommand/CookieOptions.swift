@@ -75,13 +75,6 @@ struct CookiePlan: Codable, Equatable {
     /// Imported cookies, in the cookies.txt format.
     var saved: [String] = []
 
-    func merged(over earlier: CookiePlan?) -> CookiePlan {
-        guard let earlier else { return self }
-        return CookiePlan(
-            pairs: earlier.pairs + pairs.filter { !earlier.pairs.contains($0) },
-            saved: earlier.saved + saved.filter { !earlier.saved.contains($0) })
-    }
-
     /// The initial cookies for these seeds. Each pair goes to every seed host, and is Secure if all of that
     /// host's seeds use HTTPS.
     func cookies(_ starts: [WebURL]) throws -> [Cookie] {

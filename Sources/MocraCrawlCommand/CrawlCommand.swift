@@ -50,8 +50,11 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
     @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
     @OptionGroup(title: "Recrawling") var changeOptions: ChangeOptions
+    @OptionGroup(title: "Jobs and nodes") var jobOptions: JobFlags
     @OptionGroup(title: "Reporting") var reporting: ReportOptions
     @OptionGroup(title: "Reporting") var metricsOptions: MetricsOptions
+    /// The options of the `--job` file.
+    var filePlan: CrawlPlan?
 
     package static let commonOptions = [
         "--output", "--from", "--list", "--module", "--content", "--select", "--depth", "--max-pages",
@@ -73,6 +76,12 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     }
 
     package func run() async throws {
+        Self.warnAboutRepeatedOptions(in: CommandLine.arguments)
+        let command = try readingJobFile()
+        if try await !command.handOverJob() { try await command.crawl() }
+    }
+
+    private func crawl() async throws {
         try metricsOptions.serve(isQuiet: reporting.quiet)
         if schedule.every != nil || schedule.timeZone != nil { return try await ScheduledCrawl(self).run() }
         let (engine, options, plan, state) = try prepare()
@@ -133,14 +142,15 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             options.domainRanks = list.takeRanks()
             try Self.checkPlace(ofIdentity: configuration.identity.file, state: state?.path)
             engine = try Engine(configuration: configuration)
-            try Self.register(plan, seedFiles, pipe: pipe, state: state?.path, in: engine)
+            let outputs = try CrawlOutputs(plan)
+            if !goesOn { CrawlJob(plan: plan).warnAboutIdleOptions(outputs) }
+            try Self.register(plan, seedFiles, pipe: pipe, state: state?.path, outputs: outputs, in: engine)
             try engine.useDownloaders(of: plan.downloaderLayers())
             if let cache = try plan.cache?.open() { try engine.use(cache) }
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
             // A resumed crawl truncates its files to their commit points and appends. One that has delivered
             // nothing yet creates them.
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
-            let outputs = try CrawlOutputs(plan)
             if isBegun { try state?.requireUnrecordedArchives(outputs.localArchives) }
             var appended = isBegun ? plan.outputs : try continued + plan.appendedSpiderFeeds()
             if plan.continuesArchives == true { appended += outputs.localArchives }
@@ -172,37 +182,6 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
             Terminal.printError("mocra: warning: --cache has no effect on pages whose changes are tracked")
         }
         return (engine, options, plan, state)
-    }
-
-    /// The plan that the command line asks for.
-    private func requestedPlan(_ list: StartList) throws -> CrawlPlan {
-        var plan = CrawlPlan(
-            starts: list.seeds.map(\.url.href), output: items.output.first, depth: scope.depth,
-            maxPages: scope.maxPages, allowHost: scope.allowHost, delay: politeness.delay,
-            concurrency: politeness.concurrency, loops: politeness.loops, diskReserve: storage.diskReserve,
-            robots: politeness.robots, sitemap: seeds.sitemap,
-            followRel: seeds.followRel.isEmpty ? nil : seeds.followRel, select: items.select,
-            moreOutputs: items.output.count > 1 ? Array(items.output.dropFirst()) : nil, fields: items.fields,
-            rotate: items.rotate, rotateTime: items.rotateTime,
-            outputSecret: items.outputSecret, outputArray: items.outputArray ? true : nil)
-        let bare = seeds.list ? [] : list.seeds.filter(\.isBareDomain).map(\.url.href)
-        plan.bareStarts = bare.isEmpty ? nil : bare
-        plan.listColumns = list.columns.isEmpty ? nil : list.columns
-        (plan.include, plan.exclude) = (CrawlPlan.joined(scope.include), CrawlPlan.joined(scope.exclude))
-        plan.blockLists = scope.blockList.isEmpty ? nil : scope.blockList
-        plan.skipsNofollow = scope.skipNofollow ? true : nil
-        try session.apply(to: &plan, isQuiet: reporting.quiet)
-        pages.apply(to: &plan)
-        connection.apply(to: &plan)
-        plan.cache = try cacheOptions.plan()
-        contentOptions.apply(to: &plan)
-        plan.files = fileOptions.plan
-        (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
-        (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
-        plan.module = seeds.module ?? spiderOptions.common.spider
-        spiderOptions.apply(to: &plan)
-        plan.warcBodies = items.warcBodies
-        return plan
     }
 
     /// The plan, its state directory, and whether it resumes a crawl that is stored there.
@@ -428,10 +407,12 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
         } else if summary.requests == 0, summary.ledger.dead == 0 {
             Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")
         }
+        let hasRefusals = summary.errors[.budget] != nil || summary.errors[.scope] != nil
         if summary.outcome == .completed, plan.isList == true,
-            summary.errors.keys.contains(where: \.isTransient), await hasFailedURLs(in: path)
+            hasRefusals || summary.errors.keys.contains(where: \.isTransient), await hasFailedURLs(in: path)
         {
-            Terminal.printError("retry transient failures: mocra crawl --resume \(path) --retry-failed")
+            let what = hasRefusals ? "after you raise the budget or lift the block" : "transient failures"
+            Terminal.printError("retry \(what): mocra crawl --resume \(path) --retry-failed")
         }
         if summary.ledger.dead > 0 {
             Terminal.printError("list dead letters: mocra dlq --state \(path)")
@@ -524,7 +505,7 @@ package struct CrawlCommand: AsyncParsableCommand, BrieflyExplained {
     }
 
     func maxTimeMs() throws -> Int? {
-        try scope.maxTime.map { try TimeSpan.milliseconds($0, flag: "--max-time") }
+        try CrawlJob(maxTime: scope.maxTime).maxTimeMs()
     }
 }
 

@@ -10,14 +10,23 @@ package struct CrawlOutputs {
     let localArchives: [String]
     private let fields: [String]?
     private var columns = CSVColumns.ofFirstItems
+    /// The columns of a crawl without modules.
+    private var columnNames: [String] = []
     private var fieldTypes: [DeclaredFieldType] = []
     let plan: CrawlPlan
 
     /// Errors: `ExitError` for invalid or conflicting output options.
-    package init(_ plan: CrawlPlan) throws {
+    ///
+    /// - Parameter place: On a node, where the outputs `sink:NAME` are found.
+    package init(_ plan: CrawlPlan, in place: JobPlace? = nil) throws {
         self.plan = plan
         let rotateBytes = try plan.rotate.map(Self.rotateBytes)
-        outputs = try plan.outputs.map { ($0, try Self.sink(for: $0, plan, rotateBytes: rotateBytes)) }
+        outputs = try plan.outputs.map { output in
+            guard output.hasPrefix(JobPlace.sinkPrefix) else {
+                return (output, try Self.sink(for: output, plan, rotateBytes: rotateBytes))
+            }
+            return (output, try Self.sink(named: output, plan, in: place))
+        }
         if let twice = plan.outputs.indices.first(where: { plan.outputs[..<$0].contains(plan.outputs[$0]) }) {
             throw ExitError(
                 ExitError.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
@@ -64,6 +73,7 @@ package struct CrawlOutputs {
         // This count has a column only on request, so that the default columns keep their positions.
         let leftOut = plan.content == nil ? nil : PageContent.leftOutField
         let defaults = known.filter { $0 != leftOut }
+        columnNames = fields ?? defaults
         columns = fields.map { .only($0) } ?? CSVColumns(declared: modules?.map(\.itemFields) ?? [defaults])
         fieldTypes =
             modules?.flatMap(\.fieldTypes)
@@ -118,6 +128,41 @@ package struct CrawlOutputs {
 
     /// Whether any output is a WARC file, which takes responses instead of items.
     package var hasArchive: Bool { outputs.contains { $0.sink.format == "warc" } }
+
+    var hasItems: Bool { outputs.contains { $0.sink.format != "warc" } }
+
+    /// The outputs as a node opens them. Those with a URL are named by their position.
+    var ofJob: JobOutputs {
+        var job = JobOutputs(
+            sinks: outputs.enumerated().map { index, output in
+                let name = output.path.trimmingPrefix(JobPlace.sinkPrefix)
+                return (
+                    name.count < output.path.count ? String(name) : "job-output-\(index + 1)", output.sink
+                )
+            })
+        job.columns = columnNames
+        job.hasChosenColumns = fields != nil
+        job.fieldTypes = fieldTypes
+        return job
+    }
+
+    private static func sink(named output: String, _ plan: CrawlPlan, in place: JobPlace?) throws
+        -> ConfiguredSink
+    {
+        guard let sinks = place?.sinks else {
+            throw ExitError(ExitError.wrongUse, "-o \(output) names a node's sink: add --submit URL")
+        }
+        guard let sink = sinks.first(where: { JobPlace.sinkPrefix + $0.name == output })?.sink else {
+            let names = sinks.map(\.name).joined(separator: ", ")
+            throw ExitError(ExitError.wrongUse, "-o \(output.prefix(80)): the node's sinks are \(names)")
+        }
+        guard !plan.rotates else {
+            throw ExitError(
+                ExitError.wrongUse,
+                "-o \(output) has the node's own settings: omit --rotate and --rotate-time")
+        }
+        return sink
+    }
 
     private static func rotateBytes(_ text: String) throws -> Int {
         guard let bytes = ConfigurationKey.byteCount(text), 1_000...500_000_000_000 ~= bytes else {

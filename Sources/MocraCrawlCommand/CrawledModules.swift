@@ -6,7 +6,8 @@ internal import Synchronization
 extension CrawlCommand {
     /// Registers the plan's modules with the engine.
     static func register(
-        _ plan: CrawlPlan, _ seedFiles: [SeedFile], pipe: PipedInputs?, state: String?, in engine: Engine
+        _ plan: CrawlPlan, _ seedFiles: [SeedFile], pipe: PipedInputs?, state: String?, outputs: CrawlOutputs,
+        ranks: DomainRanks? = nil, in engine: Engine
     ) throws {
         for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
         let canonicalization = engine.configuration.frontier.canonicalization
@@ -36,7 +37,7 @@ extension CrawlCommand {
                     ?? StreamedSeeds(seedFiles, canonicalization: canonicalization),
                 headers: try headers(plan), fields: fields, features: features, cookies: cookies,
                 followsCookies: plan.cookies != nil)
-            list.columns = try CrawlOutputs(plan).listColumns
+            list.columns = outputs.listColumns
             list.changes = changes
             return try engine.register(list)
         }
@@ -48,6 +49,7 @@ extension CrawlCommand {
             try (plan.bareStarts ?? []).map { Seed(try WebURL($0), isBareDomain: true) })
         site.relations = plan.followRel ?? []
         site.changes = changes
+        site.ranks = ranks
         if !seedFiles.isEmpty {
             site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
         }

@@ -68,15 +68,6 @@ struct FilePlan: Codable, Equatable {
     ]
     private static let usualAssets: Set<PageAsset.Kind> = [.image, .stylesheet, .script, .font]
 
-    func merged(over earlier: FilePlan?) -> FilePlan {
-        guard let earlier else { return self }
-        return FilePlan(
-            directory: directory ?? earlier.directory, types: types.isEmpty ? earlier.types : types,
-            patterns: patterns.isEmpty ? earlier.patterns : patterns,
-            fetchesAssets: fetchesAssets || earlier.fetchesAssets,
-            checksLinks: checksLinks || earlier.checksLinks)
-    }
-
     /// Those of `--assets`, and those that `--save-type` names.
     var assetKinds: Set<PageAsset.Kind> {
         let saved = FileTypes(types)

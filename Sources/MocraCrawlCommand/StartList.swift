@@ -15,7 +15,18 @@ struct StartList {
 
     /// - Parameter isList: Whether every row is an input, valid or not. `seeds` then has the first valid one.
     init(urls arguments: [String], from paths: [String], isList: Bool, isPersistent: Bool) throws {
-        seeds = try arguments.map { try Seed(argument: $0) }
+        try self.init(
+            seeds: try arguments.map { try Seed(argument: $0) }, from: paths, isList: isList,
+            isPersistent: isPersistent, inMemoryCountMax: ListFile.inMemoryCountMax)
+    }
+
+    /// - Parameter inMemoryCountMax: Lists with more seeds than this are streamed.
+    init(
+        seeds arguments: [Seed], from paths: [String], isList: Bool, isPersistent: Bool, inMemoryCountMax: Int
+    )
+        throws
+    {
+        seeds = arguments
         guard !isList || seeds.isEmpty else {
             throw ExitError(
                 ExitError.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
@@ -24,7 +35,7 @@ struct StartList {
         for path in paths where known.insert(path).inserted {
             let file = try ListFile(
                 path, isList: isList, isPersistent: isPersistent, isOnlySource: arguments.isEmpty,
-                countMax: max(0, ListFile.inMemoryCountMax + arguments.count - seeds.count))
+                countMax: max(0, inMemoryCountMax + arguments.count - seeds.count))
             if !isList || seeds.isEmpty { seeds += file.seeds }
             columns += file.columns.filter { [columns] in !columns.contains($0) }
             files.append(file)

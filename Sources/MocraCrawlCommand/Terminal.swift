@@ -1,19 +1,33 @@
 // Writes to standard error: ordinary lines, and one live line that overwrites itself on a terminal.
 internal import Glibc
+internal import Synchronization
 
 package enum Terminal {
     package static let isInteractive = isatty(STDERR_FILENO) == 1
 
     /// The width of the terminal, 80 when it is not known.
-    static var columns: Int {
+    package static var columns: Int {
         var size = winsize()
         let known = unsafe ioctl(STDERR_FILENO, UInt(TIOCGWINSZ), &size) == 0 && size.ws_col > 0
         return known ? Int(size.ws_col) : 80
     }
 
+    private final class Lines: Sendable {
+        let all: Mutex<[String]> = Mutex([])
+    }
+
+    @TaskLocal private static var collected: Lines?
+
     /// Writes one line to standard error.
     package static func printError(_ line: String) {
-        write(line + "\n")
+        guard let collected else { return write(line + "\n") }
+        collected.all.withLock { $0.append(line) }
+    }
+
+    /// Returns the lines that `body` would have printed, for a user who is not at this terminal.
+    static func collecting<Value>(_ body: () throws -> Value) rethrows -> (Value, lines: [String]) {
+        let lines = Lines()
+        return (try $collected.withValue(lines, operation: body), lines.all.withLock { $0 })
     }
 
     /// Replaces the live line.

@@ -355,12 +355,9 @@ public final class Engine: Sendable {
     ///
     /// - Parameter preparation: The node's. Without a shard of the run, it prepares the modules first.
     package func postProcess(
-        _ summary: RunSummary, warnings: [CrawlWarning], _ options: RunOptions,
-        after preparation: RunPreparation
+        _ summary: RunSummary, _ options: RunOptions, after preparation: RunPreparation
     ) async throws(EngineError) -> [RunNotice] {
-        var summary = summary
-        summary.progress.counters.warnings.add(contentsOf: warnings)
-        return try await makePlan(options).postProcess(summary, after: preparation)
+        try await makePlan(options).postProcess(summary, after: preparation)
     }
 
     /// Builds the run's plan from the registered parts. Later registrations throw `alreadyRun`.

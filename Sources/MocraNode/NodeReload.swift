@@ -13,6 +13,7 @@ public struct NodeReload: Sendable, Equatable {
         "scheduler.misfire_tolerance_secs", "telemetry.metrics_bind", "telemetry.otlp_endpoint",
         "telemetry.sample_ratio", "telemetry.service_name", "scheduler.concurrency",
         "telemetry.metrics_enabled", "store.block_cache_mb", "store.wal_bytes_max", "api.scrape",
+        "jobs.enabled",
     ]
 
     /// Compares two setups, and resets the keys of `new` that need a restart to their old values.
@@ -35,7 +36,7 @@ public struct NodeReload: Sendable, Equatable {
                 preconditionFailure("a value is not one of its own key: \(error)")
             }
         }
-        new.modules = new.modules.filter { !$0.isScrapeAPI } + old.modules.filter(\.isScrapeAPI)
+        new.modules = new.modules.filter { $0.ownRoutes == nil } + old.modules.filter { $0.ownRoutes != nil }
         if old.sinks != new.sinks { applied.append("sinks") }
         if old.configuration.logger.outputs != new.configuration.logger.outputs {
             applied.append("logger.outputs")

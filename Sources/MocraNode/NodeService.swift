@@ -172,7 +172,10 @@ public final class NodeService: Service {
         let opening = Task { await self.open(manager, cluster?.control ?? manager, warmup, health) }
         backups?.start()
         let uploads = CancelledUploads.start(manager)
+        let keeper = configuration.jobs.isEnabled ? JobListKeeper(manager, cluster, gate.runIndex) : nil
+        let keeping = Task { await keeper?.run() }
         let reason = await waitForEnd()
+        keeping.cancel()
         opening.cancel()
         uploads.cancel()
         health.enter(.stopping)
@@ -300,6 +303,7 @@ public final class NodeService: Service {
     private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
         guard configuration.api.port == nil, configuration.channel.broker == nil else { return }
         for module in setup.modules where module.cron == nil && module.traits.stream == nil {
+            guard module.ownRoutes == nil else { continue }
             var order = RunOrder(modules: [module.name], origin: .start)
             order.idempotencyKey = "start \(module.name) \(module.digest)"
             while !Task.isCancelled {
@@ -341,7 +345,8 @@ public final class NodeService: Service {
             logger.info("metrics are at http://\(bind):\(listener.port)/metrics")
         }
         // Peers forward requests to this node even if it has no API of its own.
-        cluster?.peers.serve(routes.local, cluster?.shards, logger)
+        let lists = JobListKeeper(manager, cluster, gate.runIndex).peerRoute
+        cluster?.peers.serve(routes.local + [lists], cluster?.shards, logger)
         guard let port = configuration.api.port else { return }
         let server = APIServer(routes.all, keys, meter, configuration.api, audit, logger)
         let api = try await APIListener(server, bind: configuration.api.bind, port: port, certificate, logger)

@@ -76,6 +76,8 @@ enum Main {
     static func main() async {
         if CommandLine.arguments.dropFirst() == ["-V"] { return await VersionText.print() }
         NodeBackups.writer.callback = ScheduledBackupWriter()
+        NodeJob.compiler.callback = CrawlJobCompiler()
+        JobSubmission.sender.callback = { try await JobSender($0).run() }
         await Program.run(Mocra.self, sinks: SinkType.connectors, downloaders: [.browser])
     }
 }

@@ -58,7 +58,7 @@ struct ModulesCommand: AsyncParsableCommand {
 
 struct RunsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "runs", abstract: "List a node's runs, or show or cancel one.",
+        commandName: "runs", abstract: "List a node's runs, or show, cancel or resume one.",
         discussion: """
             Example: mocra runs --state running
             Example: mocra runs 0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d
@@ -75,10 +75,17 @@ struct RunsCommand: AsyncParsableCommand {
     var cancel = false
     @Flag(help: "With --cancel, end a stream's run at once, without results for its tasks.")
     var force: Bool = false
+    @Flag(help: "Continue a run that has ended, such as one whose limit has been raised.")
+    var resume: Bool = false
 
     func run() async throws {
+        guard !cancel || !resume else {
+            throw ExitError(ExitError.wrongUse, "give either --cancel or --resume")
+        }
         guard let id else {
-            guard !cancel else { throw ExitError(ExitError.wrongUse, "--cancel requires a run ID") }
+            guard !cancel, !resume else {
+                throw ExitError(ExitError.wrongUse, "--\(cancel ? "cancel" : "resume") requires a run ID")
+            }
             let answer = try await node.ask("/runs?limit=\(limit)" + (state.map { "&state=\($0)" } ?? ""))
             if node.json { return answer.printRaw() }
             for run in answer["runs"].list { print(Self.line(run)) }
@@ -87,6 +94,10 @@ struct RunsCommand: AsyncParsableCommand {
         if cancel {
             _ = try await node.ask("/runs/\(id)/cancel" + (force ? "?force=true" : ""), method: "POST")
             return Terminal.printError("mocra: run \(id) cancelled")
+        }
+        if resume {
+            _ = try await node.ask("/runs/\(id)/resume", method: "POST")
+            return Terminal.printError("mocra: run \(id) resumed")
         }
         let run = try await node.ask("/runs/\(id)")
         if node.json { return run.printRaw() }

@@ -36,6 +36,11 @@ package enum CommandVersion {
     package static let resumes: UInt8 = 6
     /// Introduced the digest of a shard's block lists in its reports.
     package static let blockDigests: UInt8 = 6
+    /// Introduced the job in a run's record, and the copying of its lists.
+    package static let jobs: UInt8 = 6
+    /// Introduced the rows of pages whose output is on one node's disk, for runs that are submitted from then
+    /// on.
+    package static let outputPages: UInt8 = 6
     /// The newest version that this build understands.
     package static let supported: UInt8 = 6
 

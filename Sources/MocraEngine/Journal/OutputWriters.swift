@@ -54,14 +54,16 @@ package struct OutputWriters: Codable, Sendable, Equatable {
             try JSONDecoder().decode(OutputWriters.self, from: Data($0))
         }
         var next = stored ?? OutputWriters()
+        func hasRows(_ run: String) throws -> Bool {
+            try journal.local.value(.meta, journal.keys.numberKey(ofRun: run)) != nil
+        }
         if let last = next.current, !wasHandedOver, last.disk != writer?.disk {
-            let runs = try unfinishedRuns.filter {
-                try journal.local.value(.meta, journal.keys.numberKey(ofRun: $0)) != nil
-            }
+            let runs = try unfinishedRuns.filter(hasRows)
             next.interruptions.append(
                 Interruption(writer: last, atMs: WallClockInstant.now().milliseconds, runs: runs))
         }
-        next.interruptions.removeAll { $0.runs.isDisjoint(with: unfinishedRuns) }
+        // A run that has ended may be resumed, and then still lacks the output.
+        try next.interruptions.removeAll { try !$0.runs.contains(where: hasRows) }
         next.current = writer
         guard next != stored ?? OutputWriters() else { return next }
         var batch = StoreBatch()

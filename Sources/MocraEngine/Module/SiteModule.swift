@@ -18,6 +18,8 @@ public struct SiteModule: Module {
     package var features: SiteFeatures?
     /// The seeds in `starts` that may fall back to HTTP.
     package var bareDomains: BareDomains = BareDomains()
+    /// The ranks of its seeds, for a run that does not store them.
+    package var ranks: DomainRanks?
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
     package var relations: [String] = []
     /// Set to emit only the items that changed, with a text that changes whenever the extraction does.
@@ -94,6 +96,7 @@ extension SiteModule: SeededModule {
                 + (usesSitemaps && step == SitePage.key ? SiteRobots.requests(for: urls) : [])
         }
         rules.streamedSeeds = streamedSeeds
+        rules.domainRanks = ranks
         rules.duplicates = features?.content?.duplicates.map(DuplicateIndex.init)
         if usesSitemaps { rules.requestsVariant = "sitemaps" }
         return rules

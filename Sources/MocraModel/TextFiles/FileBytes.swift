@@ -11,12 +11,24 @@ package final class FileBytes {
     private var buffer: [UInt8] = [UInt8](repeating: 0, count: 1 << 16)
     private var peeked: [UInt8] = []
     private var hasEnded: Bool = false
+    /// Set for a file that mocra has encrypted, with the offset of its next bytes.
+    private var sealed: (file: SealedFile, offset: Int)?
 
     package convenience init(path: String) throws(TextFileError) {
         guard !path.utf8.contains(0) else { throw Self.systemError(EINVAL, path) }
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw Self.systemError(errno, path) }
         self.init(descriptor: descriptor, name: path, closesDescriptor: true)
+        try decryptIfSealed()
+    }
+
+    /// Call it before the first read, for a file whose name is its path.
+    package func decryptIfSealed() throws(TextFileError) {
+        do throws(FileDescriptor.Failure) {
+            sealed = try SealedFile.attach(to: descriptor, path: name).map { ($0, 0) }
+        } catch {
+            throw Self.systemError(error.code, name)
+        }
     }
 
     package init(descriptor: Int32, name: String, closesDescriptor: Bool = false) {
@@ -56,6 +68,16 @@ package final class FileBytes {
     }
 
     private func read() throws(TextFileError) -> [UInt8] {
+        if let (file, offset) = sealed {
+            do throws(FileDescriptor.Failure) {
+                let bytes = try file.read(from: offset, bytesMax: buffer.count)
+                sealed?.offset += bytes.count
+                hasEnded = bytes.isEmpty
+                return bytes
+            } catch {
+                throw Self.systemError(error.code, name)
+            }
+        }
         while true {
             let count = unsafe buffer.withUnsafeMutableBytes { [descriptor] in
                 unsafe Glibc.read(descriptor, $0.baseAddress, $0.count)

@@ -79,7 +79,7 @@ final class APIAdmission: Sendable {
         case .wrong: throw APIError(401, "key_wrong", "the API key is not valid for this node")
         case .caller(let caller):
             guard access != .everybody else { return caller }
-            let isAllowed = access == .read || caller.role == .write
+            let isAllowed = access == .read || caller.role == .write || caller.role == .jobs
             let isInScope = route.scope != .node || !caller.accounts.isBound
             meter.authenticated(method: credentials.method, isAllowed && isInScope ? "accepted" : "forbidden")
             guard isInScope else {

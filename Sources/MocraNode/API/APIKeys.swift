@@ -6,6 +6,8 @@ import MocraFastPath
 struct APICaller: Sendable, Equatable {
     enum Role: String, Sendable {
         case read, write
+        /// As `write`, and may also submit jobs.
+        case jobs
     }
 
     /// Nil: no key was given.
@@ -67,7 +69,7 @@ struct APIKeys: Sendable, Equatable {
             guard let key = Self.key(words[...]) else {
                 throw .keys(
                     path: path,
-                    reason: "line \(number): accepted: a key, optionally followed by read or write,"
+                    reason: "line \(number): accepted: a key, optionally followed by read, write or jobs,"
                         + " and by accounts=NAME,NAME")
             }
             guard scopes.updateValue(key.accounts, forKey: key.bytes) ?? key.accounts == key.accounts else {
@@ -85,7 +87,7 @@ struct APIKeys: Sendable, Equatable {
             ? nil : "the API key file \(path) is world-readable: run chmod 600 \(path)"
     }
 
-    /// Reads `KEY [read|write] [accounts=NAME,NAME]`.
+    /// Reads `KEY [read|write|jobs] [accounts=NAME,NAME]`.
     private static func key(_ line: ArraySlice<Substring>) -> Key? {
         var (words, accounts) = (line, AccountScope.all)
         if let last = words.last, last.hasPrefix(accountsOption) {

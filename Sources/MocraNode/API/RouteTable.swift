@@ -20,6 +20,7 @@ struct RouteTable: Sendable {
             StreamRoutes(node: node),
         ]
         if node.manager.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }
+        if node.manager.setup.configuration.jobs.isEnabled { groups.append(JobRoutes(node: node)) }
         return groups.flatMap { $0.routes } + DashboardPage.routes
     }
 

@@ -140,6 +140,9 @@ struct AccountEraser: Sendable {
         let report = try await eraseRuns(ids)
         try await eraseCrawlHistory()
         try await eraseCaches()
+        guard JobLists(manager.files).erase(account: account) else {
+            throw Self.incomplete("the lists of its jobs could not be removed")
+        }
         manager.pulse.forget(account: account)
         return report
     }

@@ -157,7 +157,7 @@ struct ClusterControl: RunDispatcher {
     }
 
     /// Spreads a new run over the shards, if there are any.
-    private func sharded(_ new: RunRecord) -> RunRecord {
+    func sharded(_ new: RunRecord) -> RunRecord {
         var record = new
         let count = client.replica.read { $0.shards?.shards.count } ?? manager.setup.configuration.raft.shards
         // A job's results are read from the disk of one node.

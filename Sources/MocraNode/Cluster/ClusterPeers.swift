@@ -22,6 +22,7 @@ struct ClusterPeers: Sendable {
         var origin: String?
         /// The accounts that the caller's API key is bound to, if any.
         var accounts: [String]?
+        var role: String?
     }
 
     private static let readTimeoutMs = 5_000
@@ -54,7 +55,8 @@ struct ClusterPeers: Sendable {
     ) async throws -> [Reply] {
         let request = Request(
             method: method.rawValue, pattern: pattern, place: call.place, query: call.query,
-            body: call.body.map { Data($0.bytes) }, origin: call.origin, accounts: call.caller.accounts.names)
+            body: call.body.map { Data($0.bytes) }, origin: call.origin, accounts: call.caller.accounts.names,
+            role: call.caller.role?.rawValue)
         let payload = Array(try JSONEncoder().encode(request))
         let timeoutMs = timeoutMs ?? (method == .get ? Self.readTimeoutMs : Self.writeTimeoutMs)
         let status = client.raft.status
@@ -89,6 +91,7 @@ struct ClusterPeers: Sendable {
         else { throw APIError(404, "no_route", "route not found on another node", hint: "upgrade all nodes") }
         var call = APICall(place: request.place, query: request.query, caller: APICaller(name: "cluster"))
         call.caller.accounts = AccountScope(names: request.accounts)
+        call.caller.role = request.role.flatMap(APICaller.Role.init)
         (call.isFromPeer, call.origin) = (true, request.origin)
         if case .object(let members)? = route.body {
             call.body = try APIBody(Array(request.body ?? Data()), known: members.map(\.name))

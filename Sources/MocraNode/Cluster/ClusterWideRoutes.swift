@@ -34,7 +34,7 @@ struct ClusterWideRoutes: Sendable {
             route.handle = refreshing { try await askOwner(local, $0) }
             route.answers.1 = Self.listingUnavailable(local.answers.1)
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"),
-            (.post, RunRoutes.resumePattern):
+            (.post, RunRoutes.resumePattern), (.post, JobRoutes.resumePattern):
             route.handle = refreshing { try await askOwner(local, $0) }
         case (_, RetryRoutes.pattern):
             route.handle = refreshing { try await askOwner(local, $0) }
@@ -90,7 +90,7 @@ struct ClusterWideRoutes: Sendable {
         if run.isSharded == true, route.method == .get || route.pattern == RetryRoutes.pattern {
             return try await askAll(route, call)
         }
-        if run.isSharded == true, route.pattern == RunRoutes.resumePattern {
+        if run.isSharded == true, [RunRoutes.resumePattern, JobRoutes.resumePattern].contains(route.pattern) {
             return try await route.handle(call)
         }
         if run.isSharded == true, route.pattern == "/frontier/urls" {

@@ -26,6 +26,7 @@ extension ControlRun {
         idempotencyKey = record.scopedKey
         if let seeds = record.task?.seeds, !seeds.isEmpty { seedDomains = ModuleTraits.domains(of: seeds) }
         if let job = record.scrapeJob { seedDomains = job.domains }
+        if let job = record.job { seedDomains = job.domains }
         let configuration = manager.settings.resolve(setup.configuration, .init(record)).configuration
         politenessDelayMs = Int64(configuration.politeness.delayMs)
         if let limit = configuration.limits.accounts.first(where: { $0.matches(record.account) }) {

@@ -28,7 +28,9 @@ struct CancelledUploads {
 
     private mutating func run() async {
         while (try? await Task.sleep(for: Self.interval)) != nil {
-            guard manager.setup.usedSinks.contains(where: \.sink.uploads) else { continue }
+            let setup = manager.setup
+            guard setup.usedSinks.contains(where: \.sink.uploads) || setup.configuration.jobs.isEnabled
+            else { continue }
             let cancelled = await manager.read { table in
                 table.runs.values.filter { $0.state == .cancelled && $0.starts > 0 }.map(\.id)
             }
@@ -38,9 +40,12 @@ struct CancelledUploads {
             }
             let waiting = cancelled.filter { !settled.contains($0) }
             problems = problems.filter { waiting.contains($0.key) }
-            // An upload attempt locks its run, so none starts until an object store is available.
-            guard !waiting.isEmpty, await isAnyStoreAvailable() else { continue }
-            for id in waiting.sorted() where !Task.isCancelled { await upload(id) }
+            for id in waiting.sorted() where !Task.isCancelled {
+                // An upload attempt locks its run, so none starts until an object store is available.
+                guard let record = await manager.read({ $0.runs[id] }), await isAnyStoreAvailable(for: record)
+                else { continue }
+                await upload(record)
+            }
         }
     }
 
@@ -53,23 +58,23 @@ struct CancelledUploads {
         return !names.contains(Self.markerName) && names.contains { $0.hasPrefix(SinkContext.spoolPrefix) }
     }
 
-    private func isAnyStoreAvailable() async -> Bool {
+    private func isAnyStoreAvailable(for record: RunRecord) async -> Bool {
         let check = ReadinessCheck(timeoutMs: 10_000, allowsPrivate: true) { _ in }
-        for (_, sink) in manager.setup.usedSinks where sink.uploads {
+        for (_, sink) in manager.factory.sinks(of: record) where sink.uploads {
             if await check.run({ await sink.factory.checkReadiness($0) }) == nil { return true }
         }
         return false
     }
 
-    private mutating func upload(_ id: String) async {
-        guard let record = await manager.read({ $0.runs[id] }) else { return }
+    private mutating func upload(_ record: RunRecord) async {
+        let id = record.id
         do {
             try await manager.withDirectory(of: id, goesOn: false) { [manager] directory in
                 let sinks = try manager.factory.openSinks(
                     of: record, manager.factory.configuration(of: record), appending: true, onlyUploads: true)
                 try await StoredOutput.deliver(
                     of: directory, in: manager.runtime.store, to: sinks,
-                    otherNames: manager.setup.usedSinks.filter { !$0.sink.uploads }.map(\.name))
+                    otherNames: manager.factory.sinks(of: record).filter { !$0.sink.uploads }.map(\.name))
                 try OwnedFile.replace(directory + "/" + Self.markerName, [])
                 return ((), hasMore: false)
             }

@@ -98,8 +98,9 @@ final class EngineFactory: Sendable {
     func checkTask(of record: RunRecord) throws(NodeError) {
         let version = current.withLock { $0 }
         let modules = record.modules.compactMap { version.modules[$0] }
-        if record.scrapeJob == nil, modules.contains(where: \.isScrapeAPI) {
-            throw .state("the runs of module \(ScrapeModule.name) start through the routes under /v2")
+        for module in modules where record.scrapeJob == nil && record.job == nil {
+            guard let routes = module.ownRoutes else { continue }
+            throw .state("the runs of module \(module.name) start through \(routes)")
         }
         guard let task = record.task else { return }
         do throws(EngineError) {
@@ -135,7 +136,10 @@ final class EngineFactory: Sendable {
             || record.modules.contains { modules[$0].map { !$0.isDeclared && !$0.sharesLoops } ?? true }
         options.sharedHosts = hosts
         // A job's `delay` comes from its caller, so it must not slow other runs down.
-        if record.scrapeJob != nil { options.sharedDelayMs = configuration(of: record).politeness.delayMs }
+        if record.scrapeJob != nil || record.job != nil {
+            options.sharedDelayMs = nodeConfiguration(of: record).politeness.delayMs
+        }
+        if record.shards == nil { options.maxTimeMs = job(of: record)?.settings.maxTimeMs }
         options.paces = paces
         options.cache = sharedCache.scoped(to: record.account, limits: setup.configuration.limits.accounts)
         options.task = record.task
@@ -173,8 +177,25 @@ final class EngineFactory: Sendable {
         }
     }
 
-    /// The node's settings with those for the run's account, platform and modules.
+    /// Nil unless the run has a job of `mocra crawl`.
+    func job(of record: RunRecord) -> NodeJob? {
+        record.job == nil ? nil : NodeJob(record, setup, nodeConfiguration(of: record), files)
+    }
+
+    /// The sinks that the run may write to. A job whose outputs are no longer allowed has none.
+    func sinks(of record: RunRecord) -> [(name: String, sink: ConfiguredSink)] {
+        guard let job = job(of: record) else { return setup.usedSinks }
+        // Opening the sinks reports the error.
+        return (try? job.outputs().sinks) ?? []
+    }
+
+    /// The settings that the run has.
     func configuration(of record: RunRecord) -> EngineConfiguration {
+        job(of: record)?.settings.0 ?? nodeConfiguration(of: record)
+    }
+
+    /// The node's settings with those for the run's account, platform and modules.
+    func nodeConfiguration(of record: RunRecord) -> EngineConfiguration {
         let setup = setup
         var configuration = settings.resolve(setup.configuration, .init(record)).configuration
         let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
@@ -203,13 +224,22 @@ final class EngineFactory: Sendable {
         var scrape = try scrape ?? record.scrapeJob?.module(in: configuration.node.dataDirectory)
         scrape?.restrict(&configuration)
         // The node has validated its own configuration, but not what settings and scrapes make of it.
-        let isChanged = scrape != nil || !settings.resolve(setup.configuration, .init(record)).entries.isEmpty
+        let job = job(of: record)
+        let isChanged =
+            scrape != nil || job != nil
+            || !settings.resolve(setup.configuration, .init(record)).entries.isEmpty
         let engine = try isChanged ? Engine(configuration: configuration) : Engine(validated: configuration)
         for name in record.modules {
             guard let module = version.modules[name] else {
                 throw NodeError.noModule(name, nearest: nil)
             }
-            if let scrape { try engine.register(scrape) } else { try module.register(engine) }
+            if let scrape {
+                try engine.register(scrape)
+            } else if let job {
+                try job.register(with: engine)
+            } else {
+                try module.register(engine)
+            }
         }
         try use(middleware, in: engine)
         if let headers = scrape?.request.headerFilter { try engine.use(headers) }
@@ -267,7 +297,9 @@ final class EngineFactory: Sendable {
         context.modules = record.modules
         context.account = record.account
         (context.isInCluster, context.isRunCancelled) = (isInCluster || record.shards != nil, isCancelled)
-        context.uploadTargets = setup.usedSinks.compactMap(\.sink.uploadTarget)
+        let outputs = try job(of: record)?.outputs()
+        let usedSinks = outputs?.sinks ?? setup.usedSinks
+        context.uploadTargets = usedSinks.compactMap(\.sink.uploadTarget)
         let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0
         context.time = ScheduledRun.text(of: WallClockInstant(milliseconds: createdMs))
         context.incarnation = try Incarnation(in: files.path).flatMap { restore in
@@ -287,9 +319,9 @@ final class EngineFactory: Sendable {
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
         if record.scrapeJob != nil { return [(ScrapeModule.name, try ConfiguredSink.standard.open(context))] }
-        return try setup.usedSinks.enumerated().compactMap { index, used in
+        return try usedSinks.enumerated().compactMap { index, used in
             let takesItems =
-                modules.isEmpty
+                modules.isEmpty || outputs != nil
                 || modules.contains { $0.traits.usesSink(used.name) } && !setup.takesOnlyResults(used.name)
             guard takesItems || used.name == resultSink else { return nil }
             guard used.sink.uploads || !onlyUploads else { return nil }
@@ -301,6 +333,11 @@ final class EngineFactory: Sendable {
             context.fieldTypes = takesItems ? modules.flatMap(\.fieldTypes) : []
             context.columns = CSVColumns(
                 declared: fields + (hasIDs ? [["_mocra_id"]] : []))
+            if let outputs {
+                let columns = outputs.columns + (hasIDs ? ["_mocra_id"] : [])
+                context.columns = outputs.hasChosenColumns ? .only(columns) : CSVColumns(declared: [columns])
+                context.fieldTypes = outputs.fieldTypes
+            }
             context.reportTrouble = { [log, pulse, name = used.name] reason in
                 pulse.sink(name, of: record.id, isFailing: reason != nil)
                 log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")

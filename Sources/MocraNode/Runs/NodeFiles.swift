@@ -14,6 +14,7 @@ import MocraEngine
 /// data/shared/store/             the records, URLs, logs and dead letters of all runs
 /// data/runs/ID/run.json          a copy of a run's record, beside its items
 /// data/runs/ID/account           the account of a sharded run, which has no run.json
+/// data/job-lists/                the lists of jobs, as `JobLists` describes them
 /// data/schedules/                the scheduler's state
 /// data/raft/                     the Raft log, unless raft.data_dir is set
 /// data/cache/                    the shared cache with the local backend

@@ -2,7 +2,7 @@ public import MocraEngine
 
 /// A module that a node runs on request or on a schedule.
 public struct NodeModule: Sendable {
-    public let name: String
+    public private(set) var name: String
     public let version: Int
     /// Its schedule; nil if it runs only on request.
     public let cron: String?
@@ -18,7 +18,8 @@ public struct NodeModule: Sendable {
     /// A declared module runs no code of its own that could block a loop.
     private(set) var isDeclared = false
     private(set) var sharesLoops = false
-    private(set) var isScrapeAPI = false
+    /// The routes that start its runs, if it only stands for the modules that those runs bring along.
+    private(set) var ownRoutes: String?
     let traits: ModuleTraits
     let register: @Sendable (Engine) throws(EngineError) -> Void
 
@@ -73,7 +74,17 @@ extension NodeModule {
     /// Stands for the jobs of the scrape API, each of which has a module of its own.
     static var scrapeAPI: NodeModule {
         var module = NodeModule(ScrapeModule(ScrapeRequest(kind: .batch)))
-        (module.isDeclared, module.isScrapeAPI) = (true, true)
+        module.isDeclared = true
+        module.ownRoutes = "the routes under /v2"
+        return module
+    }
+
+    /// Stands for the jobs of `mocra crawl`, likewise.
+    static var jobs: NodeModule {
+        var module = NodeModule(SiteModule(starts: []))
+        module.name = NodeJob.moduleName
+        module.isDeclared = true
+        module.ownRoutes = "POST /jobs"
         return module
     }
 

@@ -18,6 +18,7 @@ struct RunOrder: Sendable {
     /// Replaces the modules' own seed URLs or first step.
     var task: TaskInput?
     var scrapeJob: ScrapeJob?
+    var job: StoredJob?
     /// Whether it asks for the standing run of its module and account.
     var isStream: Bool = false
 }
@@ -51,6 +52,7 @@ extension RunRecord {
         traceparent = order.traceparent
         task = order.task
         scrapeJob = order.scrapeJob
+        job = order.job
         isStream = order.isStream ? true : nil
     }
 }

@@ -20,6 +20,7 @@ extension RunRecord {
         if let isCancelling { writer.field("is_cancelling", isCancelling) }
         if let isInPostProcess { writer.field("is_in_post_process", isInPostProcess) }
         if let isStream { writer.field("is_stream", isStream) }
+        if let job { try writer.encode("job", job) }
         writer.map("meta", meta) { $0.string($1) }
         writer.field("modules", modules)
         if let node { writer.field("node", node) }
@@ -46,6 +47,7 @@ extension RunFigures {
         if let backlog { try writer.encode("backlog", backlog) }
         writer.field("bytes", bytes)
         if let changes { try writer.encode("changes", changes) }
+        if let duplicates { writer.field("duplicates", duplicates) }
         writer.field("duration_ms", durationMs)
         writer.map("errors", errors) { $0.int($1) }
         writer.field("items", items)
@@ -67,6 +69,7 @@ extension RunFigures {
         writer.map("status_classes", statusClasses) { $0.int($1) }
         writer.field("suspended", suspended)
         if let warnings { try writer.encode("warnings", warnings) }
+        if let wireBytes { writer.field("wire_bytes", wireBytes) }
         writer.endObject()
     }
 }

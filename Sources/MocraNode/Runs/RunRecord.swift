@@ -72,6 +72,8 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     var task: TaskInput?
     /// Set for a job of the scrape API.
     var scrapeJob: ScrapeJob?
+    /// Set for a job of `mocra crawl`.
+    var job: StoredJob?
 
     var identifier: RunIdentifier? { UUIDv7(id).map { RunIdentifier(high: $0.high, low: $0.low) } }
 
@@ -105,6 +107,10 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var retries = 0
     public var items = 0
     public var bytes = 0
+    /// Nil while it is 0, like `duplicates`.
+    var wireBytes: Int?
+    /// The links to URLs that the run knew already.
+    var duplicates: Int?
     public var statusClasses: [String: Int] = [:]
     public var errors: [String: Int] = [:]
     public var skipped: [String: Int] = [:]
@@ -143,6 +149,8 @@ public struct RunFigures: Codable, Sendable, Equatable {
         retries = counters.retries
         items = counters.items
         bytes = counters.bytes
+        wireBytes = counters.wireBytes > 0 ? counters.wireBytes : nil
+        duplicates = progress.ledger.duplicates > 0 ? progress.ledger.duplicates : nil
         statusClasses = Dictionary(
             uniqueKeysWithValues: counters.statusClasses.named.map { ($0.name, $0.count) })
         errors = Dictionary(uniqueKeysWithValues: counters.errors.map { ($0.key.rawValue, $0.value) })

@@ -55,7 +55,12 @@ package enum NodeValidation {
         if layers.source(of: "channel_config.backend") != .builtIn, configuration.channel.backend == .memory {
             throw NodeError.configuration("a node always persists its runs: remove channel_config.backend")
         }
-        let modules = modules + (configuration.api.scrape ? [.scrapeAPI] : [])
+        guard !configuration.jobs.isEnabled || NodeJob.compiler.callback != nil else {
+            throw NodeError.configuration("jobs.enabled: only the mocra command runs jobs")
+        }
+        let modules =
+            modules + (configuration.api.scrape ? [.scrapeAPI] : [])
+            + (configuration.jobs.isEnabled ? [.jobs] : [])
         let twice = modules.indices.first { index in
             modules[..<index].contains { $0.name == modules[index].name }
         }

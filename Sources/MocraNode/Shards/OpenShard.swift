@@ -22,6 +22,8 @@ actor OpenShard {
         /// The latest request that set its page ceiling.
         var budget: ShardPoll.Budget?
         var end: PartEnd?
+        /// `ControlRun.resumes`. An `end` from before the latest resume no longer applies.
+        var resumes: Int?
         var problem: String?
         var changedModules: [String: Int]?
         /// The shards whose links are being committed.
@@ -126,6 +128,7 @@ actor OpenShard {
             parts[id] = part.session != nil || part.holds > 0 || run?.phase == .active ? part : nil
             return
         }
+        if exchange(&part.resumes, with: run.resumes) != run.resumes { part.end = nil }
         let isPaused =
             ControlMachine.pause(of: run, among: paused) != nil || context.isPaused.load(ordering: .relaxed)
         if let session = part.session?.value {
@@ -171,7 +174,8 @@ actor OpenShard {
             keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes,
             sendsVotes: run.commandVersion ?? 0 >= CommandVersion.votes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
-        let session = PartSession(plan, share, context.partOutput(of: run), context, lostUntilMs: lost?.atMs)
+        let session = PartSession(
+            plan, share, context.partOutput(of: run, plan.record), context, lostUntilMs: lost?.atMs)
         let task = Task {
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
         }
@@ -341,6 +345,7 @@ actor OpenShard {
             spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
             problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,
+            blockDigest: part.session?.value.part.blockDigest,
             sweepResult: poll.sweep.flatMap { part.engine?.sweep($0) },
             interruptedWriters: interrupted.isEmpty ? nil : interrupted)
     }
@@ -349,10 +354,16 @@ actor OpenShard {
     nonisolated func lostWriters(of id: String) -> [OutputWriter] {
         let all = writers.interruptions(of: id).map(\.writer)
         guard !all.isEmpty, let view = store.view(of: id),
-            context.client.replica.read({ $0.runs[id]?.recordsOutputPages }) == true
+            let run = context.client.replica.read({ $0.runs[id] }), run.recordsOutputPages,
+            let record = context.plan(of: id, { RunRecord(run) })?.record
         else { return all }
-        // If the store cannot be read, the output counts as missing.
-        return all.flatMap { (try? $0.losses(in: view, hasLocalFiles: context.hasLocalFiles)) ?? [$0] }
+        let hasLocalFiles = context.hasLocalFiles(record)
+        return all.flatMap { writer in
+            // A job names its sinks, so it has not written to the lost node's others.
+            let hadFiles = hasLocalFiles || writer.hasItemFiles && record.job == nil
+            // If the store cannot be read, the output counts as missing.
+            return (try? writer.losses(in: view, hasLocalFiles: hadFiles)) ?? [writer]
+        }
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.

@@ -77,10 +77,10 @@ final class ShardContext: Sendable {
 
     var tracksEpochs: Bool { client.replica.read(\.commandVersion) >= CommandVersion.faults }
 
-    /// Nil if no sink keeps output on this node's disk.
+    /// Nil if no sink keeps output on this node's disk, and no job can bring one.
     private var outputWriter: OutputWriter? {
         let sinks = manager.setup.usedSinks.map(\.sink).filter { $0.isLocal || $0.format == "warc" }
-        guard !sinks.isEmpty else { return nil }
+        guard !sinks.isEmpty || manager.setup.configuration.jobs.isEnabled else { return nil }
         return OutputWriter(
             node: manager.setup.nodeID, disk: disk, hasItemFiles: sinks.contains { $0.format != "warc" })
     }

@@ -50,50 +50,13 @@ extension EngineFactory {
     /// Calls the modules' `postProcess` with the totals of a run that has ended. Returns the failures.
     func postProcess(_ record: RunRecord, after preparation: RunPreparation) async -> [String] {
         let options = options(for: record)
-        guard let run = record.identifier else { return [] }
-        let summary = RunSummary(run: run, outcome: record.outcome, progress: RunProgress(record.figures))
+        guard let summary = record.summary else { return [] }
         do {
             return try await engine(for: record, sinks: [])
-                .postProcess(summary, warnings: record.figures.warnings ?? [], options, after: preparation)
+                .postProcess(summary, options, after: preparation)
                 .map { "\($0.kind): \($0.message)" }
         } catch {
             return ["module: postProcess was not called: \(error)"]
         }
-    }
-}
-
-extension RunRecord {
-    /// The run's state as an engine's outcome. A failed run counts as cancelled.
-    fileprivate var outcome: RunOutcome {
-        switch state {
-        case .completed: .completed
-        case .suspended: .suspended
-        case .limited: reason.flatMap(RunOutcome.Limit.init).map(RunOutcome.limited) ?? .stopped
-        case .cancelled, .failed: .cancelled
-        default: .stopped
-        }
-    }
-}
-
-extension RunProgress {
-    fileprivate init(_ figures: RunFigures) {
-        self.init()
-        (elapsedMs, suspended) = (figures.durationMs, figures.suspended)
-        (counters.pages, counters.requests, counters.retries) = (
-            figures.pages, figures.requests, figures.retries
-        )
-        (counters.items, counters.bytes) = (figures.items, figures.bytes)
-        for index in 0...5 {
-            counters.statusClasses[index] = figures.statusClasses[index == 0 ? "other" : "\(index)xx"] ?? 0
-        }
-        for (name, count) in figures.errors {
-            if let kind = ErrorKind(rawValue: name) { counters.errors[kind] = count }
-        }
-        for (name, count) in figures.skipped {
-            if let reason = SkipReason(rawValue: name) { skips[reason] = count }
-        }
-        let counts = figures.ledger
-        (ledger.discovered, ledger.done, ledger.queued) = (counts.discovered, counts.done, counts.queued)
-        (ledger.leased, ledger.filtered, ledger.dead) = (counts.leased, counts.filtered, counts.dead)
     }
 }

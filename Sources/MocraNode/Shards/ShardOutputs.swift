@@ -63,7 +63,7 @@ actor ShardOutputs {
 
     /// Lists the parts that all nodes have uploaded for a completed run. Returns why that failed, or nil.
     func writeManifests(of record: RunRecord) async -> String? {
-        guard manager.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
+        guard manager.factory.sinks(of: record).contains(where: \.sink.uploads) else { return nil }
         let nodes = await nodesMissingFromArchives(of: record).sorted()
         return await openAndClose(record) { $0.runHasCompleted(missingNodes: nodes) }
     }
@@ -191,15 +191,17 @@ actor ShardOutputs {
 
 extension ControlRun {
     /// Whether every node that may own one of its shards maintains its `OutputPages`.
-    var recordsOutputPages: Bool { commandVersion ?? 0 >= CommandVersion.votes }
+    var recordsOutputPages: Bool { commandVersion ?? 0 >= CommandVersion.outputPages }
 }
 
 extension ShardContext {
-    var hasLocalFiles: Bool { manager.setup.usedSinks.contains(where: \.sink.isLocal) }
+    func hasLocalFiles(_ record: RunRecord) -> Bool {
+        manager.factory.sinks(of: record).contains(where: \.sink.isLocal)
+    }
 
-    func partOutput(of run: ControlRun) -> PartOutput? {
+    func partOutput(of run: ControlRun, _ record: RunRecord) -> PartOutput? {
         guard run.recordsOutputPages else { return nil }
-        return PartOutput(node: manager.setup.nodeID, disk: disk, hasLocalFiles: hasLocalFiles) {
+        return PartOutput(node: manager.setup.nodeID, disk: disk, hasLocalFiles: hasLocalFiles(record)) {
             [log, id = run.id] in log.warning("run \(id): \(HumanText.printable($0, charactersMax: 4_000))")
         }
     }

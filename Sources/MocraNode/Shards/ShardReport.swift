@@ -90,6 +90,10 @@ struct PartTotals: Codable, Sendable, Equatable {
     mutating func add(_ other: PartTotals) {
         for counter in Self.counters { figures[keyPath: counter] += other.figures[keyPath: counter] }
         figures.ledger.inTransit = (figures.ledger.inTransit ?? 0) + (other.figures.ledger.inTransit ?? 0)
+        for counter in [\RunFigures.wireBytes, \.duplicates] {
+            guard let more = other.figures[keyPath: counter] else { continue }
+            figures[keyPath: counter] = (figures[keyPath: counter] ?? 0) + more
+        }
         figures.statusClasses.merge(other.figures.statusClasses, uniquingKeysWith: +)
         figures.errors.merge(other.figures.errors, uniquingKeysWith: +)
         figures.skipped.merge(other.figures.skipped, uniquingKeysWith: +)

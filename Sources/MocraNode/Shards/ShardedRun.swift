@@ -23,11 +23,12 @@ struct ShardedRun {
     private var deadLetterCounts: [Int?]
     private var pages: PageBudgetMachine?
     private let bytesMax: Int?
+    private let maxTimeMs: Int?
     /// By shard. An unavailable shard keeps its last value.
     private var spentBytes: [Int: Int] = [:]
     private var warnings: ShardedRunWarnings
     private var blockLists: BlockListComparison = BlockListComparison()
-    private var interruptedWriters: Set<OutputWriter> = []
+    private var missingOutput: MissingOutput
     private var rounds: Int = 0
     private var totalledAt: LoopInstant?
     private var end: PartEnd?
@@ -53,11 +54,13 @@ struct ShardedRun {
         totals = Array(repeating: nil, count: context.count)
         deadLetterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
+        missingOutput = MissingOutput(shards: context.count, record.figures.warnings ?? [])
         earlierMs = record.figures.durationMs
         let configuration = context.manager.factory.configuration(of: record)
         let frontier = (record.isStream == true ? configuration.withoutBudgets : configuration).frontier
         pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
         bytesMax = frontier.maxBytes
+        maxTimeMs = context.manager.factory.job(of: record)?.settings.maxTimeMs
     }
 
     /// Returns when the run has ended or the task is cancelled.
@@ -82,7 +85,8 @@ struct ShardedRun {
             waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
         }
         let end = end ?? completion
-        await warnAboutMissingOutput()
+        await missingOutput.check(isFinal: true, of: id, context)
+        record.figures.warnings = missingOutput.adding(to: record.figures.warnings ?? [])
         guard await writeManifests(end), await postProcess(end) else { return }
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
         (record.isInPostProcess, record.isCancelling) = (nil, nil)
@@ -93,18 +97,6 @@ struct ShardedRun {
         let reason = end.reason.map { " (\($0))" } ?? ""
         let (pages, items) = (HumanText.count(figures.pages, "page"), HumanText.count(figures.items, "item"))
         log.info("run \(id) \(end.state)\(reason): \(pages), \(items)")
-    }
-
-    /// Adds a warning for each lost node whose disk has output of the run. A node that is back with its disk
-    /// has lost nothing, and finishes its output by itself.
-    private mutating func warnAboutMissingOutput() async {
-        let disks = await ShardPeers(client: context.client)
-            .missingDisks(among: Set(interruptedWriters.map(\.disk)))
-        let missing = interruptedWriters.filter { disks.contains($0.disk) }
-            .sorted { ($0.node, $0.disk) < ($1.node, $1.disk) }.map(CrawlWarning.outputMissing)
-        for warning in missing { context.log.warning("run \(record.id): \(warning)") }
-        let all = (record.figures.warnings ?? []).filter { !missing.contains($0) } + missing
-        if !all.isEmpty { record.figures.warnings = all }
     }
 
     /// Retries until a completed run has its manifests, or an operator cancels it. False if the task is
@@ -178,13 +170,14 @@ struct ShardedRun {
         record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
         if wantsTotals { addTotals(of: reports) }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
-        interruptedWriters.formUnion(parts.flatMap { $0?.interruptedWriters ?? [] })
+        missingOutput.observe(parts)
+        await missingOutput.check(isFinal: false, of: id, context)
         update(from: reports)
         context.client.replica.read { blockLists.observe(reports, in: $0) }
         if let run {
             let all = warnings.adding(
                 to: blockLists.adding(to: record.figures.warnings ?? []), of: run, reports)
-            record.figures.warnings = all.isEmpty ? nil : all
+            record.figures.warnings = missingOutput.adding(to: all)
         }
         if let cancelledAt {
             let isRunning = parts.contains { $0?.isRunning == true }
@@ -211,6 +204,9 @@ struct ShardedRun {
         pages?.observe(round.map { $0?.pages })
         if pages?.isUsed == true, !round.contains(where: { $0?.isActive == true }) {
             return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
+        }
+        if let maxTimeMs, startedAt.milliseconds(to: .now()) >= maxTimeMs {
+            return PartEnd(state: .limited, reason: RunOutcome.Limit.maxTime.rawValue)
         }
         for case (let shard, let spending?) in round.enumerated() { spentBytes[shard] = spending.bytes }
         guard let bytesMax, spentBytes.values.reduce(0, +) >= bytesMax else { return nil }

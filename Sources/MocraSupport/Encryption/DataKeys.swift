@@ -72,6 +72,7 @@ package enum DataKeys {
     private static let ownNames: Set<Substring> = [
         "runs", "schedules", "schedules.json", "crawl.json", "run.json", "node.json", "hosts.json",
         "gates.json", "settings.json", "audit.jsonl", "seed-copy", "pinned-suffixes.dat", "added-seeds",
+        "job-lists",
     ]
 
     /// The absolute paths of a file or directory: without links, and as written if that differs.

@@ -4,9 +4,9 @@ import MocraFastPath
 /// A set of domains, each of which stands for its subdomains too. Memory: 8 bytes per domain.
 ///
 /// A file is decompressed and decoded like a seed list. `BlockListLine` has its syntax.
-struct BlockList: Sendable {
-    struct Failure: Error, Sendable, CustomStringConvertible {
-        let description: String
+package struct BlockList: Sendable {
+    package struct Failure: Error, Sendable, CustomStringConvertible {
+        package let description: String
     }
 
     /// Sorted.
@@ -14,11 +14,11 @@ struct BlockList: Sendable {
     /// Identifies its entries.
     private(set) var digest: UInt64 = 0
     /// Describes the rules that were skipped because they do not block whole domains.
-    private(set) var skippedRules: String?
+    package private(set) var skippedRules: String?
     /// False for a file with no text at all, even if it is compressed.
     private(set) var hasLines: Bool = false
 
-    init(path: String) throws(Failure) {
+    package init(path: String) throws(Failure) {
         let file = try Self.open(path)
         var malformed: String?
         var firstSkipped: String?
@@ -27,6 +27,7 @@ struct BlockList: Sendable {
             "\(path), line \(number): \(String(decoding: line.prefix(80), as: UTF8.self).debugDescription)"
         }
         do throws(TextFileError) {
+            try file.decryptIfSealed()
             try TextReader(list: file, bytesMax: .max).forEachLine { line, number in
                 hasLines = true
                 switch BlockListLine(line) {

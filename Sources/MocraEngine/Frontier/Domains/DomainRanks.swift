@@ -48,6 +48,18 @@ package struct DomainRanks: Sendable, Equatable {
 
     // MARK: Storage
 
+    /// Reads `encoded`.
+    package init(encoded: [UInt8]) throws(RowError) {
+        var reader = RowReader(unsafe encoded.span.bytes)
+        while !reader.isAtEnd { append(try reader.sortable64()) }
+    }
+
+    package var encoded: [UInt8] {
+        var row = RowWriter(capacity: 8 * entries.count)
+        for entry in entries { row.sortable(entry) }
+        return row.bytes
+    }
+
     /// Nil if the run has no ranks.
     init?(in store: any Store) throws(StoreError) {
         var stored = DomainRanks()

@@ -150,13 +150,13 @@ package struct OutputPages: Sendable, Hashable {
 extension OutputWriter {
     /// What a run still lacks of this lost writer's output: one value for its files, and one for its parts.
     ///
-    /// - Parameter hasLocalFiles: Whether the reporting node has local sinks, which the writer then had too.
+    /// - Parameter hasLocalFiles: Whether the run had local sinks on the writer.
     package func losses(in store: any Store, hasLocalFiles: Bool) throws(StoreError) -> [OutputWriter] {
         var recoveries: [Recovery?] = []
         if try OutputPages.hasParts(on: disk, in: store) { recoveries.append(.automatic) }
         if try OutputPages.hasFiles(on: disk, in: store) {
             recoveries.append(.onRequest)
-        } else if hasItemFiles || hasLocalFiles, try !OutputPages.wereRefetched(from: disk, in: store) {
+        } else if hasLocalFiles, try !OutputPages.wereRefetched(from: disk, in: store) {
             recoveries.append(nil)
         }
         return recoveries.map { recovery in

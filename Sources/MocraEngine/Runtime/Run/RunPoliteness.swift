@@ -62,12 +62,12 @@ final class RunPoliteness: Sendable {
                 pagesMax: frontier.maxPagesPerDomain, weights: weights, isStored: state != nil,
                 isResumed: restartedAt != nil) : nil
         rateGroups = politeness.adaptive ? RateGroups() : nil
-        // A stream has deadlines, a shard sees only its own hosts, and earlier passes may have got pages.
+        // A stream has deadlines, and earlier passes may have got pages.
         let isPatient =
-            options.standing != nil || options.part != nil || modules.contains { $0.changes != nil }
+            options.standing != nil || modules.contains { $0.changes != nil }
             || !configuration.policy.overrides.isEmpty
             || configuration.crawler.requestMaxRetries > CrawlerConfiguration().requestMaxRetries
-        failureBudget = isPatient ? nil : FailureBudget()
+        failureBudget = isPatient ? nil : FailureBudget(abandonsHosts: options.part == nil)
         sharedHosts = options.sharedHosts.map(SharedHostsHandle.init)
         sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt
@@ -78,10 +78,10 @@ final class RunPoliteness: Sendable {
         _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
         _ ranks: DomainRanks?
     ) -> DomainWeights? {
-        let open = modules.filter(\.isOpenCrawl)
-        let isOpen = !open.isEmpty
+        let isOpen = modules.contains(where: \.isOpenCrawl)
         // A module has its ranks in every run, so they are not stored.
-        let ranks = ranks ?? open.compactMap(\.taskRules.domainRanks).first
+        let ranked = modules.filter { $0.isOpenCrawl || $0.listsPages }
+        let ranks = ranks ?? ranked.compactMap(\.taskRules.domainRanks).first
         guard isOpen || ranks != nil, options.standing == nil, configuration.frontier.maxDepth != 0 else {
             return nil
         }

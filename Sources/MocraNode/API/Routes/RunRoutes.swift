@@ -19,8 +19,9 @@ struct RunRoutes: RouteGroup {
 
         func encode(to encoder: any Encoder) throws {
             var record = record
-            // The scrape job is left out, because its headers and browser actions may contain secrets.
+            // Jobs are left out, because their headers, cookies and browser actions may contain secrets.
             record.scrapeJob = nil
+            record.job = nil
             try record.encode(to: encoder)
             var container = encoder.container(keyedBy: Keys.self)
             try container.encodeIfPresent(paused, forKey: .paused)
@@ -87,6 +88,8 @@ struct RunRoutes: RouteGroup {
                 .init("duration_ms", .integer(nil)), .init("pages", .integer(nil)),
                 .init("requests", .integer(nil)), .init("retries", .integer(nil)),
                 .init("items", .integer(nil)), .init("bytes", .integer(nil)),
+                .init("wire_bytes", .integer(nil), isRequired: false),
+                .init("duplicates", .integer(nil), isRequired: false),
                 .init("status_classes", counts), .init("errors", counts), .init("skipped", counts),
                 .init("ledger", counts), .init("suspended", .integer(nil)),
                 .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),

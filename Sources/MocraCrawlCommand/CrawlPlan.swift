@@ -1,0 +1,131 @@
+package import MocraEngine
+internal import MocraWorkers
+
+/// A crawl's flags and seeds, which are stored so that it can resume.
+///
+/// Shape: `crawl.json` in the state directory. Only its owner can read it, since headers may be secrets.
+package struct CrawlPlan: Codable, Equatable {
+    /// The file's format. Any other is refused.
+    var format = 1
+    /// A checksum of the other fields as encoded; nil in the plans of earlier versions.
+    var checksum: String?
+    package var isFinished = false
+    /// The number of dead letters when the crawl last ended; nil for none.
+    var deadLetters: Int?
+    /// The seed URLs, in canonical form.
+    var starts: [String] = []
+    /// The copies of large seed lists, whose URLs follow `starts`; nil without any.
+    package var seedFiles: [SeedFile.Record]?
+    var output: String?
+    var depth: String?
+    var maxPages: String?
+    var allowHost: [String] = []
+    var header: [String] = []
+    var userAgent: String?
+    var caFile: String?
+    var delay: String?
+    var concurrency: String?
+    var loops: String?
+    var diskReserve: String?
+    var robots: String?
+    var allowPrivate = false
+    var sitemap = false
+    var followRel: [String]?
+    /// The `--select` arguments. This and the later fields are optional, so that the plans of earlier
+    /// versions still decode.
+    var select: [String]?
+    /// Regular expressions, separated by spaces.
+    var include: String?
+    /// Regular expressions, separated by spaces.
+    var exclude: String?
+    /// The `KEY=VALUE` arguments of `--set`.
+    var set: [String]?
+    /// Nil if cookies are not stored.
+    var cookies: CookiePlan?
+    /// The outputs after `output`.
+    var moreOutputs: [String]?
+    var fields: String?
+    var rotate: String?
+    var rotateTime: String?
+    /// The absolute path of the state directory when the plan was stored.
+    var home: String?
+    /// Whether earlier passes have archives, to whose records this one's refer.
+    var continuesArchives: Bool?
+    var outputSecret: String?
+    var outputArray: Bool?
+    /// Nil without a response cache.
+    var cache: CachePlan?
+    /// Nil uses the proxy from the environment.
+    var proxies: [String]?
+    /// The file with the modules to run; nil for a site crawl.
+    var module: String?
+    /// Set if `module` is a Python file.
+    var spider: SpiderCommand?
+    /// The configuration file; nil uses that of `module`, if any.
+    var config: String?
+    package var content: ContentPlan?
+    var render: String?
+    /// The path of the identity file.
+    var identity: String?
+    /// Usage purposes, separated by spaces.
+    var purposes: String?
+    var files: FilePlan?
+    var changes: ChangePlan?
+    var upsert: Bool?
+    /// Whether the flags or a module have made the crawl keep a history.
+    var hasHistory: Bool?
+    /// Whether `seedFiles` has all inputs of a list. `starts` then only names the crawl.
+    var isList: Bool?
+    var saveMaxSize: String?
+    var maxBandwidth: String?
+    var warcBodies: String?
+    var detectsLanguage: Bool?
+    var writesLinks: Bool?
+    var blockLists: [String]?
+    var skipsNofollow: Bool?
+    /// Those of `starts` that were bare domains; nil without any.
+    var bareStarts: [String]?
+    /// The names of a list's other columns.
+    var listColumns: [String]?
+    /// Separated by spaces.
+    var dnsServers: String?
+    /// Separated by spaces.
+    var resolve: String?
+
+    var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
+
+    var rotates: Bool { rotate != nil || rotateTime != nil }
+
+    /// Changes the local paths of its outputs and of the files that it reads.
+    mutating func changePaths(_ change: (String) -> String) {
+        func local(_ path: String) -> String {
+            path == "-" || ComponentRegistry.commandLine.isRemote(path) ? path : change(path)
+        }
+        output = output.map(local)
+        moreOutputs = moreOutputs?.map(local)
+        outputSecret = outputSecret.map(local)
+        module = module.map(local)
+        config = config.map(local)
+        caFile = caFile.map(local)
+        identity = identity.map(local)
+        blockLists = blockLists?.map(local)
+    }
+
+    /// Splits `KEY=VALUE`. The value is nil without an `=`.
+    static func setting(_ text: String) -> (key: String, value: String?) {
+        let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        return (String(parts[0]), parts.count > 1 ? String(parts[1]) : nil)
+    }
+
+    /// The flag that may make this plan admit URLs that `earlier` refused; nil if there is none.
+    func wider(than earlier: CrawlPlan) -> String? {
+        if let before = earlier.depth.flatMap({ Int($0) }), depth.flatMap({ Int($0) }) ?? .max > before {
+            return "--depth"
+        }
+        if allowHost.count > earlier.allowHost.count { return "--allow-host" }
+        if earlier.include != nil, include != earlier.include { return "--include" }
+        let excluded = Set((exclude ?? "").split(separator: " "))
+        if !excluded.isSuperset(of: (earlier.exclude ?? "").split(separator: " ")) { return "--exclude" }
+        return robots == "ignore" && earlier.robots != "ignore" ? "--robots" : nil
+    }
+}

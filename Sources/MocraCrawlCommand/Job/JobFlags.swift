@@ -1,0 +1,156 @@
+// The options of `mocra crawl` for job files and nodes, and what they do in place of a local crawl.
+import ArgumentParser
+internal import Foundation
+package import MocraEngine
+
+struct JobFlags: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Take the seeds and options from this job file. Flags override it.", valueName: "file"))
+    var job: String?
+    @Flag(help: "Print the seeds and options as a job file, with any headers and cookies, and crawl nothing.")
+    var printJob: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            """
+            Run the crawl on the node or cluster with this API, such as http://127.0.0.1:8080. Its lists \
+            travel with it. -o takes an s3:// URL or sink:NAME (default: the node's sinks).
+            """, valueName: "url"))
+    var submit: String?
+    @Option(
+        help: ArgumentHelp(
+            "With --submit, the file with an API key of the role jobs (default: $MOCRA_API_KEY_FILE).",
+            valueName: "file"))
+    var keyFile: String?
+    @Option(help: ArgumentHelp("With --submit, the account that the run belongs to.", valueName: "name"))
+    var account: String?
+    @Flag(help: "With --submit, print the run's id and exit, instead of following it.")
+    var detach: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            """
+            With --submit, follow this run again. With further options, such as a higher --max-pages, a run \
+            that has ended continues.
+            """, valueName: "run"))
+    var attach: String?
+    /// The table from which the reference is generated.
+    @Flag(help: .private)
+    var printOptions: Bool = false
+
+    func validate() throws {
+        guard submit != nil || keyFile == nil && account == nil && attach == nil && !detach else {
+            throw ValidationError("--key-file, --account, --detach and --attach require --submit URL")
+        }
+        guard submit == nil || !printJob else {
+            throw ValidationError("--print-job sends nothing: omit --submit")
+        }
+    }
+}
+
+/// A crawl that is to run on a node.
+package struct JobSubmission {
+    /// Set by the program that has a client for nodes.
+    package static let sender: CallbackSlot<@Sendable (JobSubmission) async throws -> Void> = CallbackSlot()
+
+    package let api: String
+    package let keyFile: String?
+    package let account: String?
+    package let isDetached: Bool
+    /// The run to follow or continue, in place of a new one.
+    package let run: String?
+    package let isQuiet: Bool
+    fileprivate let job: CrawlJob
+    fileprivate let command: CrawlCommand
+
+    /// Whether the job sets any option.
+    package var hasOptions: Bool { !job.options.isEmpty }
+
+    /// The lists that the node cannot read itself. `-` is standard input.
+    package var localLists: [String] {
+        [].adding(job.from).adding(job.plan.blockLists.orEmpty).filter { RemoteFiles.store(for: $0) == nil }
+    }
+
+    /// The job file, in which each local list has the name of its upload.
+    package func file(uploads: [String: String]) -> String {
+        var sent = job
+        sent.from = job.from.map { uploads[$0] ?? $0 }
+        sent.plan.blockLists = job.plan.blockLists?.map { uploads[$0] ?? $0 }
+        return sent.file
+    }
+
+    /// Prints a run's summary as the command would for its own.
+    package func report(_ summary: RunSummary) { command.report(summary) }
+}
+
+extension CrawlCommand {
+    /// This command with the job of `--job` below its flags.
+    func readingJobFile() throws -> CrawlCommand {
+        guard let path = jobOptions.job else { return self }
+        let job: CrawlJob
+        do {
+            job = try CrawlJob(file: Array(try TextFile(path: path).text.utf8))
+        } catch let refusal as JobRefusal {
+            throw ExitError(ExitError.wrongUse, "--job \(path): \(refusal)")
+        } catch {
+            throw ExitError(ExitError.wrongUse, "--job \(error)")
+        }
+        var command = self
+        command.filePlan = job.plan
+        command.urls = job.urls.adding(urls)
+        command.seeds.from = job.from.adding(seeds.from)
+        command.seeds.list = seeds.list || job.plan.isList == true
+        command.seeds.sitemap = seeds.sitemap || job.plan.sitemap
+        command.scope.maxTime = scope.maxTime ?? job.maxTime
+        if items.output.isEmpty { command.items.output = job.plan.namedOutputs }
+        return command
+    }
+
+    /// Prints the job or sends it to a node. Returns false if the crawl is to run here.
+    func handOverJob() async throws -> Bool {
+        if jobOptions.printOptions {
+            var writer = JSONWriter()
+            writer.beginArray()
+            for option in JobOption.all { writer.value(option) }
+            writer.endArray()
+            print(String(decoding: writer.bytes, as: UTF8.self))
+            return true
+        }
+        guard jobOptions.printJob || jobOptions.submit != nil else { return false }
+        for option in JobOption.all {
+            guard case .command(let isGiven) = option.field, isGiven(self), let reason = option.refusal else {
+                continue
+            }
+            throw ExitError(ExitError.wrongUse, "\(option.flag) is no part of a job: \(reason)")
+        }
+        let job = try requestedJob()
+        for url in job.urls { _ = try Seed(argument: url) }
+        guard let api = jobOptions.submit else {
+            print(job.file)
+            return true
+        }
+        do throws(JobRefusal) {
+            try job.checkRunsOnNode()
+        } catch {
+            throw ExitError(ExitError.wrongUse, error.description)
+        }
+        guard let send = JobSubmission.sender.callback else {
+            throw ExitError(ExitError.wrongUse, "--submit needs the full mocra command: run make build")
+        }
+        try await send(
+            JobSubmission(
+                api: api, keyFile: jobOptions.keyFile, account: jobOptions.account,
+                isDetached: jobOptions.detach, run: jobOptions.attach, isQuiet: reporting.quiet, job: job,
+                command: self))
+        return true
+    }
+
+    /// Warns about an option that takes one value and was given several, since only the last one counts.
+    static func warnAboutRepeatedOptions(in arguments: [String]) {
+        for option in JobOption.all {
+            guard case .text = option.field,
+                arguments.count(where: { $0 == option.flag || $0.hasPrefix(option.flag + "=") }) > 1
+            else { continue }
+            Terminal.printError("mocra: warning: \(option.flag) is repeated, and only its last value applies")
+        }
+    }
+}

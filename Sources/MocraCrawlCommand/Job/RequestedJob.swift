@@ -1,0 +1,59 @@
+// From the command line to a job.
+internal import Foundation
+internal import MocraEngine
+internal import MocraFastPath
+
+extension CrawlCommand {
+    /// The job that the flags and the `--job` file ask for.
+    func requestedJob() throws -> CrawlJob {
+        var plan = CrawlPlan(
+            depth: scope.depth, maxPages: scope.maxPages, allowHost: scope.allowHost, delay: politeness.delay,
+            concurrency: politeness.concurrency, loops: politeness.loops, diskReserve: storage.diskReserve,
+            robots: politeness.robots, sitemap: seeds.sitemap, select: items.select, fields: items.fields,
+            rotate: items.rotate, rotateTime: items.rotateTime, outputSecret: items.outputSecret)
+        plan.namedOutputs = items.output
+        plan.outputArray.isOn = items.outputArray
+        plan.followRel.orEmpty = seeds.followRel
+        plan.include.words = scope.include
+        plan.exclude.words = scope.exclude
+        plan.blockLists.orEmpty = scope.blockList
+        plan.skipsNofollow.isOn = scope.skipNofollow
+        try session.apply(to: &plan, isQuiet: reporting.quiet)
+        pages.apply(to: &plan)
+        connection.apply(to: &plan)
+        plan.cache = try cacheOptions.plan()
+        contentOptions.apply(to: &plan)
+        plan.files = fileOptions.plan
+        plan.changes = changeOptions.plan
+        plan.upsert.isOn = items.upsert
+        plan.isList.isOn = seeds.list
+        plan.saveMaxSize = fileOptions.saveMaxSize
+        plan.module = seeds.module ?? spiderOptions.common.spider
+        plan.warcBodies = items.warcBodies
+        if let filePlan { plan = plan.merged(over: filePlan) }
+        spiderOptions.apply(to: &plan)
+        return CrawlJob(plan: plan, urls: urls, from: seeds.from, maxTime: scope.maxTime)
+    }
+
+    /// The plan of that job on this machine, with the first seeds of its lists.
+    func requestedPlan(_ list: StartList) throws -> CrawlPlan {
+        var plan = try requestedJob().plan
+        plan.takeSeeds(of: list)
+        // The crawl may resume from another directory.
+        func absolute(_ path: String) -> String { URL(fileURLWithPath: path).path }
+        if storage.resume != nil { plan.blockLists = plan.blockLists?.map(absolute) }
+        if let path = plan.files?.directory, RemoteFiles.store(for: path) == nil {
+            plan.files?.directory = absolute(path)
+        }
+        if let path = plan.content?.markdownDirectory { plan.content?.markdownDirectory = absolute(path) }
+        return plan
+    }
+}
+
+extension CrawlPlan {
+    mutating func takeSeeds(of list: StartList) {
+        starts = list.seeds.map(\.url.href)
+        bareStarts.orEmpty = isList == true ? [] : list.seeds.filter(\.isBareDomain).map(\.url.href)
+        listColumns.orEmpty = list.columns
+    }
+}

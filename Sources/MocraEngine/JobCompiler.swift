@@ -1,0 +1,74 @@
+/// A job of `mocra crawl`, as a node stores it with its run.
+package struct StoredJob: Codable, Sendable, Equatable {
+    /// The job's options, in the compiler's own form. Its headers and cookies are secrets.
+    package var plan: String
+    /// The files that it needs in `JobPlace.lists`. They never change.
+    package var files: [String]
+    /// The domains of its first seeds, by which a cluster places the run.
+    package var domains: [String]
+
+    package init(plan: String, files: [String], domains: [String]) {
+        self.plan = plan
+        self.files = files
+        self.domains = domains
+    }
+}
+
+/// What a node gives a job, and so all that the job may use.
+package struct JobPlace: Sendable {
+    /// The node's settings for the run, which the job can only tighten.
+    package var configuration: EngineConfiguration
+    /// The directory of the job's own copies of its lists.
+    package var lists: String
+    /// The directory of its account's uploads.
+    package var uploads: String
+    /// The run's directory. Nil with shards, which have none in common.
+    package var state: String?
+    package var sinks: [(name: String, sink: ConfiguredSink)] = []
+    /// `jobs.prefixes`, with the account's name filled in.
+    package var prefixes: [String] = []
+
+    package init(configuration: EngineConfiguration, lists: String, uploads: String, state: String?) {
+        self.configuration = configuration
+        self.lists = lists
+        self.uploads = uploads
+        self.state = state
+    }
+}
+
+/// A job's sinks, and the columns of those that write tables.
+package struct JobOutputs: Sendable {
+    package var sinks: [(name: String, sink: ConfiguredSink)]
+    package var columns: [String] = []
+    /// Whether the job has chosen `columns`, so that other fields are left out.
+    package var hasChosenColumns: Bool = false
+    package var fieldTypes: [DeclaredFieldType] = []
+
+    package init(sinks: [(name: String, sink: ConfiguredSink)]) { self.sinks = sinks }
+}
+
+/// Why a job is invalid, or not allowed in its place. The text names the option.
+package struct JobRefusal: Error, CustomStringConvertible {
+    package let description: String
+
+    package init(_ description: String) { self.description = description }
+}
+
+/// Turns a job into the parts of a run. The program that has `mocra crawl` gives one to its node, so that
+/// both run a job with the same code.
+package protocol JobCompiler: Sendable {
+    /// Checks a job file, and copies its lists to `place.lists`. It blocks.
+    ///
+    /// - Parameter earlier: The job of a run that continues with the file's options.
+    /// - Returns: Also the uploads that it has read, and messages for the user.
+    func accept(_ file: [UInt8], over earlier: StoredJob?, in place: JobPlace) throws
+        -> (job: StoredJob, uploads: [String], warnings: [String])
+
+    /// The place's settings with those of the job that it allows, and the time limit of each start.
+    func settings(of job: StoredJob, in place: JobPlace) -> (EngineConfiguration, maxTimeMs: Int?)
+
+    func outputs(of job: StoredJob, in place: JobPlace) throws -> JobOutputs
+
+    /// Registers the job's module. It reads all seeds once.
+    func register(_ job: StoredJob, in place: JobPlace, with engine: Engine) throws
+}

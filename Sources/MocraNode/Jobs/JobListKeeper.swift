@@ -1,0 +1,119 @@
+import Foundation
+import Glibc
+import HTTPTypes
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraRaft
+
+/// Copies the files of a cluster's unfinished jobs from other members, and removes those of expired runs.
+struct JobListKeeper: Sendable {
+    private static let pattern: String = "/runs/{id}/files/{name}"
+    private static let pieceBytes: Int = 512 << 10
+    private static let interval: Duration = .milliseconds(250)
+    private static let sweepRounds: Int = 2_400
+
+    private let lists: JobLists
+    private let cluster: ClusterMember?
+    private let runIndex: RunIndex
+    private let log: Logger
+
+    init(_ manager: RunManager, _ cluster: ClusterMember?, _ runIndex: RunIndex) {
+        lists = JobLists(manager.files)
+        self.cluster = cluster
+        self.runIndex = runIndex
+        log = manager.log
+    }
+
+    /// The route by which members read each other's files. Clients cannot call it.
+    var peerRoute: APIRoute {
+        APIRoute(
+            method: .get, pattern: Self.pattern, access: .read, scope: .node,
+            text: "Read a piece of a job's file."
+        ) { call in
+            let (id, name) = (call.place["id"] ?? "", call.place["name"] ?? "")
+            let run = cluster?.control.client.replica.read { $0.runs[id] }
+            guard let record = run.flatMap(RunRecord.init), record.job?.files.contains(name) == true,
+                !lists.missingFiles(of: record).contains(name), let offset = Int(call.query["offset"] ?? "")
+            else { throw NodeError.noRun(id) }
+            let bytes = try await BlockingPool.disk.run {
+                try FileDescriptor(lists.path(name, of: record), flags: O_RDONLY)
+                    .read(from: offset, bytesMax: Self.pieceBytes)
+            }
+            return APIResponse(content: .bytes(bytes))
+        }
+    }
+
+    /// Returns when the task is cancelled.
+    func run() async {
+        var complete: Set<String> = []
+        var failures: [String: String] = [:]
+        for round in 0... {
+            let runs = cluster?.control.client.replica.read { state in
+                state.runs.open.filter { $0.isUnfinished && $0.versions[NodeJob.moduleName] != nil }
+            }
+            complete.formIntersection((runs ?? []).map(\.id))
+            for run in runs ?? [] where !complete.contains(run.id) {
+                do {
+                    guard let record = RunRecord(run), try await copyFiles(of: record) else { continue }
+                    complete.insert(run.id)
+                    failures[run.id] = nil
+                } catch {
+                    guard failures.updateValue("\(error)", forKey: run.id) != "\(error)" else { continue }
+                    log.error("run \(run.id): cannot copy the job's lists, retrying: \(error)")
+                }
+            }
+            if round % Self.sweepRounds == Self.sweepRounds - 1 { await sweep() }
+            // The sleep fails only when the task is cancelled.
+            guard (try? await Task.sleep(for: Self.interval)) != nil else { return }
+        }
+    }
+
+    private func sweep() async {
+        // A replica that is behind may not know a run.
+        guard await cluster?.control.refresh() ?? true else { return }
+        for (run, path) in await BlockingPool.disk.run({ lists.removeOldUploads() })
+        where await runIndex.account(of: run) == nil {
+            await BlockingPool.disk.run { JobLists.remove(path) }
+        }
+    }
+
+    /// Returns whether this node now has all of the job's files.
+    private func copyFiles(of record: RunRecord) async throws -> Bool {
+        guard let cluster else { return true }
+        for name in lists.missingFiles(of: record) {
+            for member in cluster.raft.status.members.shuffled()
+            where try await copy(name, of: record, from: member.id, cluster.peers) {
+                break
+            }
+        }
+        return lists.missingFiles(of: record).isEmpty
+    }
+
+    /// False if the member is unreachable, or has no copy.
+    private func copy(_ name: String, of record: RunRecord, from member: MemberID, _ peers: ClusterPeers)
+        async throws -> Bool
+    {
+        let path = lists.path(name, of: record)
+        let temporary = path + ".new"
+        JobLists.remove(temporary)
+        var call = APICall(place: ["id": record.id, "name": name], caller: APICaller(name: "cluster"))
+        var offset = 0
+        while !Task.isCancelled {
+            call.query["offset"] = "\(offset)"
+            guard let answer = try await peers.ask(.get, Self.pattern, call, of: [member]).first?.answer,
+                answer.status == 200
+            else { return false }
+            let isLast = answer.bytes.count < Self.pieceBytes
+            try await BlockingPool.disk.run {
+                try OwnedFile.makeDirectory(lists.directory(of: record))
+                try OwnedFile.append(answer.bytes, to: temporary)
+                // A crash may undo the renaming, and the file is then copied again.
+                if isLast { try FileManager.default.moveItem(atPath: temporary, toPath: path) }
+            }
+            if isLast { return true }
+            offset += answer.bytes.count
+        }
+        return false
+    }
+}

@@ -1,0 +1,173 @@
+import Foundation
+import HTTPTypes
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+
+/// Takes the jobs of `mocra crawl`, and the lists that travel with them.
+struct JobRoutes: RouteGroup {
+    private struct Piece: Decodable {
+        let upload: String?
+        let offset: Int?
+        let data: Data
+    }
+
+    private struct Receipt: Encodable {
+        let upload: String
+        let bytes: Int
+    }
+
+    private struct Accepted: Encodable {
+        let runId: String
+        let warnings: [String]
+    }
+
+    static let resumePattern: String = "/jobs/{id}/resume"
+
+    private static let accepted: APISchema = .object([
+        .init("run_id", .string), .init("warnings", .array(.string)),
+    ])
+    private static let identifiers: UUIDv7Generator = UUIDv7Generator()
+    /// One thread, so that two pieces never pass the checks of size together.
+    private static let uploader: BlockingPool = BlockingPool(name: "mocra-uploads", threadsMax: 1)
+    /// Reading a large list takes a core for a minute.
+    private static let readers: BlockingPool = BlockingPool(name: "mocra-jobs", threadsMax: 2)
+    private static let account: APIRoute.Parameter = .init(
+        "account", .text(APIBody.textMax), "The account that the job belongs to.")
+    private static let forbidden: (Int, String) = (403, "The key lacks the role `jobs`.")
+
+    let node: NodeContext
+
+    var routes: [APIRoute] {
+        [
+            APIRoute(
+                method: .post, pattern: "/jobs", access: .write, scope: .accounts,
+                text: "Queue a run of a job file, as `mocra crawl --print-job` prints it.",
+                parameters: [
+                    Self.account,
+                    .init("idempotency_key", .text(APIBody.textMax), "A repeated key returns the same run."),
+                ], body: .map(.anything), parsesBody: true,
+                others: [RegionDirectory.redirection, Self.forbidden],
+                answers: (202, Self.accepted), handle: submit),
+            APIRoute(
+                method: .post, pattern: Self.resumePattern, access: .write, scope: .run,
+                text: "Continue a job's run that has ended, with other limits or headers.",
+                body: .object([.init("job", .map(.anything), isRequired: false)]),
+                others: [
+                    Self.forbidden, (404, "Run not found."),
+                    (409, "The run was cancelled, or has not ended."),
+                ], answers: (200, Self.accepted), handle: resume),
+            APIRoute(
+                method: .post, pattern: "/jobs/uploads", access: .write, scope: .accounts,
+                text: "Upload a piece of a list in Base64. A job names the list as `upload:ID`.",
+                parameters: [Self.account],
+                body: .object([
+                    .init("upload", .string, isRequired: false),
+                    .init("offset", .integer(nil), isRequired: false), .init("data", .string),
+                ]), parsesBody: true,
+                others: [
+                    RegionDirectory.redirection, Self.forbidden,
+                    (409, "The offset is not the upload's size."),
+                ], answers: (200, .object([.init("upload", .string), .init("bytes", .integer(nil))])),
+                handle: upload),
+        ]
+    }
+
+    private func submit(_ call: APICall) async throws -> APIResponse {
+        var order = RunOrder(modules: [NodeJob.moduleName])
+        order.account = try account(of: call)
+        order.mayShed = !call.caller.accounts.isBound
+        order.idempotencyKey = call.query["idempotency_key"]
+        if let known = await node.gate.knownRun(order) {
+            return try .json(Accepted(runId: known.id, warnings: []), status: 202)
+        }
+        if let reason = await health.refusal(of: order.modules) {
+            throw APIError(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
+        }
+        // An older member would drop the job from the run's record.
+        try cluster?.control.require(CommandVersion.jobs, for: "jobs")
+        let id = Self.identifiers.next()
+        order.id = id
+        var record = RunRecord(order, id: id)
+        record = cluster?.control.sharded(record) ?? record
+        let directory = JobLists(manager.files).directory(of: record)
+        do {
+            let (job, uploads, warnings) = try await Self.readers.run { [record] in
+                try accept(call.upload, of: call.caller, for: record)
+            }
+            order.job = job
+            let run = try await node.gate.dispatch(order)
+            await BlockingPool.disk.run { uploads.forEach(JobLists.remove) }
+            return try .json(Accepted(runId: run.id, warnings: warnings), status: 202)
+        } catch let error as APIError {
+            // After any other error, the run may exist.
+            await BlockingPool.disk.run { JobLists.remove(directory) }
+            throw error
+        }
+    }
+
+    private func resume(_ call: APICall) async throws -> APIResponse {
+        try Self.requireRole(of: call.caller)
+        let (id, file) = (try call.runID(), Array((try call.body?.json("job") ?? "{}").utf8))
+        let warnings = CallbackSlot<[String]>()
+        try await node.gate.resume(id) { record in
+            guard record.job != nil else { throw NodeError.state("run \(id) has no job") }
+            let accepted = try accept(file, of: call.caller, for: record)
+            record.job = accepted.job
+            warnings.callback = accepted.warnings
+        }
+        return try .json(Accepted(runId: id, warnings: warnings.callback ?? []))
+    }
+
+    /// Checks a job file for a run. If the run has a job already, the file's options change that one.
+    private func accept(_ file: [UInt8], of caller: APICaller, for record: RunRecord) throws
+        -> (job: StoredJob, uploads: [String], warnings: [String])
+    {
+        guard let compiler = NodeJob.compiler.callback else { preconditionFailure("a route without jobs") }
+        var configuration = manager.factory.nodeConfiguration(of: record)
+        // Another account could write below any other prefix.
+        if caller.accounts.isBound {
+            configuration.jobs.prefixes.removeAll { !$0.prefix { $0 != "?" }.contains("{account}") }
+        }
+        let place = NodeJob.place(of: record, manager.setup, configuration, manager.files)
+        do {
+            return try compiler.accept(file, over: record.job, in: place)
+        } catch let refusal as JobRefusal {
+            throw APIError(400, "job", refusal.description)
+        }
+    }
+
+    private func upload(_ call: APICall) async throws -> APIResponse {
+        let account = try account(of: call)
+        _ = try APIBody(call.upload, known: ["upload", "offset", "data"])
+        guard let piece = try? JSONDecoder().decode(Piece.self, from: Data(call.upload)),
+            let upload = piece.upload.map(UUIDv7.init) ?? Self.identifiers.next(),
+            (0...(1 << 50)).contains(piece.offset ?? 0)
+        else {
+            throw APIError(
+                400, "field", "accepted: data in Base64, and the upload and offset of the last response")
+        }
+        let (lists, most) = (JobLists(manager.files), manager.setup.configuration.jobs.uploadBytesMax)
+        let bytes = try await Self.uploader.run {
+            try lists.append(
+                Array(piece.data), at: piece.offset ?? 0, to: upload, of: account, bytesMax: most)
+        }
+        return try .json(Receipt(upload: upload.description, bytes: bytes))
+    }
+
+    /// Errors: 403 unless the key may submit jobs, and as `NodeContext.account`.
+    private func account(of call: APICall) throws(APIError) -> String {
+        try Self.requireRole(of: call.caller)
+        for (name, value) in call.query where value.unicodeScalars.count > APIBody.textMax {
+            throw APIError(400, name, "\(name): accepted: at most \(APIBody.textMax) characters")
+        }
+        return try node.account(call.query["account"], for: call.caller)
+    }
+
+    private static func requireRole(of caller: APICaller) throws(APIError) {
+        guard caller.role != .jobs else { return }
+        throw APIError(
+            403, "key_role", "the API key may not submit jobs",
+            hint: "give it the role jobs in the node's api.api_key_file")
+    }
+}

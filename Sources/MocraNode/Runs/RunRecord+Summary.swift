@@ -1,0 +1,53 @@
+package import MocraEngine
+
+extension RunRecord {
+    /// The run's figures as the summary of an engine. Nil if its id is not a UUID.
+    package var summary: RunSummary? {
+        identifier.map { RunSummary(run: $0, outcome: outcome, progress: RunProgress(figures)) }
+    }
+
+    /// The run's state as an engine's outcome. A failed run counts as cancelled.
+    private var outcome: RunOutcome {
+        switch state {
+        case .completed: .completed
+        case .suspended: .suspended
+        case .limited: reason.flatMap(RunOutcome.Limit.init).map(RunOutcome.limited) ?? .stopped
+        case .cancelled, .failed: .cancelled
+        default: .stopped
+        }
+    }
+}
+
+extension RunProgress {
+    fileprivate init(_ figures: RunFigures) {
+        self.init()
+        (elapsedMs, suspended) = (figures.durationMs, figures.suspended)
+        (counters.pages, counters.requests, counters.retries) = (
+            figures.pages, figures.requests, figures.retries
+        )
+        (counters.items, counters.bytes) = (figures.items, figures.bytes)
+        for index in 0...5 {
+            counters.statusClasses[index] = figures.statusClasses[index == 0 ? "other" : "\(index)xx"] ?? 0
+        }
+        for (name, count) in figures.errors {
+            if let kind = ErrorKind(rawValue: name) { counters.errors[kind] = count }
+        }
+        for (name, count) in figures.skipped {
+            if let reason = SkipReason(rawValue: name) { skips[reason] = count }
+        }
+        let counts = figures.ledger
+        (ledger.discovered, ledger.done, ledger.queued) = (counts.discovered, counts.done, counts.queued)
+        (ledger.leased, ledger.filtered, ledger.dead) = (counts.leased, counts.filtered, counts.dead)
+        ledger.duplicates = figures.duplicates ?? 0
+        counters.wireBytes = figures.wireBytes ?? 0
+        changes = figures.changes
+        for warning in figures.warnings ?? [] { add(warning) }
+        notices = figures.notices.map { text in
+            var parts = text.split(separator: ": ", omittingEmptySubsequences: false)[...]
+            let url = parts.count > 2 && parts.first?.contains("://") == true ? parts.popFirst() : nil
+            let kind = parts.count > 1 ? parts.popFirst() : nil
+            return RunNotice(
+                url: String(url ?? ""), kind: String(kind ?? "run"), message: parts.joined(separator: ": "))
+        }
+    }
+}
